@@ -33,6 +33,18 @@ CREATE TRIGGER audit AFTER INSERT ON people REFERENCING NEW TABLE AS added EXECU
 CREATE FUNCTION z_step(a text, b text) RETURNS text LANGUAGE sql AS 'SELECT concat(a, b)';
 CREATE AGGREGATE joined(text) (SFUNC = z_step, STYPE = text);
 CREATE MATERIALIZED VIEW names AS SELECT joined(about ORDER BY id) FROM people;
+CREATE EXTENSION unaccent;
+CREATE TEXT SEARCH CONFIGURATION plain (COPY = english);
+ALTER TEXT SEARCH CONFIGURATION plain ALTER MAPPING FOR word WITH unaccent, simple;
+CREATE INDEX ON people USING gin (to_tsvector('plain', about));
+CREATE TYPE size AS ENUM ('small');
+CREATE FUNCTION z_inches(size) RETURNS int LANGUAGE sql AS 'SELECT 7';
+CREATE CAST (size AS int) WITH FUNCTION z_inches(size) AS IMPLICIT;
+CREATE CAST (varchar AS size) WITH INOUT AS ASSIGNMENT;
+CREATE OPERATOR <+> (LEFTARG = text, RIGHTARG = text, FUNCTION = z_step);
+CREATE OPERATOR *** (LEFTARG = text, RIGHTARG = int, FUNCTION = repeat);
+COMMENT ON OPERATOR <+> (text, text) IS 'joins';
+CREATE VIEW operated AS SELECT ('a' <+> 'b') *** 2 AS joined, 'small'::size::int AS inches;
 ALTER TABLE people ENABLE ROW LEVEL SECURITY;
 CREATE POLICY valid ON people USING (z_valid(id));
 INSERT INTO people VALUES (1, 'A@example.org', 'Ann', ('Main', 1), 'a.b', 'running cats');
@@ -45,8 +57,9 @@ INSERT INTO stays VALUES (1, '[4,6)') ON CONFLICT DO NOTHING;
 SELECT id FROM people WHERE words @@ 'cat' ORDER BY 1;
 SELECT home FROM people WHERE email = 'a@example.org' AND name = 'ANN' AND path <@ 'a' AND about LIKE '%ning%';
 TABLE other; TABLE stays; TABLE names; SELECT policyname FROM pg_policies;
+SELECT *, 1 + 'small'::size, to_tsvector('plain', 'Cafés running') FROM operated;
 """
-EXPECTED = ["1", "2", "(Main,1)", "2|2", "1|[1,5)", "running cats", "valid"]
+EXPECTED = ["1", "2", "(Main,1)", "2|2", "1|[1,5)", "running cats", "valid", "abab|7|8|'cafes':1 'run':2"]
 
 
 def client(port, name, *arguments, text=None):

@@ -57,6 +57,11 @@ PLACES = {
                          "RETURNS bool RETURN true",
     "aggregate": "CREATE FUNCTION {s}.step(bool, int) RETURNS bool RETURN {who}; "
                  "CREATE AGGREGATE {s}.agg(int) (sfunc = {s}.step, stype = bool)",
+    "operator": "CREATE FUNCTION {s}.op(int) RETURNS bool RETURN {who}; "
+                "CREATE OPERATOR {s}.### (function = {s}.op, rightarg = int); "
+                "CREATE VIEW {s}.vo AS SELECT OPERATOR({s}.###) 1 AS o",
+    "cast": "CREATE TYPE {s}.e AS ENUM ('a'); CREATE FUNCTION {s}.of_e({s}.e) RETURNS bool RETURN {who}; "
+            "CREATE CAST ({s}.e AS bool) WITH FUNCTION {s}.of_e; CREATE VIEW {s}.vc AS SELECT 'a'::{s}.e::bool AS c",
     "definer": "CREATE FUNCTION {s}.lent() RETURNS bool SECURITY DEFINER RETURN {who}",
     "held_cursor": "CREATE FUNCTION {s}.hold() RETURNS void SECURITY DEFINER LANGUAGE plpgsql AS $f$ BEGIN EXECUTE "
                    "$$DECLARE held CURSOR WITH HOLD FOR SELECT {who} FROM generate_series(1, 5000) g (id) "
@@ -104,12 +109,11 @@ STAGES = [
     ("INSERT INTO {s}.vi SELECT 1 FROM input", {"instead_trigger"}),
     ("SELECT * FROM {s}.v, {s}.vb b (y), {s}.vg", {"view", "built_in_in_view", "policy"}),
     ("SELECT {s}.f(), {s}.fs(), {s}.fp()", {"function", "set_function", "parameter_default"}),
+    ("SELECT * FROM {s}.vo, {s}.vc", {"operator", "cast"}),
     ("SELECT {s}.agg(1) FROM input", {"aggregate"}),
 ]
 # There is no such place yet. Whoever adds one must give it a row above. delegation_test.py has event triggers.
-REFUSED = ["CREATE CAST (int AS bool) WITH FUNCTION {s}.who(int)",
-           "CREATE OPERATOR {s}.### (function = {s}.who, leftarg = text, rightarg = int)",
-           "CREATE RULE r AS ON INSERT TO {s}.t DO ALSO SELECT {s}.f()",
+REFUSED = ["CREATE RULE r AS ON INSERT TO {s}.t DO ALSO SELECT {s}.f()",
            "CREATE PUBLICATION filtered FOR TABLE {s}.t WHERE ({s}.who('check', id))"]
 
 

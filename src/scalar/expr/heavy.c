@@ -188,6 +188,8 @@ static bool no_domain(struct sql_context *context, uint32_t domain, bool is_expl
     stop(NEEDS_SESSION);
 }
 
+static const struct token_mapping *no_mapping(struct sql_context *context, uint32_t oid) { stop(NEEDS_SESSION); }
+
 static const struct sql_hooks worker_hooks = {.keep_going = stop_if_cancelled,
                                               .random = no_random,
                                               .clock_us = no_clock,
@@ -195,6 +197,7 @@ static const struct sql_hooks worker_hooks = {.keep_going = stop_if_cancelled,
                                               .type_name = no_type_name,
                                               .find_row_type = no_row_type,
                                               .to_domain = no_domain,
+                                              .find_mapping = no_mapping,
                                               .object_oid = no_oid,
                                               .object_name = no_name};
 

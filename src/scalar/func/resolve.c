@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "scalar/func/func_internal.h"
 #include "scalar/func/registry.h"
+#include "scalar/func/user_choices.h"
 #include "scalar/value/range.h"
 #include "scalar/value/vector.h"
 
@@ -12,8 +13,7 @@ struct search {
     size_t count;
     const struct function *candidates[CANDIDATES_MAX];
     size_t candidate_count;
-    const struct function *routines;
-    size_t routine_count;
+    struct user_choices users;
     bool with_additions;
 };
 
@@ -116,11 +116,22 @@ static uint32_t bound_type(const struct binding *binding, uint32_t declared)
     }
 }
 
-static bool accepts(const struct function *function, const uint32_t *types, size_t count, struct binding *out)
+static bool has_cast(const struct user_choices *users, uint32_t source, uint32_t target)
 {
+    for (size_t i = 0; i < users->cast_count; i++)
+        if (users->casts[i].source == source && users->casts[i].target == target) return true;
+    return false;
+}
+
+static bool accepts(const struct search *search, const struct function *function, const uint32_t *types,
+                    struct binding *out)
+{
+    size_t count = search->count;
     *out = (struct binding){0};
     for (size_t i = 0; i < count; i++)
-        if (!bind_argument(out, parameter_at(function, i), types[i])) return false;
+        if (!bind_argument(out, parameter_at(function, i), types[i]) &&
+            !has_cast(&search->users, types[i], parameter_at(function, i)))
+            return false;
     for (size_t i = 0; i < count; i++) {
         uint32_t parameter = parameter_at(function, i);
         if (parameter == TYPE_ANYENUM && out->element == TYPE_NONE) return false;
@@ -192,7 +203,7 @@ static int accepts_known_type(const struct search *search, const struct function
         if (search->types[i] != TYPE_UNKNOWN && !bind_same(&known, search->types[i])) return 0;
     for (size_t i = 0; i < search->count; i++) types[i] = known;
     struct binding binding;
-    return known != TYPE_NONE && accepts(function, types, search->count, &binding);
+    return known != TYPE_NONE && accepts(search, function, types, &binding);
 }
 
 static bool matches_exactly(const struct search *search, const struct function *function)
@@ -221,13 +232,17 @@ static void find_best(struct sql_context *context, struct search *search, const 
             search->candidate_count = 1;
             return;
         }
-        if (search->candidate_count < CANDIDATES_MAX && accepts(f, search->types, search->count, &binding) &&
+        if (search->candidate_count < CANDIDATES_MAX && accepts(search, f, search->types, &binding) &&
             function_exists(context, f))
             search->candidates[search->candidate_count++] = f;
     }
-    for (size_t i = 0; i < search->routine_count && search->candidate_count < CANDIDATES_MAX; i++)
-        if (accepts(&search->routines[i], search->types, search->count, &binding))
-            search->candidates[search->candidate_count++] = &search->routines[i];
+    for (size_t i = 0; i < search->users.routine_count && search->candidate_count < CANDIDATES_MAX; i++) {
+        const struct function *routine = &search->users.routines[i];
+        bool is_exact = is_operator && matches_exactly(search, routine);
+        if (is_exact) search->candidate_count = 0;
+        if (accepts(search, routine, search->types, &binding)) search->candidates[search->candidate_count++] = routine;
+        if (is_exact) return;
+    }
     keep_best(search, count_exact);
     keep_best(search, count_exact_or_preferred);
     keep_best(search, suits_unknowns);
@@ -259,7 +274,7 @@ static bool describe_call(struct sql_context *context, const struct search *sear
         return sql_fail(context->error, "0A000", "%s %s is not supported",
                         function->kind == FUNCTION_OPERATOR ? "operator" : "function", function->name);
     struct binding binding;
-    accepts(function, search->types, search->count, &binding);
+    accepts(search, function, search->types, &binding);
     *out = (struct resolved_call){function, bound_type(&binding, function->result),
                                   ARENA_ARRAY(context->arena, uint32_t, search->count)};
     bool determined = out->result_type != TYPE_NONE;
@@ -294,10 +309,18 @@ bool function_resolve_among(struct sql_context *context, const char *name, bool 
                             const struct function *routines, size_t routine_count, const uint32_t *types, size_t count,
                             struct resolved_call *out)
 {
+    return function_resolve_with(context, name, (struct user_choices){routines, routine_count, !with_built_in}, types,
+                                 count, out);
+}
+
+bool function_resolve_with(struct sql_context *context, const char *name, struct user_choices choices,
+                           const uint32_t *types, size_t count, struct resolved_call *out)
+{
     struct sql_error *error = context->error;
+    bool with_built_in = !choices.without_built_in;
     if (count > FUNCTION_ARGUMENTS_MAX)
         return sql_fail(error, "54023", "cannot pass more than %d arguments to a function", FUNCTION_ARGUMENTS_MAX);
-    struct search search = {.types = types, .count = count, .routines = routines, .routine_count = routine_count};
+    struct search search = {.types = types, .count = count, .users = choices};
     find_candidates(context, &search, with_built_in ? name : "?", false);
     if (search.candidate_count == 1) return describe_call(context, &search, out);
     if (search.candidate_count == 0 && count == 1 && resolve_cast(context, types[0], type_by_name(name), out))
@@ -305,7 +328,7 @@ bool function_resolve_among(struct sql_context *context, const char *name, bool 
     search.with_additions = true;
     if (with_built_in) find_candidates(context, &search, name, false);
     if (search.candidate_count == 1) return describe_call(context, &search, out);
-    if (routine_count == 0 && function_is_unsupported(name) && function_named(name) == NULL)
+    if (choices.routine_count == 0 && function_is_unsupported(name) && function_named(name) == NULL)
         return sql_fail(error, "0A000", "function %s is not supported", name);
 
     const char *list = "";
@@ -324,12 +347,18 @@ bool function_resolve_among(struct sql_context *context, const char *name, bool 
 bool operator_resolve(struct sql_context *context, const char *name, uint32_t left, uint32_t right,
                       struct resolved_call *out)
 {
+    return operator_resolve_with(context, name, (struct user_choices){0}, left, right, out);
+}
+
+bool operator_resolve_with(struct sql_context *context, const char *name, struct user_choices choices, uint32_t left,
+                           uint32_t right, struct resolved_call *out)
+{
     struct sql_error *error = context->error;
     uint32_t types[] = {left, right};
     bool prefix = left == TYPE_NONE;
-    struct search search = {.types = types + prefix, .count = prefix ? 1 : 2};
+    struct search search = {.types = types + prefix, .count = prefix ? 1 : 2, .users = choices};
     search.with_additions = type_is_added_vector(left) || type_is_added_vector(right); /* or || would be that of text */
-    const char *sign = strcmp(name, "!=") == 0 ? "<>" : name;
+    const char *sign = choices.without_built_in ? "none" : strcmp(name, "!=") == 0 ? "<>" : name;
     find_candidates(context, &search, sign, true);
     search.with_additions = true;
     if (search.candidate_count != 1) find_candidates(context, &search, sign, true);

@@ -112,10 +112,57 @@ static const struct configuration *find(int64_t oid)
     return known ? &configurations[oid - OID_FIRST_CONFIGURATION] : NULL;
 }
 
+static bool has_users_configurations(const struct sql_context *context)
+{
+    return context->hooks != NULL && context->hooks->find_mapping != NULL;
+}
+
+static bool uses_unaccent(const struct token_mapping *mapping)
+{
+    for (size_t type = 1; type < TOKEN_TYPES; type++)
+        if (mapping->dictionaries[type][0] == OID_UNACCENT_DICTIONARY) return true;
+    return false;
+}
+
+const struct configuration *configuration_of_dictionary(uint32_t oid)
+{
+    return oid == OID_SIMPLE_DICTIONARY ? configurations : oid != OID_SIMPLE_CONFIGURATION ? find(oid) : NULL;
+}
+
+static uint32_t stemmer_named(const char *language)
+{
+    uint32_t oid;
+    for (size_t i = 1; strcmp(configuration_at(i, &oid)->name, language) != 0;) i++;
+    return oid;
+}
+
+void configuration_mapping(const struct configuration *configuration, struct token_mapping *out)
+{
+    *out = configuration->mapping != NULL ? *configuration->mapping : (struct token_mapping){0};
+    for (enum token_type type = 1; configuration->mapping == NULL && type < TOKEN_TYPES; type++) {
+        bool is_ascii = type == TOKEN_TYPE_ASCIIWORD || type == TOKEN_TYPE_ASCIIPART || type == TOKEN_TYPE_ASCIIHWORD;
+        bool is_word = is_ascii || type == TOKEN_TYPE_WORD || type == TOKEN_TYPE_PART || type == TOKEN_TYPE_HWORD;
+        if (type == TOKEN_TYPE_BLANK || type == TOKEN_TYPE_TAG || type == TOKEN_TYPE_PROTOCOL ||
+            type == TOKEN_TYPE_ENTITY)
+            continue;
+        out->dictionaries[type][0] = !is_word || configuration == configurations
+                                         ? OID_SIMPLE_DICTIONARY
+                                         : stemmer_named(is_ascii && strcmp(configuration->name, "hindi") == 0
+                                                             ? "english"
+                                                             : configuration->name);
+    }
+}
+
 const struct configuration *configuration_of(struct sql_context *context, struct value oid)
 {
     const struct configuration *found = find(oid.i);
     if (found != NULL && !found->refused) return found;
+    struct configuration own = {0};
+    if (found == NULL && has_users_configurations(context))
+        own.mapping = context->hooks->find_mapping(context, (uint32_t)oid.i);
+    if (own.mapping != NULL)
+        return !uses_unaccent(own.mapping) || unaccent_prepare(context) ? arena_copy(context->arena, &own, sizeof own)
+                                                                        : NULL;
     if (found == NULL)
         sql_error_set(context->error, "42704", "text search configuration %u does not exist", (unsigned)oid.i);
     else sql_error_set(context->error, "0A000", "text search configuration \"%s\" is not supported", found->name);
@@ -155,9 +202,28 @@ struct bytes word_stem(struct arena *arena, const struct configuration *configur
                                                                           : word;
 }
 
+/* unaccent passes its result on. Each other dictionary knows every word, and so is the last that counts. */
+static enum word_outcome word_by_mapping(struct arena *arena, const struct token_mapping *mapping, struct token token,
+                                         struct bytes *out)
+{
+    const uint32_t *oids = mapping->dictionaries[token_type_of(token)];
+    struct bytes word = token.text;
+    for (size_t i = 0; i < MAPPED_DICTIONARIES_MAX && oids[i] != 0 && token.text.n <= LEXEME_BYTES_MAX; i++) {
+        const struct configuration *language = configuration_of_dictionary(oids[i]);
+        if (oids[i] == OID_UNACCENT_DICTIONARY) word = word_unaccent(arena, word);
+        if (language == NULL) continue;
+        *out = utf8_clip(text_lower(arena, word), LEXEME_BYTES_MAX);
+        if (out->n == 0 || word_is_stop(language, *out)) return WORD_STOP;
+        *out = word_stem(arena, language, *out);
+        return WORD_LEXEME;
+    }
+    return WORD_NONE;
+}
+
 enum word_outcome word_of_token(struct arena *arena, const struct configuration *configuration, struct token token,
                                 struct bytes *out)
 {
+    if (configuration->mapping != NULL) return word_by_mapping(arena, configuration->mapping, token, out);
     if (token.kind < TOKEN_WORD || token.text.n > LEXEME_BYTES_MAX) return WORD_NONE;
     *out = utf8_clip(text_lower(arena, token.text), LEXEME_BYTES_MAX);
     if (configuration == configurations || (token.kind != TOKEN_WORD && token.kind != TOKEN_COMPOUND_WORD))
@@ -199,12 +265,17 @@ static bool parse(struct sql_context *context, uint32_t type, struct bytes text,
         if (strcasecmp(name, configuration->name) == 0 ||
             (*name == '"' && strcmp(name, arena_printf(context->arena, "\"%s\"", configuration->name)) == 0))
             return give(out, value_int(oid));
+    if (has_users_configurations(context))
+        return context->hooks->object_oid(context, type, text_trim(text), &oid) && give(out, value_int(oid));
     return sql_fail(context->error, "42704", "text search configuration \"%.*s\" does not exist", SHOWN(text));
 }
 
 static bool format(struct sql_context *context, uint32_t type, struct value value, struct buf *out)
 {
-    if (find(value.i) != NULL) buf_put_text(out, find(value.i)->name);
+    const char *name = find(value.i) != NULL ? find(value.i)->name : NULL;
+    if (name == NULL && has_users_configurations(context))
+        name = context->hooks->object_name(context, type, (uint32_t)value.i);
+    if (name != NULL) buf_put_text(out, name);
     else integer_format(value.i, out);
     return true;
 }

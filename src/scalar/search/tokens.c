@@ -171,18 +171,25 @@ static bool give_token(struct tokenizer *t, enum token_kind kind, size_t end, st
     return true;
 }
 
+static bool give_part(struct tokenizer *t, enum token_kind kind, size_t end, bool of_address, struct token *out)
+{
+    give_token(t, kind, end, out);
+    out->place = of_address ? TOKEN_IN_ADDRESS : TOKEN_IN_WORD;
+    return true;
+}
+
 /* An email address, a host or a URL; false if there is none. */
 static bool address(struct tokenizer *t, struct run first, struct token *out)
 {
     size_t at_sign = 0, unused, end = first.foreign ? 0 : host(t, t->at, &at_sign);
     if (first.foreign && first.digits && byte_at(t, first.end) == '@') at_sign = first.end;
     size_t email_end = at_sign != 0 ? host(t, at_sign + 1, &unused) : 0;
-    if (email_end != 0) return give_token(t, TOKEN_OTHER, email_end, out);
+    if (email_end != 0) return give_part(t, TOKEN_OTHER, email_end, true, out);
     if (end == 0) return false;
     t->path = end;
     t->url_end = url_path(t, end);
     return t->url_end != 0 ? give_token(t, TOKEN_COMPOUND_OTHER, t->url_end, out)
-                           : give_token(t, TOKEN_OTHER, end, out);
+                           : give_part(t, TOKEN_OTHER, end, true, out);
 }
 
 static bool word_or_number(struct tokenizer *t, struct token *out)
@@ -235,13 +242,13 @@ static size_t marked(struct tokenizer *t, enum token_kind *out_kind)
 bool next_token(struct tokenizer *t, struct token *out)
 {
     if (t->at >= t->text.n) return false;
-    if (t->at < t->url_end) return give_token(t, TOKEN_OTHER, t->at < t->path ? t->path : t->url_end, out);
+    if (t->at < t->url_end) return give_part(t, TOKEN_OTHER, t->at < t->path ? t->path : t->url_end, true, out);
     int c = byte_at(t, t->at);
     if (t->parts_end != 0 && t->at <= t->parts_end) {
         struct run part = run_at(t, t->at);
         if (c == '-' && run_at(t, t->at + 1).end != t->at + 1) return give_token(t, TOKEN_BLANK, t->at + 1, out);
         if (t->at < t->parts_end && part.end > t->at)
-            return give_token(t, part.digits ? TOKEN_OTHER : TOKEN_WORD, part.end, out);
+            return give_part(t, part.digits ? TOKEN_OTHER : TOKEN_WORD, part.end, false, out);
     }
     enum token_kind kind = TOKEN_TAG;
     size_t end = c == '<' ? tag(t, t->at) : t->in_script ? 0 : marked(t, &kind);
@@ -251,3 +258,70 @@ bool next_token(struct tokenizer *t, struct token *out)
         if (!t->in_script && (is_one_of(c, "-+&/") || ascii_is_digit(c) || letter_at(t, end))) break;
     return give_token(t, TOKEN_BLANK, end, out);
 }
+
+/* ---- types ---- */
+
+static size_t count_of(struct bytes text, const char *set)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < text.n; i++) count += is_one_of(text.p[i], set);
+    return count;
+}
+
+static enum token_type type_of_number(struct bytes text)
+{
+    if (count_of(text, "eE") != 0) return TOKEN_TYPE_SFLOAT;
+    if (count_of(text, ".") != 0) return count_of(text, ".") == 1 ? TOKEN_TYPE_FLOAT : TOKEN_TYPE_VERSION;
+    return ascii_is_digit(text.p[0]) ? TOKEN_TYPE_UINT : TOKEN_TYPE_INT;
+}
+
+enum token_type token_type_of(struct token token)
+{
+    struct bytes text = token.text;
+    bool is_part = token.place == TOKEN_IN_WORD;
+    switch (token.kind) {
+    case TOKEN_BLANK: return TOKEN_TYPE_BLANK;
+    case TOKEN_TAG: return TOKEN_TYPE_TAG;
+    case TOKEN_MARKUP: return text.p[0] == '&' ? TOKEN_TYPE_ENTITY : TOKEN_TYPE_PROTOCOL;
+    case TOKEN_NUMBER: return type_of_number(text);
+    case TOKEN_COMPOUND_WORD: return text_is_ascii(text) ? TOKEN_TYPE_ASCIIHWORD : TOKEN_TYPE_HWORD;
+    case TOKEN_COMPOUND_OTHER: return count_of(text, "/") != 0 ? TOKEN_TYPE_URL : TOKEN_TYPE_NUMHWORD;
+    case TOKEN_WORD:
+        if (text_is_ascii(text)) return is_part ? TOKEN_TYPE_ASCIIPART : TOKEN_TYPE_ASCIIWORD;
+        return is_part ? TOKEN_TYPE_PART : TOKEN_TYPE_WORD;
+    case TOKEN_OTHER: break;
+    }
+    if (token.place == TOKEN_IN_ADDRESS)
+        return text.p[0] == '/' ? TOKEN_TYPE_URL_PATH : count_of(text, "@") != 0 ? TOKEN_TYPE_EMAIL : TOKEN_TYPE_HOST;
+    return is_part ? TOKEN_TYPE_NUMPART : count_of(text, "/.~") != 0 ? TOKEN_TYPE_FILE : TOKEN_TYPE_NUMWORD;
+}
+
+static const struct {
+    const char *alias, *description;
+} types[TOKEN_TYPES] = {{0},
+                        {"asciiword", "Word, all ASCII"},
+                        {"word", "Word, all letters"},
+                        {"numword", "Word, letters and digits"},
+                        {"email", "Email address"},
+                        {"url", "URL"},
+                        {"host", "Host"},
+                        {"sfloat", "Scientific notation"},
+                        {"version", "Version number"},
+                        {"hword_numpart", "Hyphenated word part, letters and digits"},
+                        {"hword_part", "Hyphenated word part, all letters"},
+                        {"hword_asciipart", "Hyphenated word part, all ASCII"},
+                        {"blank", "Space symbols"},
+                        {"tag", "XML tag"},
+                        {"protocol", "Protocol head"},
+                        {"numhword", "Hyphenated word, letters and digits"},
+                        {"asciihword", "Hyphenated word, all ASCII"},
+                        {"hword", "Hyphenated word, all letters"},
+                        {"url_path", "URL path"},
+                        {"file", "File or path name"},
+                        {"float", "Decimal notation"},
+                        {"int", "Signed integer"},
+                        {"uint", "Unsigned integer"},
+                        {"entity", "XML entity"}};
+
+const char *token_type_alias(enum token_type type) { return types[type].alias; }
+const char *token_type_description(enum token_type type) { return types[type].description; }

@@ -11,9 +11,9 @@
 #include "scalar/search/words.h"
 #include "scalar/value/type_io.h"
 
-enum { OID_SIMPLE_DICTIONARY = 3765, OID_UNACCENT_DICTIONARY = 13099, UNITS_MAX = 32 };
-
 /* It is opened once, which takes some 50 ms, and is then shared by all threads. */
+enum { UNITS_MAX = 32 };
+
 static UTransliterator *_Atomic to_ascii;
 
 static bool open_transliterator(struct sql_context *context)
@@ -55,6 +55,21 @@ static void put_unaccented(uint32_t character, struct buf *out)
     for (int32_t i = 0; ascii && i < length; i++)
         if (units[i] != ' ') buf_put_u8(out, (uint8_t)units[i]);
     if (!ascii && !is_accent(character)) utf8_encode(base, out);
+}
+
+bool unaccent_prepare(struct sql_context *context) { return open_transliterator(context); }
+
+struct bytes word_unaccent(struct arena *arena, struct bytes word)
+{
+    if (text_is_ascii(word)) return word;
+    struct buf plain = {0};
+    for (size_t at = 0; at < word.n; at += utf8_width(word.p[at])) {
+        if (word.p[at] < 0x80) buf_put_u8(&plain, word.p[at]);
+        else put_unaccented(utf8_decode(word.p + at), &plain);
+    }
+    word = bytes_str(plain.n != 0 ? arena_string(arena, buf_view(&plain)) : "");
+    buf_deinit(&plain);
+    return word;
 }
 
 static bool unaccent(struct call *call, const struct value *args, struct value *out)
@@ -101,6 +116,8 @@ static bool lexize(struct call *call, const struct value *args, struct value *ou
         return bytes_equal(value_view(plain), word) ? give(out, value_null())
                                                     : array_make(context, TYPE_TEXT, &plain, 1, out);
     }
+    if (configuration_of_dictionary((uint32_t)args[0].i) == NULL)
+        return sql_fail(context->error, "42704", "text search dictionary %u does not exist", (unsigned)args[0].i);
     const struct configuration *configuration = configuration_of(
         context, args[0].i == OID_SIMPLE_DICTIONARY ? value_int(OID_SIMPLE_CONFIGURATION) : args[0]);
     if (configuration == NULL) return false;
@@ -132,6 +149,8 @@ static bool format(struct sql_context *context, uint32_t type, struct value valu
 {
     const char *name = value.i == OID_UNACCENT_DICTIONARY ? "unaccent" : NULL, *known;
     uint32_t oid;
+    if (name != NULL && context->hooks != NULL && context->hooks->object_name != NULL)
+        name = context->hooks->object_name(context, type, OID_UNACCENT_DICTIONARY);
     for (size_t i = 0; name == NULL && (known = dictionary_at(context->arena, i, &oid)) != NULL; i++)
         if (oid == value.i) name = known;
     if (name != NULL) buf_put_text(out, name);

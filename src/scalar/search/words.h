@@ -5,6 +5,7 @@
 #ifndef CAIRN_SCALAR_SEARCH_WORDS_H
 #define CAIRN_SCALAR_SEARCH_WORDS_H
 
+#include "scalar/search/configurations.h"
 #include "scalar/search/lexemes.h"
 
 /* ---- tokens.c ---- */
@@ -23,7 +24,9 @@ enum token_kind {
 struct token {
     enum token_kind kind;
     struct bytes text;
+    enum { TOKEN_ALONE, TOKEN_IN_WORD, TOKEN_IN_ADDRESS } place; /* of a part, a host or an email address */
 };
+enum token_type token_type_of(struct token token);
 
 /* Set `text`, and leave the rest zero. */
 struct tokenizer {
@@ -37,16 +40,6 @@ struct tokenizer {
 bool next_token(struct tokenizer *tokenizer, struct token *out); /* false at the end */
 
 /* ---- configurations.c ---- */
-
-struct configuration {
-    const char *name; /* also that of its Snowball stemmer, but for `simple` */
-    const char *stop_words;
-    bool refused; /* PostgreSQL has stop words for it, and Cairn has not */
-};
-
-enum { OID_SIMPLE_CONFIGURATION = 3748, OID_FIRST_CONFIGURATION = 13100 };
-const struct configuration *configuration_at(size_t number, uint32_t *out_oid); /* NULL past the end */
-const struct configuration *configuration_of(struct sql_context *context, struct value oid);
 
 bool word_is_stop(const struct configuration *configuration, struct bytes lower_case);
 struct bytes word_stem(struct arena *arena, const struct configuration *configuration, struct bytes word);
@@ -62,6 +55,11 @@ bool text_lexemes(struct sql_context *context, const struct configuration *confi
 /* The binary format of regconfig and regdictionary. */
 bool oid_receive(struct sql_context *context, uint32_t type, struct reader *in, struct value *out);
 bool oid_send(struct sql_context *context, uint32_t type, struct value value, struct buf *out);
+
+/* ---- unaccent.c ---- */
+
+bool unaccent_prepare(struct sql_context *context); /* on this thread, before word_unaccent */
+struct bytes word_unaccent(struct arena *arena, struct bytes word);
 
 /* ---- text_search.c, rank.c, headline.c ---- */
 

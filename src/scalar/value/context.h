@@ -70,6 +70,8 @@ struct sql_context;
 struct sql_txn;
 
 /* Any hook may be NULL; what needs it then fails with 0A000. */
+struct token_mapping;
+
 struct sql_hooks {
     /* Called in long computations. Returns false, with the error filled, if the statement is cancelled or out of time. */
     bool (*keep_going)(struct sql_context *context);
@@ -86,6 +88,8 @@ struct sql_hooks {
     /* Makes a value of the base type, which may be NULL, one of the domain, or fails if a constraint forbids it. */
     bool (*to_domain)(struct sql_context *context, uint32_t domain, bool is_explicit, struct value *value);
     bool (*has_extension)(struct sql_context *context, const char *name);
+    /* Of a user's text search configuration, or NULL; as find_enum. */
+    const struct token_mapping *(*find_mapping)(struct sql_context *context, uint32_t oid);
 };
 
 struct sql_context {

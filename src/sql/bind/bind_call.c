@@ -9,6 +9,7 @@
 #include "sql/bind/bind_extension.h"
 #include "sql/bind/bind_hypothetical.h"
 #include "sql/bind/bind_rows.h"
+#include "sql/bind/bind_user_operator.h"
 #include "sql/bind/lsn_as_text.h"
 #include "sql/bind/owned_calls.h"
 #include "sql/catalog/collations.h"
@@ -31,7 +32,7 @@ static bool resolve_function(struct binder *binder, const char *name, struct exp
     if (binder->builder->failed) return false;
     if (count == 3 && (strcmp(name, "lag") == 0 || strcmp(name, "lead") == 0))
         take_lsns_for_text(types, 1, &args[2], 1);
-    if (!function_resolve(&binder->builder->context, name, types, count, out)) {
+    if (!function_resolve_with(&binder->builder->context, name, bind_user_casts(binder), types, count, out)) {
         bind_failed_at(binder, location);
         return false;
     }

@@ -6,6 +6,7 @@
 #include "sql/bind/bind_extension.h"
 
 #include "scalar/func/extension.h"
+#include "sql/bind/bind_user_operator.h"
 
 static const char *qualifier_of(PgQuery__Node *const *names, size_t count)
 {
@@ -32,7 +33,8 @@ bool bind_extension_call(struct binder *binder, const PgQuery__FuncCall *syntax,
 
 struct expr *bind_extension_operator(struct binder *binder, const PgQuery__AExpr *syntax, struct expr *expr)
 {
-    if (expr != NULL && expr->function != NULL) note_function(binder, syntax->name, expr->function);
+    if (expr != NULL && expr->function != NULL && (syntax->n_name == 1 || expr->function->kind == FUNCTION_OPERATOR))
+        note_function(binder, syntax->name, expr->function);
     return expr;
 }
 
@@ -67,7 +69,8 @@ bool print_extension_call(struct printer *printer, const PgQuery__FuncCall *synt
 const char *printed_operator(struct printer *printer, const PgQuery__AExpr *syntax)
 {
     const char *name = node_string(syntax->name[syntax->n_name - 1]), *schema;
-    if (!printed_schema(printer, syntax->name, syntax->n_name, &schema))
+    if (!printed_user_schema(printer, syntax, &schema) &&
+        !printed_schema(printer, syntax->name, syntax->n_name, &schema))
         schema = qualifier_of(syntax->name, syntax->n_name);
     if (schema == NULL || strcmp(schema, "pg_catalog") == 0) return name;
     struct buf quoted = {0};

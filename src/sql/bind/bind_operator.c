@@ -4,9 +4,11 @@
 #include "sql/bind/bind_additions.h"
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/bind_extension.h"
+#include "sql/bind/bind_user_operator.h"
 #include "sql/bind/bind_xmin.h"
 #include "sql/bind/lsn_as_text.h"
 #include "sql/catalog/txn.h"
+#include "sql/catalog/user_operators.h"
 #include "sql/catalog/user_types.h"
 
 #define REPEATED_SIZE_MAX 8 /* a small expression is repeated, so that it can still match an index */
@@ -40,8 +42,16 @@ struct expr *bind_shared_body(struct binder *binder, struct expr_list shared, st
 const char *bind_operator_name(struct binder *binder, PgQuery__Node **names, size_t count, int location)
 {
     const char *name = node_string(names[count - 1]);
-    if (count == 1 || strcmp(node_string(names[count - 2]), "pg_catalog") == 0) return name;
-    if (extensions_have_function(&binder->builder->txn->names, node_string(names[count - 2]), name)) return name;
+    if (count == 1) return name;
+    const char *schema = node_string(names[count - 2]);
+    struct sql_names *known = &binder->builder->txn->names;
+    size_t in_schema, on_path;
+    bool is_built_in = strcmp(schema, "pg_catalog") == 0 || extensions_have_function(known, schema, name);
+    schema_find_operators(known, binder->arena, schema, name, &in_schema);
+    schema_find_operators(known, binder->arena, NULL, name, &on_path);
+    /* The schema matters only if a user has an operator of this name. */
+    if (in_schema != 0 || (is_built_in && on_path != 0)) return arena_printf(binder->arena, "%s.%s", schema, name);
+    if (is_built_in) return name;
     return bind_fail(binder, location, "42883", "operator does not exist: %s.%s", node_string(names[count - 2]), name);
 }
 
@@ -62,6 +72,8 @@ bool bind_check_row_values(struct binder *binder, const struct expr *left, const
     return true;
 }
 
+static bool is_routine(struct resolved_call call) { return (call.function->flags & FUNCTION_ROUTINE) != 0; }
+
 /* `left` is NULL for a prefix operator. */
 static bool resolve_operator(struct binder *binder, const char *name, struct expr **left, struct expr **right,
                              int location, struct resolved_call *out)
@@ -70,7 +82,7 @@ static bool resolve_operator(struct binder *binder, const char *name, struct exp
     uint32_t types[] = {left != NULL ? (*left)->type : TYPE_NONE, (*right)->type};
     if (left != NULL && name[0] != '+' && name[0] != '-')
         take_lsns_for_text(types, 2, (struct expr *[]){*left, *right}, 2);
-    if (!operator_resolve(&binder->builder->context, name, types[0], types[1], out)) {
+    if (!bind_resolve_operator(binder, name, types, (struct expr *[]){left != NULL ? *left : NULL, *right}, out)) {
         if (binder->names_ctid && left != NULL && ((*left)->type == TYPE_TID || (*right)->type == TYPE_TID))
             bind_unsupported(binder, location, "a ctid as a page and an item");
         else bind_failed_at(binder, location);
@@ -79,7 +91,7 @@ static bool resolve_operator(struct binder *binder, const char *name, struct exp
     if (!bind_check_added_function(binder, out->function, location)) return false;
     if (left != NULL && expr_is_xmin(*left) && expr_is_xmin(*right))
         return bind_false(binder, location, "0A000", "comparing the xmin of two rows is not supported");
-    if (left != NULL && !bind_check_row_values(binder, *left, *right, location)) return false;
+    if (left != NULL && !is_routine(*out) && !bind_check_row_values(binder, *left, *right, location)) return false;
     if (left != NULL) *left = bind_coerce(binder, *left, out->argument_types[0], -1, CAST_IMPLICIT);
     *right = bind_coerce(binder, *right, out->argument_types[left != NULL], -1, CAST_IMPLICIT);
     return !binder->builder->failed;
@@ -99,6 +111,7 @@ __attribute__((noinline)) struct expr *bind_operator(struct binder *binder, cons
 {
     struct resolved_call call;
     if (!resolve_operator(binder, name, &left, &right, location, &call)) return NULL;
+    if (is_routine(call)) return bind_routine_operator(binder, call, (struct expr *[]){left, right}, 2);
     return bind_operator_call(binder, EXPR_CALL, call, left, right);
 }
 
@@ -106,6 +119,7 @@ static struct expr *bind_prefix(struct binder *binder, const char *name, struct 
 {
     struct resolved_call call;
     if (!resolve_operator(binder, name, NULL, &operand, location, &call)) return NULL;
+    if (is_routine(call)) return bind_routine_operator(binder, call, &operand, 1);
     return expr_call(binder->builder, EXPR_CALL, &call, &operand, 1);
 }
 
@@ -298,7 +312,7 @@ static struct expr *compare_with_array(struct binder *binder, const char *name, 
     if (element == TYPE_NONE)
         return bind_fail(binder, location, "42809", "op ANY/ALL (array) requires array on right side");
     struct resolved_call call;
-    if (!operator_resolve(&binder->builder->context, name, left->type, element, &call))
+    if (!bind_resolve_operator(binder, name, (uint32_t[]){left->type, element}, (struct expr *[]){left, array}, &call))
         return bind_failed_at(binder, location);
     if (call.result_type != TYPE_BOOL)
         return bind_fail(binder, location, "42809", "op ANY/ALL (array) requires operator to yield boolean");
@@ -387,6 +401,7 @@ static struct expr *bind_any_form(struct binder *binder, const PgQuery__AExpr *s
     case PG_QUERY__A__EXPR__KIND__AEXPR_NOT_BETWEEN_SYM: return bind_between(binder, syntax);
     default: break;
     }
+    if (!NODE_IS(syntax->lexpr, ROW_EXPR)) bind_note_written_operator(binder, name);
     if (syntax->lexpr == NULL) return bind_prefix(binder, name, bind_expr(binder, syntax->rexpr), syntax->location);
     if (syntax->kind == PG_QUERY__A__EXPR__KIND__AEXPR_OP && NODE_IS(syntax->lexpr, ROW_EXPR))
         return bind_row_operator(binder, name, syntax);

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "scalar/value/added_types.h"
 #include "sql/bind/bind_collation.h"
+#include "sql/bind/bind_user_operator.h"
 #include "sql/bind/immutable.h"
 #include "sql/bind/owned_calls.h"
 #include "sql/bind/variables.h"
@@ -258,8 +259,11 @@ bool bind_routine_call(struct binder *binder, const PgQuery__FuncCall *syntax, b
     bool plain = schema == NULL && !is_call && !syntax->func_variadic &&
                  (syntax->n_args == 0 || !NODE_IS(syntax->args[syntax->n_args - 1], NAMED_ARG_EXPR));
     const char *shown = schema != NULL ? arena_printf(binder->arena, "%s.%s", schema, name) : name;
-    if (!function_resolve_among(&binder->builder->context, shown, plain, functions, count, types, written.count,
-                                &out->resolved)) {
+    struct user_choices choices = bind_user_casts(binder);
+    choices.routines = functions;
+    choices.routine_count = count;
+    choices.without_built_in = !plain;
+    if (!function_resolve_with(&binder->builder->context, shown, choices, types, written.count, &out->resolved)) {
         bind_failed_at(binder, syntax->location);
         return false;
     }
@@ -288,6 +292,25 @@ bool bind_routine_call(struct binder *binder, const PgQuery__FuncCall *syntax, b
         buf_put(txn->names.called, &match.object->oid, sizeof(uint32_t));
     return bind_check_schema_of(binder, match.object, syntax->location) &&
            arrange_arguments(binder, &match, written, out) && describe_routine(binder, &match, out);
+}
+
+bool bind_known_routine(struct binder *binder, uint32_t oid, const uint32_t *types, struct expr_list args,
+                        struct resolved_call *out)
+{
+    const struct relation *object = schema_object(&binder->builder->txn->names, oid);
+    ASSERT(object != NULL && object->routine != NULL);
+    struct function *function = ARENA_NEW(binder->arena, struct function);
+    uint32_t *copies = arena_copy(binder->arena, types, args.count * sizeof *types);
+    *function = (struct function){.name = arena_strdup(binder->arena, object->name),
+                                  .flags = FUNCTION_ROUTINE,
+                                  .result = TYPE_VOID,
+                                  .variant = (int)oid,
+                                  .routine_parameters = copies};
+    struct plan_call call = {.resolved = {function, TYPE_VOID, copies}, .args = args, .argument_count = args.count};
+    if (!describe_routine(binder, &(struct match){object}, &call)) return false;
+    *out = call.resolved;
+    out->function = bind_owned_call(binder, out->function);
+    return true;
 }
 
 struct expr *bind_routine_result(struct binder *binder, const struct plan_call *call)

@@ -4,10 +4,12 @@
 #include "scalar/value/added_types.h"
 #include "sql/bind/bind_additions.h"
 #include "sql/bind/bind_collation.h"
+#include "sql/bind/bind_user_operator.h"
 #include "sql/bind/bind_xmin.h"
 #include "sql/bind/binder_internal.h"
 #include "sql/bind/lsn_as_text.h"
 #include "sql/catalog/txn.h"
+#include "sql/catalog/user_operators.h"
 #include "sql/catalog/user_types.h"
 
 static bool bind_type_modifier(struct binder *binder, const PgQuery__TypeName *name, uint32_t type, int32_t *out)
@@ -177,6 +179,17 @@ static struct expr *type_parameter(struct binder *binder, const struct expr *par
                                      : typed;
 }
 
+/* PostgreSQL would call the cast's function for each element. */
+static bool check_element_cast(struct binder *binder, const struct expr *expr, uint32_t type)
+{
+    const struct relation *cast = type_is_array(expr->type) && type_is_array(type)
+                                      ? bind_find_user_cast(binder, type_element(expr->type), type_element(type))
+                                      : NULL;
+    return cast == NULL || (cast->operation->routine_oid == 0 && cast->operation->built_in == NULL) ||
+           bind_false(binder, expr->location, "0A000", "the %s is not supported for the elements of an array",
+                      operator_signature(&binder->builder->context, cast));
+}
+
 struct expr *bind_coerce(struct binder *binder, struct expr *expr, uint32_t type, int32_t typmod,
                          enum cast_context where)
 {
@@ -186,12 +199,17 @@ struct expr *bind_coerce(struct binder *binder, struct expr *expr, uint32_t type
                           (struct coercion){type, typmod, where == CAST_IMPLICIT});
     if (expr->type == TYPE_UNKNOWN && expr->kind == EXPR_CONSTANT) expr = type_literal(binder, expr, type, typmod);
     else if (expr->type == TYPE_UNKNOWN && expr->kind == EXPR_PARAMETER) expr = type_parameter(binder, expr, type);
+    const struct relation *cast = expr != NULL ? bind_find_user_cast(binder, expr->type, type) : NULL;
+    if (cast != NULL && user_cast_allows(cast, where)) expr = bind_user_cast(binder, cast, expr);
+    else if (expr != NULL && !check_element_cast(binder, expr, type)) return NULL;
     if (expr == NULL || (expr->type == type && (typmod == -1 || typmod == expr->typmod))) return expr;
     return make_cast(binder, expr, type, typmod, where);
 }
 
-static bool can_coerce(const struct expr *expr, uint32_t type, enum cast_context where)
+static bool can_coerce(struct binder *binder, const struct expr *expr, uint32_t type, enum cast_context where)
 {
+    const struct relation *cast = bind_find_user_cast(binder, expr->type, type);
+    if (cast != NULL) return user_cast_allows(cast, where);
     /* Earlier releases gave LSNs as text, also to the columns of CREATE TABLE AS. */
     if (expr->type == TYPE_PG_LSN && type_category(type) == 'S') return true;
     if (type == TYPE_PG_LSN && type_category(expr->type) == 'S') return where != CAST_IMPLICIT;
@@ -206,7 +224,7 @@ struct expr *bind_cast(struct binder *binder, struct expr *expr, uint32_t type, 
     if (type_category(type) == 'N' && expr_is_xmin(expr))
         return bind_unsupported(binder, location,
                                 "xmin as a number, unless a statement compares it with a transaction's id,");
-    if (!can_coerce(expr, type, CAST_EXPLICIT))
+    if (!can_coerce(binder, expr, type, CAST_EXPLICIT))
         return bind_fail(binder, location, "42846", "cannot cast type %s to %s", bind_type_name(binder, expr->type),
                          bind_type_name(binder, type));
     expr = expr->type == type && expr->typmod != typmod ? make_cast(binder, expr, type, typmod, CAST_EXPLICIT)
@@ -219,7 +237,8 @@ struct expr *bind_cast(struct binder *binder, struct expr *expr, uint32_t type, 
 struct expr *bind_assign(struct binder *binder, struct expr *expr, uint32_t type, int32_t typmod, const char *column)
 {
     if (expr == NULL) return NULL;
-    if (can_coerce(expr, type, CAST_ASSIGNMENT)) return bind_coerce(binder, expr, type, typmod, CAST_ASSIGNMENT);
+    if (can_coerce(binder, expr, type, CAST_ASSIGNMENT))
+        return bind_coerce(binder, expr, type, typmod, CAST_ASSIGNMENT);
     bind_error(binder, expr->location, "42804", "column \"%s\" is of type %s but expression is of type %s", column,
                bind_type_name(binder, type), bind_type_name(binder, expr->type));
     sql_error_hint(binder->builder->error, "You will need to rewrite or cast the expression.");
@@ -229,7 +248,7 @@ struct expr *bind_assign(struct binder *binder, struct expr *expr, uint32_t type
 struct expr *bind_require(struct binder *binder, struct expr *expr, uint32_t type, const char *construct)
 {
     if (expr == NULL) return NULL;
-    if (can_coerce(expr, type, CAST_ASSIGNMENT)) return bind_coerce(binder, expr, type, -1, CAST_ASSIGNMENT);
+    if (can_coerce(binder, expr, type, CAST_ASSIGNMENT)) return bind_coerce(binder, expr, type, -1, CAST_ASSIGNMENT);
     return bind_fail(binder, expr->location, "42804", "argument of %s must be type %s, not type %s", construct,
                      bind_type_name(binder, type), bind_type_name(binder, expr->type));
 }
@@ -320,7 +339,7 @@ bool bind_unify(struct binder *binder, const char *construct, struct expr **expr
     }
     *out_typmod = exprs[0]->typmod;
     for (size_t i = 0; i < count; i++) {
-        if (!can_coerce(exprs[i], *out_type, CAST_IMPLICIT))
+        if (!can_coerce(binder, exprs[i], *out_type, CAST_IMPLICIT))
             return bind_false(binder, exprs[i]->location, "42846", "%s could not convert type %s to %s", construct,
                               bind_type_name(binder, types[i]), bind_type_name(binder, *out_type));
         exprs[i] = bind_coerce(binder, exprs[i], *out_type, -1, CAST_IMPLICIT);

@@ -162,6 +162,7 @@ static const char *full_object_name(struct sql_context *context, uint32_t type, 
         if (index != NULL) return qualified(context, object->namespace_oid, index->name);
         object = schema_object(&context->txn->names, oid);
     }
+    if (type == TYPE_REGCONFIG) object = schema_object(&context->txn->names, oid);
     if (object != NULL) return qualified(context, object->namespace_oid, object->name);
     struct sql_context plain = *context;
     plain.hooks = ((const struct qualifying_hooks *)context->hooks)->session_hooks;
@@ -260,7 +261,7 @@ void print_cast_literal(struct printer *printer, const PgQuery__TypeCast *cast)
     if (printer->options.for_reader && literal->val_case == PG_QUERY__A__CONST__VAL_SVAL &&
         known_type(printer, cast->type_name, &type, &typmod)) {
         uint32_t element = type_is_array(type) ? type_element(type) : type;
-        if (element == TYPE_TIMESTAMPTZ || type_is_object_name(element))
+        if (element == TYPE_TIMESTAMPTZ || element == TYPE_REGCONFIG || type_is_object_name(element))
             text = evaluated(printer, literal->sval->sval, type, typmod);
     }
     if (text != NULL) print_string(printer, text);

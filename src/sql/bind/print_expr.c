@@ -6,9 +6,11 @@
  * again, never changes the meaning; which of the two is done only follows PostgreSQL's text. */
 #include "scalar/func/registry.h"
 #include "sql/bind/bind_extension.h"
+#include "sql/bind/bind_user_operator.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/txn.h"
+#include "sql/catalog/user_operators.h"
 
 #define KIND(name) PG_QUERY__A__EXPR__KIND__AEXPR_##name
 
@@ -46,10 +48,17 @@ static const struct coercion *coercion_of(const struct note *note, int use)
 
 static void print_use(struct printer *printer, const PgQuery__Node *node, int use)
 {
+    ASSERT(node != NULL);
     const struct note *note = printer_note(printer, node);
     const struct coercion *coercion = coercion_of(note, use);
     if (coercion != NULL && is_literal(node)) {
         print_literal(printer, node->a_const, coercion->type, coercion->type == TYPE_INTERVAL ? coercion->typmod : -1);
+    } else if (coercion != NULL && note->routine != NULL && note->routine->kind == OBJECT_CAST &&
+               note->routine->operation->result == coercion->type) {
+        const char *end = print_user_cast(printer, note->routine);
+        print_node(printer, node);
+        buf_printf(&printer->out, "%s::", end);
+        print_type(printer, coercion->type, -1);
     } else if (coercion != NULL && coercion->implicit && coercion->type != note->type && use != USE_BARE &&
                coercion->type != TYPE_RECORD) {
         print_text(printer, "(");
@@ -106,6 +115,7 @@ static void separate_connective(struct printer *printer, bool is_and)
 
 static bool needs_parentheses(const PgQuery__Node *node, enum place place)
 {
+    ASSERT(node != NULL);
     bool in_connective = place == IN_NOT || place == IN_AND || place == IN_OR;
     switch (node->node_case) {
     case PG_QUERY__NODE__NODE_A_CONST:

@@ -41,7 +41,8 @@ extern const struct function session_functions[], privilege_functions[], partiti
     default_search_functions[], trigram_functions[], model_functions[], branch_functions[], large_object_functions[],
     extension_script_functions[], key_read_functions[], topic_functions[];
 extern const struct function id_functions[], event_trigger_functions[];
-extern const struct function oversight_functions[], verifier_functions[], cursor_row_functions[];
+extern const struct function oversight_functions[], verifier_functions[], cursor_row_functions[],
+    token_type_functions[];
 extern const struct function job_functions[]; /* of sql/schedule */
 
 /* The additions of those folders. */
@@ -138,6 +139,7 @@ static const struct function *tables[] = {
     job_functions,
     verifier_functions,
     cursor_row_functions,
+    token_type_functions,
 };
 
 static const struct extension extensions[] = {

@@ -12,6 +12,7 @@
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/object.h"
 #include "sql/catalog/statistics_objects.h"
+#include "sql/catalog/user_operators.h"
 
 typedef const struct relation *object_pointer;
 
@@ -126,6 +127,15 @@ static void add_routines(struct buf *out, const struct relation *object)
     }
 }
 
+static void add_operation(struct buf *out, const struct user_operator *operation)
+{
+    add(out, link_of_name(LINK_ROUTINE, 0, ""));
+    add_id(out, LINK_USES, operation->routine_oid);
+    add_id(out, LINK_USES, type_object(operation->left));
+    add_id(out, LINK_USES, type_object(operation->right));
+    add_id(out, LINK_USES, type_object(operation->result));
+}
+
 static int by_number(const void *a, const void *b)
 {
     return (*(const uint32_t *)a > *(const uint32_t *)b) - (*(const uint32_t *)a < *(const uint32_t *)b);
@@ -134,7 +144,9 @@ static int by_number(const void *a, const void *b)
 void links_of_object(const struct relation *object, struct buf *out)
 {
     ASSERT(out->n == 0);
-    add(out, link_of_name(object->routine != NULL ? LINK_ROUTINE : LINK_NAME, object->namespace_oid, object->name));
+    if (object_is_operation(object)) add_operation(out, object->operation);
+    else
+        add(out, link_of_name(object->routine != NULL ? LINK_ROUTINE : LINK_NAME, object->namespace_oid, object->name));
     add(out, link_of_id(LINK_NAMESPACE, object->namespace_oid));
     add_id(out, LINK_STORAGE, object->storage_id);
     add_id(out, LINK_USES, object->part_of);

@@ -19,6 +19,7 @@
 #include "base/mem.h"
 #include "data/data.h"
 #include "data/txn/compatible.h"
+#include "scalar/search/configurations.h"
 #include "sql/catalog/event_trigger.h"
 #include "sql/catalog/extensions.h"
 #include "sql/catalog/inheritance.h"
@@ -30,6 +31,7 @@
 #include "sql/catalog/row_security.h"
 #include "sql/catalog/statistics_objects.h"
 #include "sql/catalog/table_group.h"
+#include "sql/catalog/user_operators.h"
 
 /* The first two formats have the same fields. The second says that the object's SQL is resolved. The third adds the fields
  * of transfer_extension, and is written only for an object that needs them. Optional sections may follow those. */
@@ -542,6 +544,31 @@ static void transfer_event_trigger(struct transfer *transfer, struct relation *o
     }
 }
 
+static void transfer_operation(struct transfer *transfer, struct relation *object)
+{
+    if (transfer->out == NULL) object->operation = ARENA_NEW(transfer->arena, struct user_operator);
+    NUMBER(object->operation->left);
+    NUMBER(object->operation->right);
+    NUMBER(object->operation->result);
+    NUMBER(object->operation->routine_oid);
+    TEXT(object->operation->built_in);
+    NUMBER(object->operation->reach);
+    transfer->in.failed |= !object_is_operation(object);
+}
+
+static bool is_search_configuration(const struct relation *object)
+{
+    return object->kind == OBJECT_SEARCH_CONFIGURATION;
+}
+
+static void transfer_mapping(struct transfer *transfer, struct relation *object)
+{
+    if (transfer->out == NULL) object->mapping = ARENA_NEW(transfer->arena, struct token_mapping);
+    for (size_t type = 1; type < TOKEN_TYPES; type++)
+        for (size_t i = 0; i < MAPPED_DICTIONARIES_MAX; i++) NUMBER(object->mapping->dictionaries[type][i]);
+    transfer->in.failed |= !is_search_configuration(object);
+}
+
 static bool has_limited_members(const struct relation *object)
 {
     for (size_t i = 0; object->published != NULL && i < object->published->member_count; i++)
@@ -870,6 +897,8 @@ static const struct section {
     {'I', has_inheritance, transfer_inheritance},
     {'Y', has_statistics, transfer_statistics},
     {'W', is_part_of_type, transfer_part_of},
+    {'A', object_is_operation, transfer_operation},
+    {'m', is_search_configuration, transfer_mapping},
     {'e', is_extension_member, transfer_membership},
     {'E', is_sql_extension, transfer_sql_extension},
 };
@@ -999,6 +1028,9 @@ void object_unmark_resolved(struct buf *encoded)
 static bool is_whole(const struct relation *object)
 {
     if (is_event_trigger(object) && (object->event_trigger == NULL || object->depends_on_count != 1)) return false;
+    if ((object_is_operation(object) && object->operation == NULL) ||
+        (is_search_configuration(object) && object->mapping == NULL))
+        return false;
     return object->name != NULL && (!is_routine(object) || object->routine != NULL) &&
            (!is_policy(object) || object->policy != NULL) && (!is_publication(object) || object->published != NULL);
 }

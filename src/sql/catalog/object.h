@@ -58,7 +58,9 @@ struct relation *object_decode(struct bytes stored); /* NULL if it is corrupt, o
 
 static inline bool object_is_relation(const struct relation *object)
 {
-    if (object->kind == OBJECT_RANGE) return false;
+    if (object->kind == OBJECT_RANGE || object->kind == OBJECT_OPERATOR || object->kind == OBJECT_CAST ||
+        object->kind == OBJECT_SEARCH_CONFIGURATION)
+        return false;
     return object->kind != OBJECT_NAMESPACE && object->kind != OBJECT_ENUM && object->kind != OBJECT_COLLATION &&
            object->kind != OBJECT_DOMAIN && object->kind != OBJECT_EXTENSION && object->kind != OBJECT_ROUTINE &&
            object->kind != OBJECT_POLICY && object->kind != OBJECT_PUBLICATION && object->kind != OBJECT_EVENT_TRIGGER;

@@ -53,7 +53,10 @@ enum object_kind {
     OBJECT_PUBLICATION = 'U',   /* publication.h */
     OBJECT_LARGE = 'B',         /* storage/large_objects.h; it is in no view */
     OBJECT_EVENT_TRIGGER = 'V', /* event_trigger.h */
-    OBJECT_VIRTUAL = 'x',       /* a relation whose rows a function computes: pg_catalog and the like */
+    OBJECT_OPERATOR = 'O',      /* user_operators.h */
+    OBJECT_CAST = 'C',          /* likewise */
+    OBJECT_SEARCH_CONFIGURATION = 'T',
+    OBJECT_VIRTUAL = 'x', /* a relation whose rows a function computes: pg_catalog and the like */
 };
 
 struct column {
@@ -376,7 +379,11 @@ struct relation {
     struct routine *routine;  /* of OBJECT_ROUTINE; see routine.h */
     struct trigger *triggers; /* ordered by name */
     size_t trigger_count;
-    struct event_trigger *event_trigger; /* of OBJECT_EVENT_TRIGGER */
+    union {                                  /* by `kind` */
+        struct event_trigger *event_trigger; /* of OBJECT_EVENT_TRIGGER */
+        struct user_operator *operation;     /* of OBJECT_OPERATOR and OBJECT_CAST */
+        struct token_mapping *mapping;       /* of OBJECT_SEARCH_CONFIGURATION (scalar/search/configurations.h) */
+    };
 
     /* Of a virtual relation: adds all its rows. The arena lives until the scan ends.
      * NULL if it has view_sql, or can't be read. */
@@ -407,6 +414,7 @@ struct sql_names {
 /* By search_path if namespace_name is NULL. Tables, views, sequences and virtual relations; NULL if there is none. */
 const struct relation *schema_find_relation(struct sql_names *names, const char *namespace_name, const char *name);
 const struct relation *schema_find_collation(struct sql_names *names, uint32_t namespace_oid, const char *name);
+const struct relation *schema_find_configuration(struct sql_names *names, const char *namespace_name, const char *name);
 const struct relation *schema_find_extension(struct sql_names *names, const char *name);
 /* An enum or a domain. */
 const struct relation *schema_find_enum(struct sql_names *names, const char *namespace_name, const char *name);

@@ -357,6 +357,9 @@ static bool normalise_configuration(const struct setting_definition *definition,
     struct value value;
     bool ok = value_from_text(&context, TYPE_REGCONFIG, -1, bytes_str(given), &value);
     if (ok) snprintf(out, NORMAL_BYTES, "pg_catalog.%s", value_describe(&context, TYPE_REGCONFIG, value));
+    /* There is no schema here to look into, so a user's configuration is checked when it is used. */
+    if (!ok && strchr(given, '.') != NULL && strncmp(given, "pg_catalog.", strlen("pg_catalog.")) != 0)
+        ok = snprintf(out, NORMAL_BYTES, "%s", given) < NORMAL_BYTES;
     arena_deinit(&arena);
     return ok || invalid_value(definition, given, err);
 }

@@ -5,6 +5,7 @@
 #include "sql/catalog/routine.h"
 #include "sql/catalog/shared_tree.h"
 #include "sql/catalog/txn.h"
+#include "sql/catalog/user_operators.h"
 
 enum { SEARCH_PATH_MAX = 64, LOOKUPS_MAX = 64 };
 
@@ -66,7 +67,7 @@ const struct relation *schema_view_find(const struct schema_view *view, uint32_t
 {
     uint32_t link = link_of_name(LINK_NAME, namespace_oid, name), after = 0;
     for (const struct relation *object; (object = next_linked(view, link, &after)) != NULL;)
-        if (object->namespace_oid == namespace_oid && object->kind != OBJECT_ROUTINE &&
+        if (object->namespace_oid == namespace_oid && object->kind != OBJECT_ROUTINE && !object_is_operation(object) &&
             (strcmp(object->name, name) == 0 || index_named(object, name) != NULL))
             return object;
     return NULL;
@@ -312,7 +313,8 @@ static const struct relation *find(struct sql_names *names, const char *namespac
     else count = schema_search_path(names, true, path, ARRAY_COUNT(path));
     for (size_t i = 0; i < count && path[i] != 0; i++) {
         const struct relation *object = find_in(names, path[i], name);
-        if (object != NULL && object->kind == OBJECT_COLLATION) object = NULL;
+        if (object != NULL && (object->kind == OBJECT_COLLATION || object->kind == OBJECT_SEARCH_CONFIGURATION))
+            object = NULL;
         if (object != NULL &&
             (object->kind == OBJECT_ENUM || object->kind == OBJECT_DOMAIN || object->kind == OBJECT_RANGE) == type)
             return object;
@@ -338,6 +340,31 @@ const struct relation *schema_find_collation(struct sql_names *names, uint32_t n
     names->shadowable = true; /* no guard covers it */
     const struct relation *object = look_up(names, namespace_oid, name);
     return object != NULL && object->kind == OBJECT_COLLATION ? object : NULL;
+}
+
+const struct relation *schema_find_configuration(struct sql_names *names, const char *namespace_name, const char *name)
+{
+    uint32_t path[SEARCH_PATH_MAX];
+    size_t count = 1;
+    if (namespace_name != NULL && *namespace_name != 0) path[0] = schema_find_namespace(names, namespace_name);
+    else count = schema_search_path(names, false, path, ARRAY_COUNT(path));
+    names->shadowable = true; /* no guard covers it */
+    for (size_t i = 0; i < count; i++) {
+        const struct relation *object = look_up(names, path[i], name);
+        if (object != NULL && object->kind == OBJECT_SEARCH_CONFIGURATION) return object;
+    }
+    return NULL;
+}
+
+/* They all have the link of a routine with no name, so a statement records one look-up for all its operators. */
+const struct relation *schema_next_operation(struct sql_names *names, uint32_t *after_oid)
+{
+    const struct relation *object;
+    if (*after_oid == 0 && names->lookups != NULL && !names->lookups->incomplete)
+        note_lookup(names->lookups, (struct lookup){.routines = routines_hash(names->view, 0, "")}, "");
+    do object = next_linked(names->view, link_of_name(LINK_ROUTINE, 0, ""), after_oid);
+    while (object != NULL && !object_is_operation(object));
+    return object;
 }
 
 const struct relation *schema_find_extension(struct sql_names *names, const char *name)

@@ -16,6 +16,7 @@
 #include "sql/ddl/grants.h"
 #include "sql/ddl/large_object_ddl.h"
 #include "sql/ddl/lock_levels.h"
+#include "sql/ddl/operator_ddl.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/policy.h"
 #include "sql/ddl/prove.h"
@@ -142,6 +143,9 @@ const char *ddl_kind_name(enum object_kind kind)
     case OBJECT_ROUTINE: return "function";
     case OBJECT_EXTENSION: return "extension";
     case OBJECT_EVENT_TRIGGER: return "event trigger";
+    case OBJECT_OPERATOR: return "operator";
+    case OBJECT_CAST: return "cast";
+    case OBJECT_SEARCH_CONFIGURATION: return "text search configuration";
     case OBJECT_LARGE: return "large object";
     default: return "table";
     }
@@ -482,7 +486,7 @@ static const char *unsupported_statement(struct ddl *ddl, const PgQuery__Node *n
         {PG_QUERY__NODE__NODE_RULE_STMT, "CREATE RULE"},
         {PG_QUERY__NODE__NODE_CREATE_OP_CLASS_STMT, "CREATE OPERATOR CLASS"},
         {PG_QUERY__NODE__NODE_SEC_LABEL_STMT, "SECURITY LABEL"},
-        {PG_QUERY__NODE__NODE_DEFINE_STMT, "creating an operator, a base type or an object of text search"},
+        {PG_QUERY__NODE__NODE_DEFINE_STMT, "creating a base type, or a dictionary, parser or template of text search"},
     };
     for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
         if (names[i].node != node->node_case) continue;
@@ -512,15 +516,12 @@ static const char *tag_of_idle_drop(const PgQuery__Node *node)
     case OBJECT_TYPE(FDW): return "DROP FOREIGN DATA WRAPPER";
     case OBJECT_TYPE(FOREIGN_SERVER): return "DROP SERVER";
     case OBJECT_TYPE(FOREIGN_TABLE): return "DROP FOREIGN TABLE";
-    case OBJECT_TYPE(CAST): return "DROP CAST";
-    case OBJECT_TYPE(OPERATOR): return "DROP OPERATOR";
     case OBJECT_TYPE(OPCLASS): return "DROP OPERATOR CLASS";
     case OBJECT_TYPE(OPFAMILY): return "DROP OPERATOR FAMILY";
     case OBJECT_TYPE(CONVERSION): return "DROP CONVERSION";
     case OBJECT_TYPE(TSPARSER): return "DROP TEXT SEARCH PARSER";
     case OBJECT_TYPE(TSTEMPLATE): return "DROP TEXT SEARCH TEMPLATE";
     case OBJECT_TYPE(TSDICTIONARY): return "DROP TEXT SEARCH DICTIONARY";
-    case OBJECT_TYPE(TSCONFIGURATION): return "DROP TEXT SEARCH CONFIGURATION";
     default: return NULL;
     }
 }
@@ -533,6 +534,7 @@ static const char *tag_of(struct ddl *ddl, const PgQuery__Node *node)
     if (publication_statement_tag(node) != NULL) return publication_statement_tag(node);
     if (subscription_statement_tag(node) != NULL) return subscription_statement_tag(node);
     if (event_trigger_statement_tag(node) != NULL) return event_trigger_statement_tag(node);
+    if (operator_statement_tag(ddl, node) != NULL) return operator_statement_tag(ddl, node);
     if (policy_statement_tag(node) != NULL) return policy_statement_tag(node);
     if (routine_statement_tag(ddl, node) != NULL) return routine_statement_tag(ddl, node);
     if (statistics_statement_tag(node) != NULL) return statistics_statement_tag(node);
@@ -610,6 +612,7 @@ static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
         return ddl_check_administrator(ddl) && publication_statement_run(ddl, node);
     if (subscription_statement_tag(node) != NULL) return subscription_statement_run(ddl, node);
     if (event_trigger_statement_tag(node) != NULL) return event_trigger_statement_run(ddl, node);
+    if (operator_statement_tag(ddl, node) != NULL) return operator_statement_run(ddl, node);
     if (policy_statement_tag(node) != NULL) return policy_statement_run(ddl, node);
     if (routine_statement_tag(ddl, node) != NULL) return routine_statement_run(ddl, node);
     if (statistics_statement_tag(node) != NULL) return statistics_statement_run(ddl, node);

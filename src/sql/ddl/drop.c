@@ -7,6 +7,7 @@
 #include "sql/catalog/extensions.h"
 #include "sql/catalog/grant_changes.h"
 #include "sql/catalog/locks/relation_locks.h"
+#include "sql/catalog/user_operators.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/extension.h"
 #include "sql/ddl/index_method.h"
@@ -32,6 +33,9 @@ static const char *describe(struct ddl *ddl, const struct relation *object)
 {
     if (object->routine != NULL)
         return arena_printf(ddl->arena, "function %s", routine_signature(&ddl->txn->context, object));
+    if (object_is_operation(object))
+        return arena_printf(ddl->arena, "%s%s", object->kind == OBJECT_CAST ? "" : "operator ",
+                            operator_signature(&ddl->txn->context, object));
     return arena_printf(ddl->arena, "%s %s", ddl_kind_name(relation_shown_kind(object)), object->name);
 }
 

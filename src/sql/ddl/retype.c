@@ -77,8 +77,10 @@ static bool bind_conversion(struct ddl *ddl, const struct relation *old, const s
     struct row_expression_options options = {old, "transform expressions", column->type, column->typmod, column->name};
     const char *itself = ddl_qualified(ddl, "t", column->name) + strlen("t.");
     expression_pointer checked;
-    if (using != NULL ? !row_expression_bind(ddl->txn, using, &options, ddl->arena, out, ddl->err)
-                      : !row_expression_parse(ddl->txn, itself, &options, ddl->arena, out, ddl->err)) {
+    PgQuery__Node *plain = NULL; /* it is bound as the user's own text, and so may use a user's cast */
+    if (using == NULL && !sql_parse_expression(itself, ddl->arena, &plain, ddl->err)) return false;
+    if (!row_expression_bind(ddl->txn, using != NULL ? using : plain, &options, ddl->arena, out, ddl->err)) {
+        if (using == NULL) ddl->err->position = 0;
         if (using != NULL || strcmp(ddl->err->sqlstate, "42804") != 0) return false;
         struct sql_context context = sql_txn_local_context(ddl->txn, ddl->arena, ddl->err);
         sql_error_set(ddl->err, "42804", "column \"%s\" cannot be cast automatically to type %s", column->name,

@@ -3,8 +3,10 @@
 #include "sql/ddl/routine.h"
 
 #include "sql/catalog/privileges.h"
+#include "sql/catalog/user_operators.h"
 #include "sql/ddl/extension.h"
 #include "sql/ddl/grant_warnings.h"
+#include "sql/ddl/operator_ddl.h"
 #include "sql/ddl/owners.h"
 
 static const char *word_of(PgQuery__ObjectType type)
@@ -314,6 +316,8 @@ bool drop_routine_users(struct ddl *ddl, const struct relation *object, uint32_t
     bool needs = false;
     if (user == NULL || (user->routine != NULL && !routine_needs(ddl, user->routine, object, &needs)))
         return user == NULL;
+    if (object_is_operation(user)) needs = operator_needs(user->operation, object);
+    if (user->kind == OBJECT_SEARCH_CONFIGURATION) needs = search_configuration_needs(user, object);
     if (needs)
         return may_cascade(ddl, ddl_describe(ddl, object), ddl_describe(ddl, user), user_oid) &&
                drop_object(ddl, user_oid);

@@ -17,6 +17,7 @@
 #include "sql/catalog/extensions.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/statistics_objects.h"
+#include "sql/catalog/user_operators.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/extension.h"
 #include "sql/ddl/routine.h"
@@ -89,7 +90,7 @@ static const PgQuery__TypeCast *typed_constant(ProtobufCMessage *message)
     return message->descriptor == &pg_query__type_cast__descriptor && is_text_constant(cast->arg) ? cast : NULL;
 }
 
-/* The names in a constant of type regclass, regtype or regnamespace, or of an array of them. */
+/* The names in a constant of type regclass, regtype, regnamespace or regconfig, or of an array of them. */
 struct object_names {
     uint32_t type; /* TYPE_NONE: the message is no such constant */
     char **text;
@@ -103,7 +104,10 @@ static struct object_names object_names_in(struct ddl *ddl, ProtobufCMessage *me
     const PgQuery__TypeCast *cast = typed_constant(message);
     uint32_t type = cast != NULL ? type_by_name(string_of(cast->type_name->names[cast->type_name->n_names - 1]))
                                  : TYPE_NONE;
-    if (type != TYPE_REGCLASS && type != TYPE_REGTYPE && type != TYPE_REGNAMESPACE) return (struct object_names){0};
+    if (type != TYPE_REGCLASS && type != TYPE_REGTYPE && type != TYPE_REGNAMESPACE && type != TYPE_REGCONFIG)
+        return (struct object_names){0};
+    if (type == TYPE_REGCONFIG && strchr(cast->arg->a_const->sval->sval, '.') == NULL)
+        return (struct object_names){0}; /* built in */
     struct object_names names = {type, &cast->arg->a_const->sval->sval, value_null(), .count = 1};
     struct sql_error ignored;
     if (cast->type_name->n_array_bounds != 0) {
@@ -201,6 +205,12 @@ static PgQuery__FuncCall *qualified_call(ProtobufCMessage *message)
     return message->descriptor == &pg_query__func_call__descriptor && call->n_funcname == 2 ? call : NULL;
 }
 
+static const PgQuery__AExpr *qualified_operator(ProtobufCMessage *message)
+{
+    const PgQuery__AExpr *operation = (PgQuery__AExpr *)message;
+    return message->descriptor == &pg_query__a__expr__descriptor && operation->n_name == 2 ? operation : NULL;
+}
+
 /* Keeps others from renaming or dropping the enums and sequences that new text names, until they can see that text. */
 static void lock_named(struct rewrite *rewrite, ProtobufCMessage *message)
 {
@@ -226,6 +236,12 @@ static void lock_named(struct rewrite *rewrite, ProtobufCMessage *message)
                                                                                  string_of(call->funcname[0]),
                                                                                  string_of(call->funcname[1]), &count);
     for (size_t i = 0; !rewrite->failed && i < count; i++)
+        rewrite->failed = !catalog_lock(ddl->txn, routines[i], DATA_SHARE, ddl->err);
+    const PgQuery__AExpr *operation = qualified_operator(message);
+    if (operation != NULL)
+        routines = schema_find_operators(&ddl->txn->names, ddl->arena, string_of(operation->name[0]),
+                                         string_of(operation->name[1]), &count);
+    for (size_t i = 0; operation != NULL && !rewrite->failed && i < count; i++)
         rewrite->failed = !catalog_lock(ddl->txn, routines[i], DATA_SHARE, ddl->err);
     const struct extension *extension;
     for (size_t i = 0; !rewrite->failed && (extension = extension_at(i)) != NULL; i++)
@@ -421,6 +437,7 @@ static void find_any_object(struct rewrite *rewrite, ProtobufCMessage *message)
         rewrite->changed |= is_of_users_schema(type->names, type->n_names);
     if (message->descriptor == &pg_query__collate_clause__descriptor)
         rewrite->changed |= is_of_users_schema(collate->collname, collate->n_collname);
+    rewrite->changed |= qualified_operator(message) != NULL;
     if (call != NULL) rewrite->changed |= is_of_users_schema(call->funcname, call->n_funcname);
     for (size_t i = 0; (extension = extension_at(i)) != NULL; i++)
         rewrite->changed |= is_member_of(member_name_in(message), extension->name);
@@ -561,7 +578,8 @@ static bool text_calls(struct ddl *ddl, const struct relation *owner, const char
         const struct relation *other = ddl_object(ddl, BUF_ITEMS(called, uint32_t)[i]);
         if (other->oid == routine->oid) calls = true;
         else if (out_namesake != NULL)
-            *out_namesake |= other->namespace_oid == routine->namespace_oid && strcmp(other->name, routine->name) == 0;
+            *out_namesake |= other->routine != NULL && other->namespace_oid == routine->namespace_oid &&
+                             strcmp(other->name, routine->name) == 0;
     }
     buf_deinit(&called);
     return calls;
@@ -569,8 +587,9 @@ static bool text_calls(struct ddl *ddl, const struct relation *owner, const char
 
 bool text_names_object(struct ddl *ddl, const char *text, const struct relation *object, bool *out)
 {
-    *out = object->routine != NULL && text_calls(ddl, ddl->examined, text, object, NULL);
-    if (object->routine != NULL || object->sql_extension != NULL) return true;
+    bool is_called = object->routine != NULL || object->kind == OBJECT_OPERATOR;
+    *out = is_called && text_calls(ddl, ddl->examined, text, object, NULL);
+    if (is_called || object->kind == OBJECT_CAST || object->sql_extension != NULL) return true;
     bool is_extension = object->kind == OBJECT_EXTENSION;
     if (object->kind == OBJECT_NAMESPACE || text == NULL || (!is_extension && !may_spell(ddl, text, object->name)))
         return true;

@@ -22,13 +22,19 @@ static bool needs_schema(uint32_t type)
     }
 }
 
+static bool may_be_users_configuration(const struct expr *expr)
+{
+    return expr->type == TYPE_REGCONFIG &&
+           (expr->kind != EXPR_CONSTANT || (!expr->value.null && expr->value.i >= OID_FIRST_USER));
+}
+
 static bool call_is_shippable(const struct function *function, uint32_t result_type, struct expr *const *args,
                               size_t count)
 {
     if (function != NULL && function->comparison != COMPARE_NONE) return true;
     if (function != NULL && (function->flags & (FUNCTION_SESSION | FUNCTION_VOLATILE)) != 0) return false;
     for (size_t i = 0; i < count; i++)
-        if (needs_schema(args[i]->type)) return false;
+        if (needs_schema(args[i]->type) || may_be_users_configuration(args[i])) return false;
     return !needs_schema(result_type);
 }
 

@@ -42,6 +42,12 @@ static bool hook_has_extension(struct sql_context *context, const char *name)
     return schema_find_extension(&context->txn->names, name) != NULL;
 }
 
+static const struct token_mapping *hook_find_mapping(struct sql_context *context, uint32_t oid)
+{
+    const struct relation *object = schema_object(&context->txn->names, oid);
+    return object != NULL && object->kind == OBJECT_SEARCH_CONFIGURATION ? object->mapping : NULL;
+}
+
 const struct sql_hooks session_hooks = {
     .keep_going = sql_txn_keep_going,
     .random = sql_txn_random,
@@ -53,6 +59,7 @@ const struct sql_hooks session_hooks = {
     .find_row_type = user_find_row_type,
     .to_domain = user_to_domain,
     .has_extension = hook_has_extension,
+    .find_mapping = hook_find_mapping,
 };
 
 /* ---- queries inside other statements ---- */

@@ -6,6 +6,7 @@
 #include "scalar/value/added_types.h"
 #include "scalar/value/range.h"
 #include "sql/catalog/txn.h"
+#include "sql/catalog/user_operators.h"
 #include "sql/system/lookup.h"
 #include "sql/system/routine_catalogs.h"
 
@@ -206,8 +207,47 @@ bool pg_proc_rows(struct system_scan *scan)
     return !scan->failed;
 }
 
+static uint32_t function_oid_of(struct system_scan *scan, const struct user_operator *operation)
+{
+    struct resolved_call call;
+    return operation->built_in != NULL && operator_built_in(&scan->context, operation, &call)
+               ? built_in_oid(call.function)
+               : operation->routine_oid;
+}
+
+static void add_user_operator(struct system_scan *scan, const struct relation *object)
+{
+    const struct user_operator *operation = object->operation;
+    row_begin(scan);
+    row_int(scan, "oid", object->oid);
+    row_text(scan, "oprname", object->name);
+    row_int(scan, "oprnamespace", object->namespace_oid);
+    row_int(scan, "oprowner", relation_owner_oid(scan, object));
+    row_char(scan, "oprkind", operation->left != TYPE_NONE ? 'b' : 'l');
+    row_int(scan, "oprleft", operation->left);
+    row_int(scan, "oprright", operation->right);
+    row_int(scan, "oprresult", operation->result);
+    row_int(scan, "oprcode", function_oid_of(scan, operation));
+    row_end(scan);
+}
+
+static void add_user_cast(struct system_scan *scan, const struct relation *object)
+{
+    uint32_t function_oid = function_oid_of(scan, object->operation);
+    row_begin(scan);
+    row_int(scan, "oid", object->oid);
+    row_int(scan, "castsource", object->operation->right);
+    row_int(scan, "casttarget", object->operation->result);
+    row_int(scan, "castfunc", function_oid);
+    row_char(scan, "castcontext", (int)object->operation->reach);
+    row_char(scan, "castmethod", function_oid != 0 ? 'f' : 'i');
+    row_end(scan);
+}
+
 bool pg_operator_rows(struct system_scan *scan)
 {
+    for (size_t i = 0; i < scan->object_count; i++)
+        if (scan->objects[i]->kind == OBJECT_OPERATOR) add_user_operator(scan, scan->objects[i]);
     const struct function *function;
     for (size_t number = 0; (function = function_at(number)) != NULL; number++) {
         if (function->kind != FUNCTION_OPERATOR || function_namespace(scan, function) == 0) continue;
@@ -258,6 +298,8 @@ bool pg_cast_rows(struct system_scan *scan)
 {
     const struct type_info *from, *to;
     int64_t oid = OID_FIRST_CAST;
+    for (size_t i = 0; i < scan->object_count; i++)
+        if (scan->objects[i]->kind == OBJECT_CAST) add_user_cast(scan, scan->objects[i]);
     for (size_t i = 0; (from = type_info_at(i)) != NULL; i++) {
         for (size_t j = 0; (to = type_info_at(j)) != NULL; j++) {
             enum cast_method method = cast_method_of(from->oid, to->oid);

@@ -439,10 +439,6 @@ static struct column pg_stats_ext_exprs_columns[] = {
     C(17, elem_count_histogram, FLOAT4_ARRAY)};
 EMPTY(12267, pg_stats_ext_exprs, pg_stats_ext_exprs_columns);
 
-static struct column pg_ts_config_map_columns[] = {
-    C(1, mapcfg, OID), C(2, maptokentype, INT4), C(3, mapseqno, INT4), C(4, mapdict, OID)};
-REFUSED(3603, pg_ts_config_map, pg_ts_config_map_columns);
-
 static struct column pg_user_mapping_columns[] = {
     C(1, oid, OID), C(2, umuser, OID), C(3, umserver, OID), C(4, umoptions, TEXT_ARRAY)};
 EMPTY(1418, pg_user_mapping, pg_user_mapping_columns);
@@ -470,7 +466,7 @@ const struct relation *const catalog_views[] = {
     &view_pg_statio_all_tables, &view_pg_statio_sys_indexes, &view_pg_statio_sys_sequences, &view_pg_statio_sys_tables,
     &view_pg_statio_user_indexes, &view_pg_statio_user_sequences, &view_pg_statio_user_tables, &view_pg_statistic,
     &view_pg_statistic_ext_data, &view_pg_stats, &view_pg_stats_ext, &view_pg_stats_ext_exprs,
-    &view_pg_ts_config_map, &view_pg_user_mapping,
+    &view_pg_user_mapping,
     &view_pg_user_mappings};
 const size_t catalog_view_count = ARRAY_COUNT(catalog_views);
 /* clang-format on */

@@ -179,6 +179,19 @@ static void add_rule_dependencies(struct system_scan *scan, const struct relatio
     }
 }
 
+static void add_operation_dependencies(struct system_scan *scan, const struct relation *object)
+{
+    const struct user_operator *operation = object->operation;
+    const uint32_t types[] = {
+        operation->left, operation->right != operation->left ? operation->right : TYPE_NONE,
+        operation->result != operation->left && operation->result != operation->right ? operation->result : TYPE_NONE};
+    if (operation->routine_oid != 0)
+        add_dependency(scan, address_of(object), (struct address){OID_PG_PROC, operation->routine_oid, 0}, 'n');
+    for (size_t i = 0; i < ARRAY_COUNT(types); i++)
+        if (types[i] >= TYPE_CITEXT)
+            add_dependency(scan, address_of(object), (struct address){OID_PG_TYPE, types[i], 0}, 'n');
+}
+
 bool pg_depend_rows(struct system_scan *scan)
 {
     uint32_t next_default = OID_FIRST_DEFAULT;
@@ -209,6 +222,13 @@ bool pg_depend_rows(struct system_scan *scan)
             continue;
         if (object->kind == OBJECT_EVENT_TRIGGER) {
             add_dependency(scan, address_of(object), (struct address){OID_PG_PROC, object->depends_on[0], 0}, 'n');
+            continue;
+        }
+        if (object_is_operation(object) || object->kind == OBJECT_SEARCH_CONFIGURATION) {
+            if (object->kind != OBJECT_CAST)
+                add_dependency(scan, address_of(object), (struct address){OID_PG_NAMESPACE, object->namespace_oid, 0},
+                               'n');
+            if (object_is_operation(object)) add_operation_dependencies(scan, object);
             continue;
         }
         add_routine_dependencies(scan, object);

@@ -6,6 +6,7 @@
 #include "sql/catalog/extension_files.h"
 #include "sql/catalog/extensions.h"
 #include "sql/catalog/txn.h"
+#include "sql/system/addresses.h"
 #include "sql/system/collation_catalogs.h"
 #include "sql/system/system_internal.h"
 
@@ -194,6 +195,9 @@ static void add_stored_dependent(struct system_scan *scan, const struct relation
     switch (object->kind) {
     case OBJECT_NAMESPACE: add_dependent(scan, of, OID_PG_NAMESPACE, object->oid); break;
     case OBJECT_EVENT_TRIGGER: add_dependent(scan, of, OID_PG_EVENT_TRIGGER, object->oid); break;
+    case OBJECT_OPERATOR:
+    case OBJECT_CAST:
+    case OBJECT_SEARCH_CONFIGURATION: add_dependent(scan, of, address_of(object).catalog, object->oid); break;
     case OBJECT_ROUTINE: add_dependent(scan, of, OID_PG_PROC, object->oid); break;
     case OBJECT_COLLATION: add_dependent(scan, of, OID_PG_COLLATION, object->oid); break;
     case OBJECT_ENUM:

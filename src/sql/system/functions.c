@@ -336,12 +336,6 @@ static bool database_encoding(struct call *call, const struct value *args, struc
     return give_text(out, "UTF8");
 }
 
-/* The variant is the answer. Every operator is visible, and no node is in recovery. */
-static bool constant_answer(struct call *call, const struct value *args, struct value *out)
-{
-    return give(out, value_int(call->function->variant));
-}
-
 /* Looks up a kind of object that Cairn does not have, such as a trigger; PostgreSQL too gives NULL for an unknown oid. */
 static bool no_such_object(struct call *call, const struct value *args, struct value *out)
 {
@@ -431,6 +425,14 @@ static bool collation_is_visible(struct call *call, const struct value *args, st
                                 collation_find(names, NULL, object->name) == object->oid));
 }
 
+/* `variant` is the kind of object. */
+static bool own_is_visible(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *object = schema_object(&call->context->txn->names, oid_of(args[0]));
+    return give(out, value_bool(object == NULL || (int)object->kind != call->function->variant ||
+                                user_object_is_visible(call->context, object)));
+}
+
 /* For the kinds of object that are all in pg_catalog. */
 static bool built_in_is_visible(struct call *call, const struct value *args, struct value *out)
 {
@@ -489,8 +491,8 @@ const struct function system_functions[] = {
     SQL_FUNCTION("pg_type_is_visible", type_is_visible, TYPE_BOOL, (TYPE_OID),
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_function_is_visible", function_is_visible, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
-    SQL_FUNCTION("pg_operator_is_visible", constant_answer, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE,
-                 .variant = true),
+    SQL_FUNCTION("pg_operator_is_visible", own_is_visible, TYPE_BOOL, (TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION, .variant = OBJECT_OPERATOR),
     SQL_FUNCTION("pg_opclass_is_visible", built_in_is_visible, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_opfamily_is_visible", built_in_is_visible, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_conversion_is_visible", no_such_object, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
@@ -554,7 +556,8 @@ const struct function system_functions[] = {
     SQL_FUNCTION("pg_is_other_temp_schema", is_other_temporary_schema, TYPE_BOOL, (TYPE_OID),
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_get_function_sqlbody", get_function_body, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
-    SQL_FUNCTION("pg_ts_config_is_visible", built_in_is_visible, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_ts_config_is_visible", own_is_visible, TYPE_BOOL, (TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION, .variant = OBJECT_SEARCH_CONFIGURATION),
     SQL_SET("cairn.documents", documents_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT),
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = document_columns),
     SQL_SET("cairn.documents", documents_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT, TYPE_JSONB),

@@ -3,8 +3,10 @@
 #include "scalar/func/extension.h"
 #include "sql/bind/qualified.h"
 #include "sql/catalog/collations.h"
+#include "sql/catalog/extensions.h"
 #include "sql/catalog/project_scope.h"
 #include "sql/catalog/txn.h"
+#include "sql/catalog/user_operators.h"
 #include "sql/exec/query.h"
 #include "sql/system/built_in_catalogs.h"
 #include "sql/system/routine_catalogs.h"
@@ -171,6 +173,11 @@ static bool find_procedure(struct sql_context *context, struct bytes text, uint3
     if (!split_name(context, bytes_of(text.p, open), &namespace_name, &name) ||
         !check_namespace(context, namespace_name) || !routine_oid_of(context, namespace_name, name, types, count, out))
         return false;
+    const struct relation *own = count == 1 || count == 2
+                                     ? schema_find_operator(&context->txn->names, context->arena, namespace_name, name,
+                                                            count == 2 ? types[0] : TYPE_NONE, types[count - 1])
+                                     : NULL;
+    if (*out == 0 && own != NULL) *out = own->oid;
     const struct function *f;
     for (size_t number = 0; *out == 0 && (f = function_at(number)) != NULL; number++)
         if (strcmp(f->name, name) == 0 && has_parameters(f, types, count) && function_exists(context, f))
@@ -184,9 +191,55 @@ static bool check_operator(struct sql_context *context, struct bytes text, const
            sql_fail(context->error, "42883", "operator does not exist: %.*s", SHOWN(text));
 }
 
-static bool find_operator(struct sql_context *context, const char *name, uint32_t *out)
+static const struct relation *user_object(struct sql_context *context, uint32_t oid, enum object_kind kind)
+{
+    const struct relation *object = oid >= OID_FIRST_USER ? schema_object(&context->txn->names, oid) : NULL;
+    return object != NULL && object->kind == kind ? object : NULL;
+}
+
+bool user_object_is_visible(struct sql_context *context, const struct relation *object)
+{
+    struct sql_names *names = &context->txn->names;
+    struct sql_error ignored;
+    struct sql_context quiet = *context;
+    struct value oid;
+    quiet.error = &ignored;
+    if (object->kind == OBJECT_OPERATOR)
+        return schema_find_operator(names, context->arena, NULL, object->name, object->operation->left,
+                                    object->operation->right) == object;
+    return value_from_text(&quiet, TYPE_REGCONFIG, -1, bytes_str(quoted_name(context, object->name)), &oid) &&
+           oid.i == object->oid;
+}
+
+static const char *user_operator_name(struct sql_context *context, const struct relation *object, bool with_types)
+{
+    const char *name = with_types ? operator_signature(context, object) : object->name;
+    if (user_object_is_visible(context, object)) return name;
+    return arena_printf(context->arena, "%s.%s",
+                        quoted_name(context, schema_namespace_name(&context->txn->names, object->namespace_oid)), name);
+}
+
+static const char *unaccent_name(struct sql_context *context)
+{
+    struct sql_names *names = &context->txn->names;
+    const struct relation *extension = schema_find_extension(names, "unaccent");
+    return extension == NULL || extensions_have_function(names, NULL, "unaccent")
+               ? "unaccent"
+               : qualified_name(context, extension_schema_oid(extension), "unaccent");
+}
+
+static bool find_operator(struct sql_context *context, const char *namespace_name, const char *name, uint32_t *out)
 {
     const struct function *f, *found = NULL;
+    size_t count;
+    const struct relation *const *own = schema_find_operators(&context->txn->names, context->arena, namespace_name,
+                                                              name, &count);
+    if (count > 1 || (count == 1 && namespace_name == NULL && function_named(name) != NULL))
+        return sql_fail(context->error, "42725", "more than one operator named %s", name);
+    if (count == 1) {
+        *out = own[0]->oid;
+        return true;
+    }
     for (size_t number = 0; (f = function_at(number)) != NULL; number++) {
         if (f->kind != FUNCTION_OPERATOR || (f->flags & FUNCTION_HIDDEN) != 0 || strcmp(f->name, name) != 0 ||
             !function_exists(context, f))
@@ -204,7 +257,8 @@ bool system_object_oid(struct sql_context *context, uint32_t type, struct bytes 
     if (type == TYPE_REGTYPE) return parse_type(context, text, out);
     if (type == TYPE_REGPROCEDURE) return find_procedure(context, text, out);
     if (type == TYPE_REGOPERATOR)
-        return find_procedure(context, text, out) && check_operator(context, text, built_in_by_oid(*out));
+        return find_procedure(context, text, out) && (user_object(context, *out, OBJECT_OPERATOR) != NULL ||
+                                                      check_operator(context, text, built_in_by_oid(*out)));
     if (!split_name(context, text, &namespace_name, &name)) return false;
     if (namespace_name != NULL && (type == TYPE_REGNAMESPACE || type == TYPE_REGROLE))
         return sql_fail(context->error, "42602", "invalid name syntax");
@@ -220,13 +274,21 @@ bool system_object_oid(struct sql_context *context, uint32_t type, struct bytes 
         *out = collation_find(&context->txn->names, namespace_name, name);
         return *out != 0 ||
                sql_fail(context->error, "42704", "collation \"%s\" for encoding \"UTF8\" does not exist", name);
+    case TYPE_REGCONFIG: {
+        if (!check_namespace(context, namespace_name)) return false;
+        const struct relation *found = schema_find_configuration(&context->txn->names, namespace_name, name);
+        *out = found != NULL ? found->oid : 0;
+        return *out != 0 ||
+               sql_fail(context->error, "42704", "text search configuration \"%.*s\" does not exist", SHOWN(text));
+    }
     case TYPE_REGNAMESPACE:
         *out = schema_find_namespace(&context->txn->names, name);
         return *out != 0 || sql_fail(context->error, "3F000", "schema \"%s\" does not exist", name);
     case TYPE_REGROLE:
         *out = role_oid(context, project_role_name(context->txn, name));
         return *out != 0 || sql_fail(context->error, "42704", "role \"%s\" does not exist", name);
-    case TYPE_REGOPER: return check_namespace(context, namespace_name) && find_operator(context, name, out);
+    case TYPE_REGOPER:
+        return check_namespace(context, namespace_name) && find_operator(context, namespace_name, name, out);
     case TYPE_REGPROC:
         return check_namespace(context, namespace_name) &&
                routine_oid_of(context, namespace_name, name, NULL, 0, out) &&
@@ -260,12 +322,21 @@ const char *system_object_name(struct sql_context *context, uint32_t type, uint3
                    ? quoted_name(context, collation.name)
                    : qualified_name(context, collation.namespace_oid, collation.name);
     }
+    case TYPE_REGDICTIONARY: return unaccent_name(context); /* the one that an extension brings */
+    case TYPE_REGCONFIG: {
+        const struct relation *object = user_object(context, oid, OBJECT_SEARCH_CONFIGURATION);
+        if (object == NULL) return NULL;
+        return user_object_is_visible(context, object) ? quoted_name(context, object->name)
+                                                       : qualified_name(context, object->namespace_oid, object->name);
+    }
     case TYPE_REGROLE: {
         const char *role = role_name(context, oid);
         return role != NULL ? quoted_name(context, role) : NULL;
     }
     default: break;
     }
+    if (user_object(context, oid, OBJECT_OPERATOR) != NULL)
+        return user_operator_name(context, user_object(context, oid, OBJECT_OPERATOR), type == TYPE_REGOPERATOR);
     if (routine_by_oid(context, oid) != NULL)
         return routine_oid_name(context, routine_by_oid(context, oid), type == TYPE_REGPROCEDURE);
     const struct function *function = built_in_by_oid(oid);

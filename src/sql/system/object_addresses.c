@@ -56,6 +56,10 @@ static const struct kind {
      "format('%I.%s(%s,%s)', nspname, oprname, coalesce(" TYPE_IDENTITY("oprleft") ", 'NONE'), "
      TYPE_IDENTITY("oprright") ")", "nspname, oprname", "nspname",
      .arguments = TYPE_IDENTITIES("ARRAY[oprleft, oprright]")},
+    {2605, "cast", "pg_cast o", "'cast'",
+     "format('cast from %s to %s', format_type(castsource, NULL), format_type(casttarget, NULL))",
+     "format('(%s AS %s)', " TYPE_IDENTITY("castsource") ", " TYPE_IDENTITY("casttarget") ")", TYPE_IDENTITY("castsource"),
+     .arguments = TYPE_IDENTITIES("ARRAY[casttarget]")},
     {2606, "table constraint|domain constraint",
      "pg_constraint o LEFT JOIN pg_class c ON c.oid = conrelid" IN_SCHEMA("connamespace"),
      "CASE conrelid WHEN 0 THEN 'domain constraint' ELSE 'table constraint' END",

@@ -100,6 +100,22 @@ static struct object_part routine_of(struct listing *l, const struct relation *o
     return part;
 }
 
+static struct object_part operation_of(struct listing *l, const struct relation *object)
+{
+    const struct user_operator *operation = object->operation;
+    struct arena *arena = l->context->arena;
+    bool is_cast = object->kind == OBJECT_CAST;
+    struct object_part part = named(l, address_of(object), is_cast ? "cast" : "operator", object->namespace_oid,
+                                    object->name);
+    const char *right = identity_of_type(l, operation->right);
+    part.identity = is_cast ? arena_printf(arena, "(%s AS %s)", right, identity_of_type(l, operation->result))
+                            : arena_printf(arena, "%s.%s(%s,%s)", quoted_name(l->context, part.schema), object->name,
+                                           operation->left != TYPE_NONE ? identity_of_type(l, operation->left) : "NONE",
+                                           right);
+    part.is_name_unique = false;
+    return part;
+}
+
 static struct object_part whole_of(struct listing *l, const struct relation *object)
 {
     static const struct {
@@ -112,6 +128,7 @@ static struct object_part whole_of(struct listing *l, const struct relation *obj
                  {OBJECT_MATERIALIZED_VIEW, OID_PG_CLASS, "materialized view"},
                  {OBJECT_SEQUENCE, OID_PG_CLASS, "sequence"},
                  {OBJECT_COLLATION, OID_PG_COLLATION, "collation"},
+                 {OBJECT_SEARCH_CONFIGURATION, OID_PG_TS_CONFIG, "text search configuration"},
                  {OBJECT_EXTENSION, OID_PG_EXTENSION, "extension"},
                  {OBJECT_PUBLICATION, OID_PG_PUBLICATION, "publication"}};
     for (size_t i = 0; i < ARRAY_COUNT(plain); i++)
@@ -119,6 +136,7 @@ static struct object_part whole_of(struct listing *l, const struct relation *obj
             return named(l, (struct address){plain[i].catalog, object->oid}, plain[i].type, object->namespace_oid,
                          object->name);
     if (object->kind == OBJECT_ROUTINE) return routine_of(l, object);
+    if (object_is_operation(object)) return operation_of(l, object);
     if (object_type_oid(object) != TYPE_NONE) return type_of(l, object, PART_WHOLE, false);
     const struct relation *table = schema_object(l->names, object->namespace_oid);
     if (object->kind != OBJECT_POLICY || table == NULL) return (struct object_part){0};

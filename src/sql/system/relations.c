@@ -542,6 +542,9 @@ static struct column pg_ts_config_columns[] = {REQUIRED(1, oid, OID), REQUIRED(2
                                                REQUIRED(3, cfgnamespace, OID), REQUIRED(4, cfgowner, OID),
                                                REQUIRED(5, cfgparser, OID)};
 
+static struct column pg_ts_config_map_columns[] = {REQUIRED(1, mapcfg, OID), REQUIRED(2, maptokentype, INT4),
+                                                   REQUIRED(3, mapseqno, INT4), REQUIRED(4, mapdict, OID)};
+
 static struct column pg_ts_dict_columns[] = {REQUIRED(1, oid, OID),           REQUIRED(2, dictname, NAME),
                                              REQUIRED(3, dictnamespace, OID), REQUIRED(4, dictowner, OID),
                                              REQUIRED(5, dicttemplate, OID),  NULLABLE(6, dictinitoption, TEXT)};

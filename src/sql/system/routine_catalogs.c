@@ -9,6 +9,7 @@
 #include "sql/bind/stored_calls.h"
 #include "sql/catalog/event_trigger.h"
 #include "sql/catalog/txn.h"
+#include "sql/catalog/user_operators.h"
 #include "sql/system/built_in_catalogs.h"
 
 /* ---- pg_proc, pg_aggregate and pg_language ---- */
@@ -216,8 +217,10 @@ void add_call_dependencies(struct system_scan *scan, uint32_t catalog, uint32_t 
 {
     struct buf called = {0};
     if (scan->has_routines) stored_calls(scan->txn, owner, text, &called);
-    for (size_t i = 0; i < BUF_COUNT(called, uint32_t); i++)
-        depend(scan, catalog, oid, OID_PG_PROC, BUF_ITEMS(called, uint32_t)[i], 'n');
+    for (size_t i = 0; i < BUF_COUNT(called, uint32_t); i++) {
+        const struct relation *used = schema_object(&scan->txn->names, BUF_ITEMS(called, uint32_t)[i]);
+        depend(scan, catalog, oid, used->kind == OBJECT_OPERATOR ? OID_PG_OPERATOR : OID_PG_PROC, used->oid, 'n');
+    }
     buf_deinit(&called);
 }
 

@@ -27,7 +27,8 @@ void system_scan_init(struct system_scan *scan, struct sql_txn *txn, struct aren
         if (own_too || system_relation_at(i)->namespace_oid != OID_NAMESPACE_CAIRN)
             scan->objects[scan->object_count++] = system_relation_at(i);
     for (size_t i = 0; i < stored_count; i++) scan->objects[scan->object_count++] = stored[i];
-    for (size_t i = 0; i < stored_count; i++) scan->has_routines |= stored[i]->routine != NULL;
+    for (size_t i = 0; i < stored_count; i++)
+        scan->has_routines |= stored[i]->routine != NULL || stored[i]->kind == OBJECT_OPERATOR;
 }
 
 void row_begin(struct system_scan *scan)

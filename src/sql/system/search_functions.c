@@ -151,19 +151,86 @@ const struct function trigram_functions[] = {
 
 /* ---- catalogs ---- */
 
-bool pg_ts_config_rows(struct system_scan *scan)
+static void add_configuration(struct system_scan *scan, uint32_t oid, const struct configuration *configuration,
+                              const struct relation *object)
+{
+    row_begin(scan);
+    row_int(scan, "oid", oid);
+    row_text(scan, "cfgname", object != NULL ? object->name : configuration->name);
+    row_int(scan, "cfgnamespace", object != NULL ? object->namespace_oid : OID_NAMESPACE_CATALOG);
+    row_int(scan, "cfgowner", relation_owner_oid(scan, object));
+    row_int(scan, "cfgparser", OID_DEFAULT_PARSER);
+    row_end(scan);
+}
+
+static void add_mappings(struct system_scan *scan, uint32_t oid, const struct configuration *configuration,
+                         const struct relation *object)
+{
+    struct token_mapping mapping;
+    configuration_mapping(configuration, &mapping);
+    for (int type = 1; type < TOKEN_TYPES; type++) {
+        for (int i = 0; i < MAPPED_DICTIONARIES_MAX && mapping.dictionaries[type][i] != 0; i++) {
+            row_begin(scan);
+            row_int(scan, "mapcfg", oid);
+            row_int(scan, "maptokentype", type);
+            row_int(scan, "mapseqno", i + 1);
+            row_int(scan, "mapdict", mapping.dictionaries[type][i]);
+            row_end(scan);
+        }
+    }
+}
+
+/* `object` is NULL for a built-in one. */
+static bool each_configuration(struct system_scan *scan,
+                               void (*add)(struct system_scan *scan, uint32_t oid,
+                                           const struct configuration *configuration, const struct relation *object))
 {
     const struct configuration *configuration;
     uint32_t oid;
-    for (size_t i = 0; (configuration = configuration_at(i, &oid)) != NULL; i++) {
-        if (configuration->refused) continue;
-        row_begin(scan);
-        row_int(scan, "oid", oid);
-        row_text(scan, "cfgname", configuration->name);
-        row_int(scan, "cfgnamespace", OID_NAMESPACE_CATALOG);
-        row_int(scan, "cfgowner", owner_oid(scan->txn, NULL));
-        row_int(scan, "cfgparser", OID_DEFAULT_PARSER);
-        row_end(scan);
+    for (size_t i = 0; (configuration = configuration_at(i, &oid)) != NULL; i++)
+        if (!configuration->refused) add(scan, oid, configuration, NULL);
+    for (size_t i = 0; i < scan->object_count; i++) {
+        const struct relation *object = scan->objects[i];
+        if (object->kind == OBJECT_SEARCH_CONFIGURATION)
+            add(scan, object->oid, &(struct configuration){.mapping = object->mapping}, object);
     }
     return !scan->failed;
 }
+
+bool pg_ts_config_rows(struct system_scan *scan) { return each_configuration(scan, add_configuration); }
+bool pg_ts_config_map_rows(struct system_scan *scan) { return each_configuration(scan, add_mappings); }
+
+bool pg_ts_parser_rows(struct system_scan *scan)
+{
+    row_begin(scan);
+    row_int(scan, "oid", OID_DEFAULT_PARSER);
+    row_text(scan, "prsname", "default");
+    row_int(scan, "prsnamespace", OID_NAMESPACE_CATALOG);
+    row_end(scan);
+    return !scan->failed;
+}
+
+static bool next_token_type(struct call *call, const struct value *args, struct set_state *state, struct value *row)
+{
+    bool is_default = call->argument_types[0] == TYPE_OID
+                          ? args[0].i == OID_DEFAULT_PARSER
+                          : bytes_equal(value_view(args[0]), BYTES_LIT("default")) ||
+                                bytes_equal(value_view(args[0]), BYTES_LIT("pg_catalog.default"));
+    if (!is_default) return sql_unsupported(call->context->error, "a text search parser other than the default one");
+    state->done = ++state->position == TOKEN_TYPES;
+    if (state->done) return true;
+    row[0] = value_int(state->position);
+    row[1] = value_string(token_type_alias((enum token_type)state->position));
+    row[2] = value_string(token_type_description((enum token_type)state->position));
+    return true;
+}
+
+static const struct function_column token_columns[] = {
+    {"tokid", TYPE_INT4}, {"alias", TYPE_TEXT}, {"description", TYPE_TEXT}, {0}};
+
+const struct function token_type_functions[] = {
+    SQL_SET("ts_token_type", next_token_type, TYPE_RECORD, (TYPE_OID), .columns = token_columns),
+    SQL_SET("ts_token_type", next_token_type, TYPE_RECORD, (TYPE_TEXT), .columns = token_columns,
+            .flags = FUNCTION_STABLE),
+    {0},
+};

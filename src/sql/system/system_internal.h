@@ -176,6 +176,7 @@ bool produce_nothing(struct sql_txn *txn, struct arena *arena, struct virtual_ro
     X(12242, pg_stat_subscription_stats) X(2995, pg_largeobject_metadata) X(3381, pg_statistic_ext) \
     X(2602, pg_amop) X(2753, pg_opfamily) X(12269, pg_timezone_abbrevs) \
     X(2612, pg_language) X(2620, pg_trigger) X(3256, pg_policy) X(2616, pg_opclass) X(3602, pg_ts_config) \
+    X(3601, pg_ts_parser) X(3603, pg_ts_config_map) \
     X(826, pg_default_acl) X(2964, pg_db_role_setting) X(2611, pg_inherits) X(3350, pg_partitioned_table) \
     X(3079, pg_extension) X(12060, pg_available_extensions) X(12061, pg_available_extension_versions) \
     X(2615, pg_namespace) X(1259, pg_class) X(1249, pg_attribute) X(2604, pg_attrdef) X(2610, pg_index) \
@@ -192,7 +193,7 @@ bool produce_nothing(struct sql_txn *txn, struct arena *arena, struct virtual_ro
     X(1417, pg_foreign_server) X(3118, pg_foreign_table) X(3394, pg_init_privs) \
     X(3596, pg_seclabel) X(12010, pg_seclabels) X(3592, pg_shseclabel) \
     X(3576, pg_transform) \
-    X(3600, pg_ts_dict) X(3601, pg_ts_parser) X(3764, pg_ts_template)
+    X(3600, pg_ts_dict) X(3764, pg_ts_template)
 #define STANDARD_VIEWS(X) \
     X(12011, schemata) X(12012, tables) X(12013, columns) X(12014, views) X(12015, sequences) \
     X(12016, table_constraints) X(12017, key_column_usage) X(12018, referential_constraints) \

@@ -33,5 +33,5 @@ SELECT ts_headline('a', 'a', 'MinWords=50');
 SELECT ts_headline('a', 'a', 'Nothing=1');
 -- refused
 SELECT to_tsvector('finnish', 'a');
-CREATE TEXT SEARCH CONFIGURATION mine (COPY = english);
+CREATE TEXT SEARCH DICTIONARY mine (TEMPLATE = simple);
 SELECT ts_rewrite('a'::tsquery, 'a'::tsquery, 'b'::tsquery);
