@@ -16,6 +16,7 @@
 #include "scalar/geometry/shape_functions.h"
 #include "scalar/search/words.h"
 #include "scalar/value/type_io.h"
+#include "sql/bind/current_of.h"
 #include "sql/procedure/built_in_queries.h"
 #include "sql/procedure/runner.h"
 #include "sql/system/system.h"
@@ -29,7 +30,7 @@ extern const struct function comparison_functions[], arithmetic_functions[], agg
     part_functions[], unicode_text_functions[], citext_functions[], hstore_functions[], vector_functions[],
     ltree_functions[], pgcrypto_functions[], unaccent_functions[], uuid_ossp_functions[];
 extern const struct function log_functions[];
-extern const struct function user_range_functions[], cube_functions[], earth_functions[];
+extern const struct function user_range_functions[], cube_functions[], earth_functions[], fuzzy_match_functions[];
 extern const char earth_script[];
 extern const struct type_io tsvector_io, tsquery_io, regconfig_io, regdictionary_io, jsonpath_io;
 
@@ -40,7 +41,8 @@ extern const struct function session_functions[], privilege_functions[], partiti
     default_search_functions[], trigram_functions[], model_functions[], branch_functions[], large_object_functions[],
     extension_script_functions[], key_read_functions[], topic_functions[];
 extern const struct function id_functions[], event_trigger_functions[];
-extern const struct function oversight_functions[];
+extern const struct function oversight_functions[], verifier_functions[], cursor_row_functions[],
+    token_type_functions[];
 extern const struct function job_functions[]; /* of sql/schedule */
 
 /* The additions of those folders. */
@@ -135,6 +137,9 @@ static const struct function *tables[] = {
     event_trigger_functions,
     oversight_functions,
     job_functions,
+    verifier_functions,
+    cursor_row_functions,
+    token_type_functions,
 };
 
 static const struct extension extensions[] = {
@@ -156,6 +161,8 @@ static const struct extension extensions[] = {
      .cluster_version = FEATURE_MORE_SQL_OBJECTS},
     {"earthdistance", "1.1", "distances on the surface of the Earth", earth_functions,
      .cluster_version = FEATURE_MORE_SQL_OBJECTS, .required = "cube", .script = earth_script},
+    {"fuzzystrmatch", "1.1", "similarities and distances between strings", fuzzy_match_functions,
+     .cluster_version = FEATURE_USER_OPERATORS},
 };
 
 static void register_functions(const struct function *front_end_functions)
@@ -193,5 +200,6 @@ void sql_register_built_ins(const struct function *front_end_functions)
     vector_functions_add();
     functions_derive();
     system_relations_register(system_defined_relation);
+    current_of_register(cursor_row_functions);
     routine_runner_register(&procedure_runner);
 }

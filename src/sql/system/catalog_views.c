@@ -15,7 +15,7 @@ static struct column pg_authid_columns[] = {
     C(10, rolconnlimit, INT4), C(11, rolpassword, TEXT), C(12, rolvaliduntil, TIMESTAMPTZ)};
 QUERY(1260, pg_authid, pg_authid_columns,
     "SELECT oid, rolname, rolsuper, rolinherit, rolcreaterole, rolcreatedb, rolcanlogin, rolreplication, "
-    "rolbypassrls, rolconnlimit, rolvaliduntil FROM pg_roles");
+    "rolbypassrls, rolconnlimit, pg_catalog.pg_role_verifier(rolname) rolpassword, rolvaliduntil FROM pg_roles");
 
 static struct column pg_backend_memory_contexts_columns[] = {
     C(1, name, TEXT), C(2, ident, TEXT), C(3, parent, TEXT), C(4, level, INT4), C(5, total_bytes, INT8),
@@ -128,7 +128,8 @@ static struct column pg_shadow_columns[] = {
     C(1, usename, NAME), C(2, usesysid, OID), C(3, usecreatedb, BOOL), C(4, usesuper, BOOL), C(5, userepl, BOOL),
     C(6, usebypassrls, BOOL), C(7, passwd, TEXT), C(8, valuntil, TIMESTAMPTZ), C(9, useconfig, TEXT_ARRAY)};
 QUERY(12221, pg_shadow, pg_shadow_columns,
-    "SELECT usename, usesysid, usecreatedb, usesuper, userepl, usebypassrls, valuntil, useconfig FROM pg_user");
+    "SELECT usename, usesysid, usecreatedb, usesuper, userepl, usebypassrls, "
+    "pg_catalog.pg_role_verifier(usename) passwd, valuntil, useconfig FROM pg_user");
 
 static struct column pg_shdepend_columns[] = {
     C(1, dbid, OID), C(2, classid, OID), C(3, objid, OID), C(4, objsubid, INT4), C(5, refclassid, OID),
@@ -438,10 +439,6 @@ static struct column pg_stats_ext_exprs_columns[] = {
     C(17, elem_count_histogram, FLOAT4_ARRAY)};
 EMPTY(12267, pg_stats_ext_exprs, pg_stats_ext_exprs_columns);
 
-static struct column pg_ts_config_map_columns[] = {
-    C(1, mapcfg, OID), C(2, maptokentype, INT4), C(3, mapseqno, INT4), C(4, mapdict, OID)};
-REFUSED(3603, pg_ts_config_map, pg_ts_config_map_columns);
-
 static struct column pg_user_mapping_columns[] = {
     C(1, oid, OID), C(2, umuser, OID), C(3, umserver, OID), C(4, umoptions, TEXT_ARRAY)};
 EMPTY(1418, pg_user_mapping, pg_user_mapping_columns);
@@ -469,7 +466,7 @@ const struct relation *const catalog_views[] = {
     &view_pg_statio_all_tables, &view_pg_statio_sys_indexes, &view_pg_statio_sys_sequences, &view_pg_statio_sys_tables,
     &view_pg_statio_user_indexes, &view_pg_statio_user_sequences, &view_pg_statio_user_tables, &view_pg_statistic,
     &view_pg_statistic_ext_data, &view_pg_stats, &view_pg_stats_ext, &view_pg_stats_ext_exprs,
-    &view_pg_ts_config_map, &view_pg_user_mapping,
+    &view_pg_user_mapping,
     &view_pg_user_mappings};
 const size_t catalog_view_count = ARRAY_COUNT(catalog_views);
 /* clang-format on */
