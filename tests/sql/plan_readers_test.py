@@ -25,6 +25,8 @@ with Cluster(sys.argv[1]) as cluster, Postgres() as postgres:
     cairn, peer = cursor_of(cluster.nodes[0].port), cursor_of(postgres.port)
     cairn.execute("CREATE TABLE a (id int PRIMARY KEY, x text NOT NULL); CREATE TABLE b (a int, y text NOT NULL)")
     cairn.execute("INSERT INTO a SELECT g, 'x' FROM generate_series(1, 500) g; INSERT INTO b VALUES (1, 'y'); ANALYZE")
+    cairn.execute("EXPLAIN (VERBOSE, FORMAT JSON) SELECT x FROM a")
+    assert cairn.fetchone()[0][0]["Plan"]["Output"] == "a.x"
     for join, nullable in [("INNER", []), ("LEFT", ["b.y"]), ("RIGHT", ["a.x"]), ("FULL", ["b.y", "a.x"])]:
         for computed in ("", ", $1 + 1"):
             cairn.execute(f"DEALLOCATE ALL; PREPARE s(int) AS SELECT y, x {computed} FROM a {join} JOIN b ON a = id")

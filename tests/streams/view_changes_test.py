@@ -42,6 +42,25 @@ def test_pause_and_options(client: Client) -> None:
     client.expect("TABLE halted", [(7,)])
 
 
+def test_an_epoch_that_began_again_notices_a_change(client: Client) -> None:
+    """With much input an epoch begins again in several tasks. It must still depend on the definitions that it uses."""
+    client.sql("""CREATE FUNCTION slowly(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS
+                  'BEGIN WHILE n > 0 LOOP n := n - 1; END LOOP; RETURN n; END'""")
+    client.sql(f"""CREATE MATERIALIZED VIEW busy WITH ({FAST}, spread_rows = 5) AS
+                   SELECT slowly(n) FROM read_stream('busy') AS s (n int)""")
+    with client.redis.pipeline() as together:
+        for n in [0] * 20 + [20_000_000]:
+            together.xadd("busy", {"n": n})
+        together.execute()
+    client.sql("SELECT pg_sleep(0.3)")
+    client.sql("ALTER MATERIALIZED VIEW busy SET (paused)")
+    at_pause = client.sql("SELECT count(*) FROM busy")
+    wait_until(lambda: client.counter(client.job_of("busy"), "paused") == 1, "the epoch has ended")
+    assert client.sql("SELECT count(*) FROM busy") == at_pause
+    client.sql("ALTER MATERIALIZED VIEW busy RESET (paused)")
+    client.expect("SELECT count(*) FROM busy", [(21,)])
+
+
 def test_a_new_query_keeps_its_state(client: Client) -> None:
     def replace(columns: str, rest: str = "") -> str:
         return f"CALL cairn.replace_view('shops', $$SELECT shop, {columns} FROM {sales} GROUP BY shop {rest}$$)"

@@ -81,6 +81,7 @@ struct query_options {
     bool describe_only;                /* binds but does not plan (CREATE VIEW): the query can't be opened */
     bool of_cursor;                    /* its first rows should come soon, and may be all that are fetched */
     bool gives_row_keys;               /* it is that of a cursor, which WHERE CURRENT OF may name */
+    bool explains_prepared;            /* the client has written EXPLAIN EXECUTE */
     struct variable_source *variables; /* for a statement inside a routine (sql/bind/variables.h); else NULL */
     struct inlining *inlining;         /* set by query_prepare (sql/bind/inlining.h). NULL: all calls stay calls */
 };

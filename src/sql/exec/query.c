@@ -149,7 +149,8 @@ static bool prepare(struct builder *builder, const PgQuery__Node *node, const st
 {
     struct bound_statement *statement = &query->statement;
     bool explains = node->node_case == PG_QUERY__NODE__NODE_EXPLAIN_STMT;
-    query->explain = (struct explain_options){.costs = true, .timing = true, .summary = true};
+    query->explain = (struct explain_options){
+        .costs = true, .timing = true, .summary = true, .lists_output = options->explains_prepared};
     for (size_t i = 0; explains && i < node->explain_stmt->n_options; i++)
         if (!read_explain_option(builder, node->explain_stmt->options[i]->def_elem, &query->explain)) return false;
     if (explains) node = node->explain_stmt->query;

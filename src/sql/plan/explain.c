@@ -153,10 +153,10 @@ static void print_calls(struct printer *printer, const struct plan *plan)
     end_property(printer, "Functions");
 }
 
-/* In JSON it is a list, and that of the root has the statement's results in their order, as clients match the two. */
+/* The root's list has the statement's results in their order, as clients match the two. */
 static void print_output(struct printer *printer, const struct plan *plan, const struct finished_plan *whole)
 {
-    if (!printer->options->json) {
+    if (!printer->options->json || !printer->options->lists_output) {
         for (size_t i = 0; i < plan->layout.count; i++) {
             add_item(printer, ", ", NULL);
             expr_print_column(printer->builder, plan->layout.ids[i], &printer->text);

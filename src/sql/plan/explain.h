@@ -9,7 +9,8 @@ struct fiber_times;
 
 struct explain_options {
     bool analyze, costs, timing, summary, verbose, json;
-    struct bytes leaves_region;                             /* see exec/reach.h; empty: it is not shown */
+    bool lists_output;          /* in JSON, as PostgreSQL does. Otherwise "Output" is one string, as in every release */
+    struct bytes leaves_region; /* see exec/reach.h; empty: it is not shown */
     const struct fiber_times *times;                        /* of the run, for the summary; may be NULL */
     void (*mask)(struct bytes expression, struct buf *out); /* rewrites what is shown of it; may be NULL */
     /* Appends the partitions that a scan of a table with PARTITION BY can read. May be NULL. */

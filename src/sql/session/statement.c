@@ -302,6 +302,7 @@ bool statement_plan(struct sql_session *session, struct statement *statement, st
         return true;
     }
     struct query_options options = {.parameter_types = statement->declared_types,
+                                    .explains_prepared = statement->explanation != NULL,
                                     .parameter_count = statement->declared_count,
                                     .no_parameters = statement->no_parameters,
                                     .of_cursor = statement->of_cursor,
@@ -355,6 +356,7 @@ bool portal_query(struct sql_session *session, const struct portal *portal, stru
     struct query *own = NULL;
     if (query_wants_values(portal->plan->query) && plan_is_current(session, portal->plan)) {
         struct query_options options = {.parameter_types = statement->declared_types,
+                                        .explains_prepared = statement->explanation != NULL,
                                         .parameter_count = statement->declared_count,
                                         .of_cursor = statement->of_cursor,
                                         .gives_row_keys = statement->gives_row_keys,
