@@ -48,6 +48,8 @@ def test_an_epoch_that_began_again_notices_a_change(client: Client) -> None:
                   'BEGIN WHILE n > 0 LOOP n := n - 1; END LOOP; RETURN n; END'""")
     client.sql(f"""CREATE MATERIALIZED VIEW busy WITH ({FAST}, spread_rows = 5) AS
                    SELECT slowly(n) FROM read_stream('busy') AS s (n int)""")
+    client.add("busy", [{"n": 0}])
+    client.expect("SELECT count(*) FROM busy", [(1,)])
     with client.redis.pipeline() as together:
         for n in [0] * 20 + [20_000_000]:
             together.xadd("busy", {"n": n})
@@ -58,7 +60,7 @@ def test_an_epoch_that_began_again_notices_a_change(client: Client) -> None:
     wait_until(lambda: client.counter(client.job_of("busy"), "paused") == 1, "the epoch has ended")
     assert client.sql("SELECT count(*) FROM busy") == at_pause
     client.sql("ALTER MATERIALIZED VIEW busy RESET (paused)")
-    client.expect("SELECT count(*) FROM busy", [(21,)])
+    client.expect("SELECT count(*) FROM busy", [(22,)])
 
 
 def test_a_new_query_keeps_its_state(client: Client) -> None:
