@@ -1,10 +1,12 @@
 """Flink's part of views_bench.py. The arguments are the directory with its input, and a work. Prints the seconds."""
 # SPDX-License-Identifier: Apache-2.0
 import os
+import signal
 import sys
 import time
 
 from pyflink.common import Configuration
+from pyflink.java_gateway import get_gateway
 from pyflink.table import EnvironmentSettings, TableEnvironment
 
 directory, work = sys.argv[1:]
@@ -56,4 +58,9 @@ def run(number: int, size: str) -> float:
 
 run(0, "few")
 start_up = run(1, "few")
-print(max(run(2, "all") - start_up, 0.001))
+print(max(run(2, "all") - start_up, 0.001), flush=True)
+# Unless this process collects the virtual machine, the benchmark takes its CPU time for that of another program.
+machine = get_gateway().jvm.java.lang.management.ManagementFactory.getRuntimeMXBean().getName()
+os.kill(pid := int(machine.split("@")[0]), signal.SIGKILL)
+os.waitpid(pid, 0)
+os._exit(0)

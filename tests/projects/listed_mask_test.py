@@ -71,7 +71,8 @@ CREATE MATERIALIZED VIEW seen WITH (continuous) AS SELECT DISTINCT who FROM read
 CREATE MATERIALIZED VIEW careful WITH (continuous, on_error = 'skip', on_lost_input = 'fail') AS
     SELECT who FROM read_topic('private') AS t (who int);
 CREATE MATERIALIZED VIEW resumed WITH (continuous, start_at = '{{"private": [5], "events": [5]}}') AS
-    SELECT who FROM read_topic('private') AS a (who text) UNION ALL SELECT who FROM read_topic('events') AS b (who text);
+    SELECT who FROM read_topic('private') AS a (who text)
+    UNION ALL SELECT who FROM read_topic('events') AS b (who text);
 CREATE MATERIALIZED VIEW recent WITH (continuous, start_at = 'latest') AS
     SELECT who FROM read_topic('private') AS t (who text);
 CREATE MATERIALIZED VIEW windows WITH (continuous, watermark = '1 second') AS SELECT window_start, count(who)

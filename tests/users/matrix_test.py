@@ -44,7 +44,8 @@ ROUTES = {
         users/create users/drop users/grant users/revoke users/password users/key users/drop-key users/share
         users/drop-share
         projects/create projects/credentials projects/drop projects/undo projects/share projects/drop-share
-        projects/branch projects/draft-mask projects/enter projects/leave alerts/silence alerts/settings""".split()], ADMIN),
+        projects/branch projects/draft-mask projects/enter projects/leave
+        alerts/silence alerts/settings""".split()], ADMIN),
     **dict.fromkeys(["GET /api/users", "GET /api/users/cluster-key", "GET /api/projects"], ADMIN),
     **dict.fromkeys(["GET /api/projects/branches", "POST /api/projects/reset", "POST /api/projects/drop-branch"],
                     LOGIN),  # these find only the branches that the user administers
