@@ -31,7 +31,8 @@ NO_OPERATORS = {"$each", "$position", "$options", "$date", "$oid", "$uuid", "$pa
 ELSEWHERE = {"$collStats", "$indexStats", "$currentOp", "$changeStream"}
 REFUSED = {"$changeStreamSplitLargeEvent", "$densify", "$fill", "$listLocalSessions", "$listSampledQueries",
            "$listSearchIndexes", "$listSessions", "$planCacheStats", "$querySettings", "$queryStats", "$rankFusion",
-           "$searchMeta", "$shardedDataDistribution", "$vectorSearch"}
+           "$searchMeta", "$shardedDataDistribution", "$vectorSearch", "$accumulator", "$function", "$where",
+           "$listCatalog", "$listClusterCatalog", "$score", "$scoreFusion"}
 TIME_EXPIRED = 50
 reprlib.aRepr.maxlevel = 8
 
