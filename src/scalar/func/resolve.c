@@ -217,6 +217,18 @@ static bool matches_exactly(const struct search *search, const struct function *
     return true;
 }
 
+/* pg_catalog comes first on the search path, so its operator hides a user's with the same operands. */
+static bool is_hidden(struct sql_context *context, const char *name, const struct function *routine, size_t count)
+{
+    struct function_cursor cursor = {0};
+    for (const struct function *f; (f = function_next_named(&cursor, name)) != NULL;) {
+        bool is_same = f->kind == FUNCTION_OPERATOR && function_parameter_count(f) == count;
+        for (size_t i = 0; is_same && i < count; i++) is_same = parameter_at(f, i) == parameter_at(routine, i);
+        if (is_same && function_exists(context, f)) return true;
+    }
+    return false;
+}
+
 static void find_best(struct sql_context *context, struct search *search, const char *name, bool is_operator)
 {
     struct function_cursor cursor = {0};
@@ -238,6 +250,7 @@ static void find_best(struct sql_context *context, struct search *search, const 
     }
     for (size_t i = 0; i < search->users.routine_count && search->candidate_count < CANDIDATES_MAX; i++) {
         const struct function *routine = &search->users.routines[i];
+        if (is_operator && is_hidden(context, name, routine, search->count)) continue;
         bool is_exact = is_operator && matches_exactly(search, routine);
         if (is_exact) search->candidate_count = 0;
         if (accepts(search, routine, search->types, &binding)) search->candidates[search->candidate_count++] = routine;

@@ -104,6 +104,15 @@ ALTER SCHEMA user_operators_moved RENAME TO user_operators_renamed;
 SELECT * FROM follows;
 DROP SCHEMA user_operators_renamed CASCADE;
 SELECT * FROM follows;
+
+-- A built-in operator hides a user's with the same operands.
+CREATE FUNCTION never(text, text) RETURNS bool LANGUAGE sql AS 'SELECT false';
+CREATE FUNCTION never(anyarray, anyarray) RETURNS bool LANGUAGE sql AS 'SELECT false';
+CREATE FUNCTION never(money, money) RETURNS bool LANGUAGE sql AS 'SELECT false';
+CREATE OPERATOR = (LEFTARG = text, RIGHTARG = text, FUNCTION = never);
+CREATE OPERATOR = (LEFTARG = anyarray, RIGHTARG = anyarray, FUNCTION = never);
+CREATE OPERATOR = (LEFTARG = money, RIGHTARG = money, FUNCTION = never);
+SELECT 'a' = 'a', 'a'::varchar = 'a', ARRAY[1] = ARRAY[1], 1::money = 1::money, 'a' OPERATOR(user_operators.=) 'a'::text;
 -- refused
 CREATE CAST (varchar AS jsonb) WITHOUT FUNCTION;
 SELECT ARRAY[m]::mood[]::text[] FROM t;
