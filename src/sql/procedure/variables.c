@@ -4,6 +4,7 @@
 #include "sql/bind/bind.h"
 #include "sql/bind/qualified.h"
 #include "sql/catalog/collations.h"
+#include "sql/catalog/user_operators.h"
 #include "sql/catalog/user_types.h"
 #include "sql/procedure/frame_internal.h"
 
@@ -267,11 +268,27 @@ bool frame_to_text(struct routine_frame *frame, struct typed_value from, const c
     return ok;
 }
 
+/* PostgreSQL would call the cast's function, whose result may differ from what frame_convert makes. */
+static bool check_no_users_cast(struct routine_frame *frame, uint32_t from, uint32_t to)
+{
+    if (type_is_array(from) && type_is_array(to)) {
+        from = type_element(from);
+        to = type_element(to);
+    }
+    const struct relation *cast = from != to ? schema_find_cast(&frame->txn->names, from, to) : NULL;
+    if (cast == NULL || cast->operation->reach == CAST_IS_EXPLICIT ||
+        (cast->operation->routine_oid == 0 && cast->operation->built_in == NULL))
+        return true;
+    return sql_fail(frame->err, "0A000", "a routine must write out the %s where it assigns or returns a value",
+                    operator_signature(&frame->context, cast));
+}
+
 bool frame_convert(struct routine_frame *frame, struct typed_value from, struct full_type to, struct value *out)
 {
     *out = from.value;
     if (from.value.null && !modifier_is_domain(to.typmod)) return true;
     if (from.value.null) from.type = to.type;
+    if (from.type != to.type && !check_no_users_cast(frame, from.type, to.type)) return false;
     if (type_is_row(from.type) && type_is_row(to.type) && !from.value.null)
         return (to.layout == NULL || convert_row(frame, from.value, to.layout, out)) &&
                (!modifier_is_domain(to.typmod) ||

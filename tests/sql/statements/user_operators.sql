@@ -113,7 +113,19 @@ CREATE OPERATOR = (LEFTARG = text, RIGHTARG = text, FUNCTION = never);
 CREATE OPERATOR = (LEFTARG = anyarray, RIGHTARG = anyarray, FUNCTION = never);
 CREATE OPERATOR = (LEFTARG = money, RIGHTARG = money, FUNCTION = never);
 SELECT 'a' = 'a', 'a'::varchar = 'a', ARRAY[1] = ARRAY[1], 1::money = 1::money, 'a' OPERATOR(user_operators.=) 'a'::text;
+
+-- A routine converts what it assigns or returns.
+CREATE FUNCTION loud(mood) RETURNS varchar LANGUAGE sql AS $$SELECT 'LOUD'$$;
+CREATE CAST (mood AS varchar) WITH FUNCTION loud(mood) AS ASSIGNMENT;
+CREATE FUNCTION returned() RETURNS varchar LANGUAGE plpgsql AS $$BEGIN RETURN 'sad'::mood; END$$;
+CREATE FUNCTION selected() RETURNS varchar LANGUAGE sql AS 'SELECT m FROM t WHERE id = 1';
+CREATE FUNCTION converted() RETURNS text LANGUAGE plpgsql AS $$DECLARE v varchar := 'sad'::mood::varchar;
+    explicit_only text := 'sad'::mood; BEGIN RETURN v || explicit_only; END$$;
+SELECT converted();
 -- refused
+SELECT returned();
+SELECT selected();
+DO $$DECLARE v varchar; BEGIN SELECT m INTO v FROM t WHERE id = 1; END$$;
 CREATE CAST (varchar AS jsonb) WITHOUT FUNCTION;
 SELECT ARRAY[m]::mood[]::text[] FROM t;
 CREATE VIEW listed AS SELECT j IN ('1', '2') FROM t;
