@@ -152,6 +152,17 @@ def shortcuts_of_reports(pair):
               "FROM large, LATERAL (SELECT date '2020-01-01' + id * interval '7 minutes') s (t)")
 
 
+def cursors_without_keys(pair):
+    """A cursor that WHERE CURRENT OF can't use reads the cache."""
+    hits, query = "SELECT sum(hits) FROM cairn.column_cache WHERE source = 'large'", "SELECT FROM large WHERE kind = 8"
+    for statements in [("BEGIN READ ONLY", f"DECLARE c CURSOR FOR {query}", "FETCH ALL c", "COMMIT"),
+                       (f"DECLARE c CURSOR WITH HOLD FOR {query}", "CLOSE c")]:
+        before = pair.own(hits)
+        for statement in statements:
+            pair.own(statement)
+        assert pair.own(hits) != before, statements
+
+
 def no_setting_is_needed(pair):
     pair.both("CREATE TABLE large (id int PRIMARY KEY, kind int, page text); "
               "INSERT INTO large SELECT g, g % 5, repeat(md5(g::text), 4) FROM generate_series(1, 12000) g")
@@ -161,6 +172,7 @@ def no_setting_is_needed(pair):
     assert pair.rows_from_cache("large") == 0
     wait_until(lambda: pair.rows_from_cache("large") == 12000, "a repeated scan reads only segments")
     assert pair.own("SELECT count(*) FROM cairn.column_cache WHERE source = 'large' AND column_number = 3") == [("0",)]
+    cursors_without_keys(pair)
     pair.both("UPDATE large SET kind = 9, page = 'new' WHERE id = 77")
     pair.both("SELECT max(kind), max(page), min(page) FROM large")
     shortcuts_of_reports(pair)

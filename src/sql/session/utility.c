@@ -240,6 +240,14 @@ PgQuery__Node *utility_inner_query(const PgQuery__Node *node)
     return statement_is_query(query) ? query : NULL;
 }
 
+/* Otherwise a cursor needs no row keys for WHERE CURRENT OF, and so can read the column cache, which has none. */
+static bool may_write_later(const struct sql_session *session)
+{
+    const struct sql_txn *txn = session->txn;
+    if (txn->run->alone && txn->run->depth == 0) return false;
+    return !session->settings.read_only || txn->names.temporary_namespace != 0;
+}
+
 bool utility_inner_portal(struct sql_session *session, const struct portal *outer, PgQuery__Node *query,
                           const char *name, struct portal **out, struct sql_error *err)
 {
@@ -251,7 +259,8 @@ bool utility_inner_portal(struct sql_session *session, const struct portal *oute
     const PgQuery__Node *around = outer->statement->node;
     statement->of_cursor = around->node_case == PG_QUERY__NODE__NODE_DECLARE_CURSOR_STMT &&
                            (around->declare_cursor_stmt->options & CURSOR_HOLD) == 0; /* that stores all rows */
-    statement->gives_row_keys = around->node_case == PG_QUERY__NODE__NODE_DECLARE_CURSOR_STMT;
+    statement->gives_row_keys = around->node_case == PG_QUERY__NODE__NODE_DECLARE_CURSOR_STMT &&
+                                may_write_later(session);
     struct portal *portal;
     bool ok = portal_new(session, name, statement, &portal, err);
     statement_unref(statement);
