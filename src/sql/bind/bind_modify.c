@@ -713,8 +713,7 @@ static bool bind_change_in_scope(struct binder *binder, enum plan_kind kind, con
     if (input == NULL) return false;
     if (syntax->where_clause != NULL) {
         struct expr *where = NODE_IS(syntax->where_clause, CURRENT_OF_EXPR)
-                                 ? bind_current_of(binder, syntax->where_clause->current_of_expr, table,
-                                                   target.assigned)
+                                 ? bind_current_of(binder, syntax->where_clause->current_of_expr, table)
                                  : bind_condition(binder, syntax->where_clause, "WHERE");
         if (where == NULL) return false;
         input = plan_filter(builder, input, where);

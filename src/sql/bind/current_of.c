@@ -4,7 +4,6 @@
 
 #include "sql/bind/binder_internal.h"
 #include "sql/bind/variables.h"
-#include "sql/catalog/partitions.h"
 
 static const struct function *row_function;
 
@@ -49,33 +48,22 @@ static struct expr *bind_cursor_name(struct binder *binder, char *name)
     return expr_constant(binder->builder, TYPE_TEXT, value_string(arena_strdup(binder->arena, name)));
 }
 
-/* The columns that choose a partition are part of the primary key, if there is one. */
-static bool may_change_key(const struct relation *table, const bool *assigned)
-{
-    const struct index *primary = relation_primary(table);
-    for (size_t i = 0; assigned != NULL && primary != NULL && i < primary->key_count; i++)
-        if (assigned[primary->keys[i].column]) return true;
-    return assigned != NULL && primary == NULL && relation_is_partitioned(table);
-}
-
 /* Users do not call this function: a key shows the values of columns that they may not be allowed to read. */
 static struct expr *bind_cursor_row(struct binder *binder, struct expr **args)
 {
-    static const uint32_t types[] = {TYPE_TEXT, TYPE_OID, TYPE_BOOL};
+    static const uint32_t types[] = {TYPE_TEXT, TYPE_OID};
     struct resolved_call call = {row_function, TYPE_BYTEA, arena_copy(binder->arena, types, sizeof types)};
     return args[0] != NULL ? expr_call(binder->builder, EXPR_CALL, &call, args, ARRAY_COUNT(types)) : NULL;
 }
 
-struct expr *bind_current_of(struct binder *binder, const PgQuery__CurrentOfExpr *syntax, const struct from_item *table,
-                             const bool *assigned)
+struct expr *bind_current_of(struct binder *binder, const PgQuery__CurrentOfExpr *syntax, const struct from_item *table)
 {
     struct builder *builder = binder->builder;
     if (table->view != NULL || table->relation->kind != OBJECT_TABLE)
         return bind_unsupported(binder, -1, "WHERE CURRENT OF on a view");
     if (binder->notes != NULL) return bind_unsupported(binder, -1, "WHERE CURRENT OF in a BEGIN ATOMIC body");
     struct expr *args[] = {bind_cursor_name(binder, syntax->cursor_name),
-                           expr_constant(builder, TYPE_OID, value_int(table->relation->oid)),
-                           expr_constant(builder, TYPE_BOOL, value_bool(may_change_key(table->relation, assigned)))};
+                           expr_constant(builder, TYPE_OID, value_int(table->relation->oid))};
     binder->statement->needs_snapshot = true;
     return bind_operator(binder, "=", expr_column(builder, key_column(table->scan->produces)),
                          bind_cursor_row(binder, args), -1);

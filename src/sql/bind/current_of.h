@@ -13,13 +13,12 @@ struct from_item;
 struct function;
 struct plan;
 
-/* For sql/built_in. The function takes a cursor's name, a table, and whether the row's key may change. It gives that key. */
+/* For sql/built_in. The function takes a cursor's name and a table. It gives the row's key, or NULL if the row is gone. */
 void current_of_register(const struct function *function);
 
 /* Notes the row keys of the current scope, if it is the query of a cursor. */
 void bind_cursor_keys(struct binder *binder, const PgQuery__SelectStmt *syntax, const struct plan *lock);
-/* `assigned` has a flag for each column that an UPDATE sets, or is NULL. */
-struct expr *bind_current_of(struct binder *binder, const PgQuery__CurrentOfExpr *syntax, const struct from_item *table,
-                             const bool *assigned);
+struct expr *bind_current_of(struct binder *binder, const PgQuery__CurrentOfExpr *syntax,
+                             const struct from_item *table);
 
 #endif

@@ -4,6 +4,8 @@
 
 #include "scalar/func/func.h"
 #include "sql/exec/query.h"
+#include "sql/storage/following.h"
+#include "sql/storage/routing.h"
 
 void cursor_row_begin_loop(struct sql_session *session, struct portal *portal, const char *name)
 {
@@ -20,27 +22,29 @@ static struct portal *find_cursor(struct sql_session *session, const char *name)
     return *name != 0 ? portal_find(session, name) : NULL;
 }
 
+void cursor_row_start(struct sql_session *session, struct portal *portal)
+{
+    query_keyed_tables(portal->plan->query, &portal->key_count);
+    portal->key_change_mark = following_mark(session->txn);
+}
+
 /* The keys are copied, as `row` does not outlast the next statement, which stores the cursor's other rows. */
 void cursor_row_remember(struct portal *cursor)
 {
     buf_clear(&cursor->current_keys);
-    cursor->moving = (struct cursor_mark){0};
     for (size_t i = 0; cursor->row != NULL && i < cursor->key_count; i++)
         buf_put_lp(&cursor->current_keys, value_view(cursor->row[cursor->shape.column_count + i]));
 }
 
-static void note_move(struct portal *cursor)
+void cursor_row_end_transaction(struct sql_session *session)
 {
-    if (cursor->moving.position != 0) cursor->moved = cursor->moving;
-}
-
-void cursor_rows_note_moves(struct sql_session *session)
-{
-    for (struct link *link = list_first(&session->portals); link != NULL; link = list_next(&session->portals, link))
-        note_move(CONTAINER_OF(link, struct portal, link));
+    for (struct link *link = list_first(&session->portals); link != NULL; link = list_next(&session->portals, link)) {
+        struct portal *portal = CONTAINER_OF(link, struct portal, link);
+        portal->committed |= !portal->hold;
+    }
     for (struct link *link = list_first(&session->loop_cursors); link != NULL;
          link = list_next(&session->loop_cursors, link))
-        note_move(CONTAINER_OF(link, struct portal, in_loops));
+        CONTAINER_OF(link, struct portal, in_loops)->committed = true;
 }
 
 static bool find_table(const struct portal *cursor, const char *name, const struct relation *table, size_t *out,
@@ -71,17 +75,21 @@ static bool current_key(struct call *call, const struct value *args, struct valu
     if (table == NULL) return sql_txn_stale(txn, err);
     if (!find_table(cursor, name, table, &position, err)) return false;
     if (cursor->current_keys.n == 0) return sql_fail(err, "24000", "cursor \"%s\" is not positioned on a row", name);
-    if (cursor->moved.position == cursor->position && cursor->moved.table_oid == table->oid)
-        return sql_unsupported(err, "WHERE CURRENT OF on a row whose primary key or partition it has already set");
-    cursor->moving = (struct cursor_mark){args[2].i != 0 ? cursor->position : 0, table->oid};
     struct reader in = reader_of(buf_view(&cursor->current_keys));
     while (position-- > 0) reader_lp(&in);
-    *out = value_copy(call->context->arena, value_bytes(reader_lp(&in)));
+    struct bytes key = reader_lp(&in);
+    if (table_of_key(txn, key) == NULL)
+        return sql_unsupported(err, "WHERE CURRENT OF on a table that was rewritten after its cursor was opened");
+    if (!following_own_changes(txn, cursor->key_change_mark, &key))
+        return sql_fail(
+            err, "0A000",
+            "WHERE CURRENT OF can't find a row that has moved to another partition, or after its transaction has changed over 1 MiB of primary keys");
+    *out = key.n != 0 ? value_copy(call->context->arena, value_bytes(key)) : value_null();
     return true;
 }
 
 const struct function cursor_row_functions[] = {
-    SQL_FUNCTION("current_of", current_key, TYPE_BYTEA, (TYPE_TEXT, TYPE_OID, TYPE_BOOL),
+    SQL_FUNCTION("current_of", current_key, TYPE_BYTEA, (TYPE_TEXT, TYPE_OID),
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION | FUNCTION_HIDDEN | FUNCTION_TAKES_NULL),
     {0},
 };

@@ -357,7 +357,6 @@ static bool next_batch(struct sql_session *session, struct portal *portal, struc
     if (portal->batch.row_count > 0) return true;
     enum query_kind kind = query_describe(portal->plan->query)->kind;
     portal->rows_changed = query_rows_changed(portal->cursor);
-    if (kind == QUERY_UPDATE) cursor_rows_note_moves(session);
     if (query_describe(portal->plan->query)->procedure_oid != 0) snprintf(portal->tag, sizeof portal->tag, "CALL");
     else if (kind == QUERY_EXPLAIN) snprintf(portal->tag, sizeof portal->tag, "EXPLAIN");
     else if (kind != QUERY_SELECT)
@@ -402,7 +401,7 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
         return false;
     struct query *query;
     if (!portal_query(session, portal, variables, &query, err)) return false;
-    query_keyed_tables(portal->plan->query, &portal->key_count);
+    cursor_row_start(session, portal);
     portal->row_buffer = ARENA_ARRAY(&portal->arena, struct value, description->column_count + portal->key_count + 1);
     /* A routine has copied the rows that it wants before it changes a variable, unless they are read as it fetches them. */
     portal->cursor = query_open(session->txn, query, portal->parameters, variables != NULL && !portal->parks);

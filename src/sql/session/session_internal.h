@@ -87,11 +87,6 @@ struct prepared {
     bool from_sql; /* PREPARE made it, and not a message of the protocol */
 };
 
-struct cursor_mark {
-    uint64_t position; /* 0: there is no such row */
-    uint32_t table_oid;
-};
-
 enum portal_state { PORTAL_READY, PORTAL_RUNNING, PORTAL_STORED, PORTAL_FAILED };
 
 /* A statement with its parameters, and how far its rows have been read. */
@@ -142,7 +137,7 @@ struct portal {
     /* See cursor_row.h. Its rows have so many keys after their columns. */
     size_t key_count;
     struct buf current_keys; /* those of the row at `position`, each with its length; empty if there is no row */
-    struct cursor_mark moved, moving; /* the row whose key WHERE CURRENT OF has set last, and is setting */
+    size_t key_change_mark;  /* following_mark when it started */
     const char *loop_name;
     struct link in_loops;
 };

@@ -14,6 +14,7 @@
 #include "sql/catalog/transaction_ids.h"
 #include "sql/ddl/ddl.h"
 #include "sql/session/audit_ddl.h"
+#include "sql/session/cursor_row.h"
 #include "sql/session/large_object_functions.h"
 #include "sql/session/listen.h"
 #include "sql/session/lost_locks.h"
@@ -192,6 +193,7 @@ bool transaction_end_in_routine(struct sql_session *session, bool commit, struct
     if (!sql_txn_check_attached(session->txn, err)) return false;
     session->txn->run->irrevocable = true;
     if (!parked_portals_store(session, err)) return false;
+    cursor_row_end_transaction(session);
     if (!commit) transaction_id_abort(session->txn);
     if (!commit) abort_data(session);
     else if (!commit_data(session, err)) return false;

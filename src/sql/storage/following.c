@@ -130,6 +130,7 @@ bool following_last_change(struct sql_txn *txn, const struct relation *table, hl
 struct commit {
     hlc_t time;
     struct bytes changes;
+    bool is_own; /* `changes` is a part of storage->key_changes */
 };
 
 /* What has happened to the keys of one table since a scan. */
@@ -159,6 +160,15 @@ static bool next_change(struct reader *in, struct key_change *out)
     out->from = reader_lp(in);
     out->to = reader_lp(in);
     return !in->failed;
+}
+
+static bool next_own_change(struct reader *in, struct key_change *out)
+{
+    struct marker marker;
+    if (reader_left(in) == 0) return false;
+    reader_take(in, &marker, sizeof marker);
+    struct reader change = reader_of(reader_lp(in));
+    return !in->failed && next_change(&change, out);
 }
 
 static bool add_commit(struct history *history, size_t position, const struct data_value *record)
@@ -240,7 +250,7 @@ static enum fate fate_in(const struct commit *commit, struct bytes *key)
 {
     uint64_t moved_by = 0, displaced_by = 0;
     struct reader in = reader_of(commit->changes);
-    for (struct key_change change; next_change(&in, &change);) {
+    for (struct key_change change; (commit->is_own ? next_own_change : next_change)(&in, &change);) {
         if (change.group == moved_by || (displaced_by != 0 && change.group != displaced_by)) continue;
         if (bytes_equal(change.from, *key)) {
             if (change.to.n == 0) return FATE_LEAVES;
@@ -252,6 +262,21 @@ static enum fate fate_in(const struct commit *commit, struct bytes *key)
         }
     }
     return displaced_by != 0 ? FATE_REPLACED : moved_by != 0 ? FATE_MOVES : FATE_STAYS;
+}
+
+size_t following_mark(const struct sql_txn *txn) { return txn->storage->key_changes.n; }
+
+bool following_own_changes(const struct sql_txn *txn, size_t mark, struct bytes *key)
+{
+    const struct buf *noted = &txn->storage->key_changes;
+    if (noted->n > NOTED_BYTES_MAX || gate_cluster_version(data_gate(data_of(txn->data))) < CLUSTER_VERSION_3)
+        return false;
+    /* A loop that changes the key of each of its rows would otherwise parse all notes for each. */
+    if (noted->n <= mark || memmem(noted->p + mark, noted->n - mark, key->p, key->n) == NULL) return true;
+    enum fate fate = fate_in(&(struct commit){.changes = bytes_of(noted->p + mark, noted->n - mark), .is_own = true},
+                             key);
+    if (fate == FATE_REPLACED) *key = BYTES_LIT("");
+    return fate != FATE_LEAVES;
 }
 
 /* A row on its way through the commits. */

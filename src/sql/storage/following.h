@@ -26,6 +26,12 @@ bool table_follow_rows(struct sql_txn *txn, const struct relation *relation, str
 /* Before the commit. Without this call the transaction's records are empty, and its rows can't be followed. */
 bool following_write_records(struct sql_txn *txn, struct sql_error *err);
 
+/* Marks how far the transaction has come with its own changes of keys. */
+size_t following_mark(const struct sql_txn *txn);
+/* Turns the key that a row had at the mark into its present one, which is valid until the transaction next writes. The key becomes
+ * empty if it has passed to another row. False if the row has left its partition, or the changes were not all noted. */
+bool following_own_changes(const struct sql_txn *txn, size_t mark, struct bytes *key);
+
 /* ---- for the other files of storage/ ---- */
 
 /* Without `from`, a new row takes the key of one that the transaction has deleted. Without `to`, the row leaves for another

@@ -50,6 +50,37 @@ ROLLBACK;
 BEGIN; DECLARE c CURSOR FOR SELECT * FROM t a, t b FOR UPDATE; MOVE c; DELETE FROM t WHERE CURRENT OF c;
 ROLLBACK;
 BEGIN; DECLARE held CURSOR WITH HOLD FOR SELECT * FROM t; MOVE held; COMMIT; DELETE FROM t WHERE CURRENT OF held;
--- refused
 DO $$ DECLARE c CURSOR FOR SELECT * FROM t; BEGIN FOR r IN c LOOP
     UPDATE t SET id = -id WHERE CURRENT OF c; UPDATE t SET v = '' WHERE CURRENT OF c; END LOOP; END $$;
+SELECT * FROM t ORDER BY id;
+
+-- The cursor's row is followed to its new key, and is not mistaken for the row that takes its old one.
+CREATE TABLE shifted (id int PRIMARY KEY, v text);
+INSERT INTO shifted SELECT g, 'v' || g FROM generate_series(1, 4) g;
+BEGIN;
+UPDATE shifted SET id = id * 10;
+DECLARE c CURSOR FOR SELECT * FROM shifted ORDER BY id;
+FETCH c;
+UPDATE shifted SET id = id + 1;
+UPDATE shifted SET id = 10 WHERE id = 41;
+UPDATE shifted SET v = v || '!' WHERE CURRENT OF c RETURNING *;
+FETCH c;
+SAVEPOINT s;
+UPDATE shifted SET id = 22 WHERE CURRENT OF c RETURNING *;
+ROLLBACK TO s;
+DELETE FROM shifted WHERE CURRENT OF c RETURNING *;
+INSERT INTO shifted VALUES (21, 'another');
+DELETE FROM shifted WHERE CURRENT OF c RETURNING *;
+COMMIT;
+SELECT * FROM shifted ORDER BY id;
+DO $$ DECLARE c CURSOR FOR SELECT * FROM shifted; BEGIN FOR r IN c LOOP
+    UPDATE shifted SET v = v WHERE CURRENT OF c; COMMIT; END LOOP; END $$;
+CREATE TABLE wide (id text PRIMARY KEY);
+INSERT INTO wide SELECT repeat('x', 1000) || g FROM generate_series(1, 600) g;
+-- refused
+DO $$ DECLARE c CURSOR FOR SELECT * FROM parted WHERE id = 1; BEGIN FOR r IN c LOOP
+    UPDATE parted SET id = 9 WHERE id = 1; DELETE FROM parted WHERE CURRENT OF c; END LOOP; END $$;
+DO $$ DECLARE c CURSOR FOR SELECT * FROM wide; BEGIN OPEN c; MOVE c;
+    UPDATE wide SET id = id || '!'; DELETE FROM wide WHERE CURRENT OF c; END $$;
+DO $$ DECLARE c CURSOR FOR SELECT * FROM shifted; BEGIN OPEN c; MOVE c;
+    ALTER TABLE shifted ALTER id TYPE text; DELETE FROM shifted WHERE CURRENT OF c; END $$;
