@@ -54,6 +54,7 @@ static const struct reader_rule {
     {"past", NO_OTHER_MODEL},
     {"registered_buckets", NO_OTHER_MODEL},
     {"rejected_rows", NO_OTHER_MODEL},
+    {"run_job", NO_OTHER_MODEL},
     {"set_aside_rows", NO_OTHER_MODEL},
     {"shares", NO_OTHER_MODEL},
     {"state_rows", NO_OTHER_MODEL},
