@@ -192,6 +192,13 @@ def check_projects_and_branches():
     copy = json.loads(run("branch", "create", "copy", "--project", "shop", "--json"))
     s3_client(node, copy).put_object(**bucket, Key="in-the-branch")
     assert events("shared", (copy["user"], copy["password"])) == expected + [("ObjectCreated:Put", "in-the-branch")]
+    client.put_object(**bucket, Key="personal")
+    mask = cluster.directory / "mask"
+    mask.write_text("mask list\nbucket shared\nreplace * with 'masked'\n")
+    masked = json.loads(run("branch", "create", "masked", "--project", "shop", "--mask", mask, "--json"))
+    s3_client(node, masked).put_object(**bucket, Key="afterwards")
+    assert events("shared", (masked["user"], masked["password"])) == [("ObjectCreated:Put", "afterwards")]
+    expected.append(("ObjectCreated:Put", "personal"))
     run("branch", "create", "twig", "--bucket", "shared")
     s3.put_object(Bucket="shared-twig", Key="in-the-twig")
     assert (events("shared", login), events("shared")) == (expected, [])

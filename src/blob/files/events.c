@@ -4,12 +4,22 @@
 
 #include "blob/files/scope.h"
 #include "blob/service_internal.h"
+#include "data/access/project.h"
 #include "data/data.h"
+
+/* A mask replaces files then. Their events would land in topics that the mask has emptied, or has kept as they were. */
+static bool is_being_built(struct blob_client *c)
+{
+    if (blob_project(c) == PROJECT_DEFAULT) return false;
+    const struct project *project = policy_project(access_cluster_policy(data_access(c->service->options.data)),
+                                                   blob_project(c));
+    return project != NULL && project->state == PROJECT_BUILDING;
+}
 
 enum status file_announce(struct blob_client *c, const struct bucket *bucket, struct file_event event)
 {
     const char *rules = pairs_get(bucket->root.attributes, BUCKET_EVENTS);
-    if (rules == NULL || c->service->options.notify == NULL) return ST_OK;
+    if (rules == NULL || c->service->options.notify == NULL || is_being_built(c)) return ST_OK;
     ASSERT(txn_active(c->session));
     /* The session would find another project's topics. The keeper gets here if the rules were set during its pass. */
     if (blob_project(c) != data_project(data_of(c->session)))
