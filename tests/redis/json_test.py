@@ -3,6 +3,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import json
 import shlex
+import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -88,9 +89,32 @@ def on_all_nodes(cluster):
     wait_until(lambda: Connection(cluster.port)("JSON.GET", "shared") == wanted, "the document is back")
 
 
+def as_reader(node):
+    """redis-py wraps a pipeline in MULTI and EXEC. This comes last, because it gives the cluster users."""
+    def manage(verb, **fields):
+        status, body = node.http("POST", f"/api/users/{verb}", json.dumps(fields))
+        assert status == 200, body
+
+    manage("create", name="root", password="a password", roles=["admin"])
+    node.login = "root", "a password"
+    manage("create", name="reader", password="a password")
+    subprocess.run([node.binary, "user", "grant", "reader", "read", "--table", "default", "--address", node.address],
+                   env={"CAIRN_USER": "root", "CAIRN_PASSWORD": "a password"}, check=True, capture_output=True)
+    reader, root = Connection(node.port), Connection(node.port)
+    assert reader("AUTH", "reader", "a password") == root("AUTH", *node.login) == b"OK"
+    for is_changed in False, True:
+        assert reader("WATCH", "shared") == b"OK"
+        if is_changed:
+            assert root("JSON.NUMINCRBY", "shared", ".n", 1) == b"91"
+        assert reader("MULTI") == b"OK" and reader("JSON.GET", "shared", ".n") == b"QUEUED"
+        assert reader("EXEC") == (None if is_changed else [b"90"])
+    assert reader("MULTI") == b"OK" and reader("JSON.DEL", "shared").startswith("NOPERM")
+
+
 with Cluster(sys.argv[1], nodes=3) as three:
     client = Connection(three.port)
     for check in cases, layouts, limits, large:
         check(client)
     events(client, Connection(three.port))
     on_all_nodes(three)
+    as_reader(three.nodes[0])

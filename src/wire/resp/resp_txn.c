@@ -537,7 +537,9 @@ static enum status exec_program(struct resp_program *p, void *ctx, struct buf *o
     e->aborted = e->watch_rows != 0 && t != NULL && t->rows != e->watch_rows; /* repartitioned since the last attempt */
     if (e->aborted) return ST_OK;
     enum status st = lock_keys(p, e);
-    if (st == ST_OK) st = resp_program_op(p, KV_MULTI, 0, buf_view(&e->body), &watched);
+    uint8_t flags = e->txn.writes ? 0
+                                  : OP_READ; /* one that only reads needs no grant to write, and runs on a standby */
+    if (st == ST_OK) st = resp_program_op(p, KV_MULTI, flags, buf_view(&e->body), &watched);
     e->aborted = st == ST_OK && reader_u8(&watched) == 'N';
     for (const struct queued *q = e->txn.queue; q < e->txn.queue + e->txn.count && st == ST_OK && !e->aborted; q++) {
         if (!q->op) continue;
