@@ -1,6 +1,7 @@
 /* cmd_json.c - the JSON commands, as programs: each reads a document's text, has json_apply.c work on it, and writes it back.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/cluster_version.h"
+#include "data/memory_pressure.h"
 #include "model/kv/types/kv_json.h"
 #include "wire/resp/command_build.h"
 #include "wire/resp/command_row.h"
@@ -8,6 +9,8 @@
 #include "wire/resp/resp_notify.h"
 
 #define PREFIX "json."
+
+enum { LARGE_DOCUMENT_BYTES = 64 << 10 };
 
 static bool is_error(const struct buf *reply) { return reply->n != 0 && reply->p[0] == '-'; }
 
@@ -39,7 +42,7 @@ static enum status store(struct resp_program *p, const struct command *command, 
     return st;
 }
 
-/* `document` is empty if the key is absent. */
+/* `document` is empty if the key is absent. A command holds it while it waits for a worker, and any number of commands may wait. */
 static enum status apply(struct resp_program *p, const struct command *command, struct bytes document,
                          const struct bytes *argv, size_t argc, struct json_call *out)
 {
@@ -49,7 +52,8 @@ static enum status apply(struct resp_program *p, const struct command *command, 
                               document,
                               p->proto,
                               MIN(command_value_max(&p->context), KV_JSON_BYTES_MAX)};
-    return resp_program_compute(p, json_call_items(out), json_apply, out);
+    enum status st = document.n > LARGE_DOCUMENT_BYTES ? session_check_memory(p->session, &p->err) : ST_OK;
+    return st == ST_OK ? resp_program_compute(p, json_call_items(out), json_apply, out) : st;
 }
 
 /* The caller deinits the call. Its document is valid until the next op. */
@@ -121,9 +125,12 @@ static enum status run_mset(struct resp_program *p, const struct command *comman
         st = earlier != NULL ? apply(p, command, earlier->value, argv + i + 1, 2, &call)
                              : apply_to_key(p, command, argv[i], argv + i + 1, 2, &call);
         uint64_t existed = earlier != NULL ? earlier->number : call.document.n != 0;
-        if (earlier == NULL) bytes += call.text.n;
-        if (is_error(&call.reply)) buf_put_bytes(out, buf_view(&call.reply));
-        else if (call.change != JSON_UNCHANGED) row_tree_put(&changed, argv[i], buf_view(&call.text))->number = existed;
+        if (is_error(&call.reply)) {
+            buf_put_bytes(out, buf_view(&call.reply));
+        } else if (call.change != JSON_UNCHANGED) {
+            bytes = bytes - (earlier != NULL ? earlier->value.n : 0) + call.text.n;
+            row_tree_put(&changed, argv[i], buf_view(&call.text))->number = existed;
+        }
         call_deinit(&call);
         if (st == ST_OK && bytes > 2 * (size_t)KV_JSON_BYTES_MAX)
             st = error_set(&p->err, ST_TOO_LARGE, "the documents of one JSON.MSET may take 128 MiB");
