@@ -33,7 +33,8 @@ def lag_of(node: Node) -> float:
 def lag_during(node: Node, work: Callable[[], dict[str, float]]) -> Sample:
     """`work` returns figures of its own. The standby must also apply its last writes."""
     with ThreadPoolExecutor() as pool:
-        working, lags, end = pool.submit(work), [], time.time()
+        lags: list[float] = []
+        working, end = pool.submit(work), time.time()
         while not working.done() or time.time() - lags[-1] < end:
             end = end if working.done() else time.time()
             lags.append(lag_of(node))
