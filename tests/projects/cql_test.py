@@ -22,6 +22,7 @@ VIEW = "CREATE MATERIALIZED VIEW app.{} AS SELECT k, v FROM items WHERE v IS NOT
 STATEMENTS = [
     "USE app", "SELECT * FROM items", "INSERT INTO items (k, v) VALUES (1, 'new') IF NOT EXISTS",
     "UPDATE items SET v = 'changed' WHERE k = 1", "BEGIN BATCH INSERT INTO items (k) VALUES (2) APPLY BATCH",
+    "DESCRIBE FULL SCHEMA", "DESCRIBE KEYSPACES", "DESCRIBE TABLES", "DESCRIBE TYPES", "DESCRIBE items",
     "DELETE FROM items WHERE k = 1", "TRUNCATE items", KEYSPACE.format("fresh"),
     "CREATE TABLE fresh (k int PRIMARY KEY, v int)", "CREATE TYPE fresh (a int)", "CREATE INDEX ON fresh (v)",
     VIEW.format("second"), "ALTER KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 5}",
