@@ -80,7 +80,7 @@ enum status standing_job_add(struct job_store *s, struct standing_task *task, st
 
 enum status standing_lease_shorten(struct job_store *s, uint64_t job)
 {
-    struct standing_task task;
+    struct standing_task task = {0};
     enum status st = standing_task_get(s, job, DATA_EXCLUSIVE, &task);
     if (st != ST_OK) return st == ST_NOT_FOUND ? ST_OK : st;
     uint64_t now_ms = blob_wall_ms(&s->client);

@@ -19,7 +19,7 @@ struct lineage lineage_trace(struct builder *builder, const struct plan *plan);
 
 static inline uint64_t lineage_of(struct lineage lineage, int column)
 {
-    return (size_t)column < lineage.column_count ? lineage.of_column[column] : 0;
+    return lineage.of_column != NULL && (size_t)column < lineage.column_count ? lineage.of_column[column] : 0;
 }
 
 /* A hash of all that one node of an expression says, apart from its arguments and the id of a column. */
