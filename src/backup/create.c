@@ -307,7 +307,8 @@ static enum status copy_any_moment(struct creation *c)
         enum status st = moments != 0 ? take_new_moment(c) : ST_OK;
         if (st == ST_OK) st = copy_cluster(c);
         backup_manifest_deinit(&c->made);
-        if (st != ST_STALE || c->lapsed || moments == MOMENTS_MAX) return st;
+        bool is_gone = st == ST_STALE || st == ST_TOO_OLD; /* the latter from this node, without HTTP in between */
+        if (!is_gone || c->lapsed || moments == MOMENTS_MAX) return st;
         run_note(run, "beginning again with a later moment: %s", run->err.text);
         run->failed = false;
         run->progress.keys = run->progress.bytes = run->progress.unread_bytes = 0;

@@ -14,7 +14,7 @@ import botocore.config
 import kafka
 import psycopg2
 import pymongo
-import redis
+import redis  # type: ignore[import]
 from backup_client import cairn
 from cassandra.auth import PlainTextAuthProvider
 from cassandra.cluster import Cluster as CassandraDriver
@@ -55,11 +55,14 @@ class Site:
 
 
 class Model:
-    """Subclasses have connect, create, put and numbers, and close unless their client has it."""
+    """Subclasses have put and numbers too, and close unless their client has it."""
 
     def __init__(self, site):
         self.site, self.node = site, site.any_node()
         self.client = self.connect()
+
+    def connect(self):
+        raise NotImplementedError
 
     def create(self):
         pass
@@ -161,6 +164,8 @@ class Topic(Model):
 
 
 class AwsModel(Model):
+    SERVICE: str
+
     def connect(self):
         config = botocore.config.Config(s3={"addressing_style": "path"}, read_timeout=TIMEOUT_SECONDS, proxies={},
                                         retries={"total_max_attempts": 1})

@@ -5,12 +5,13 @@ import random
 import re
 import sys
 import threading
+import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from backup_client import cairn, keys_client  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
-from mock_aws import Identities, Store  # noqa: E402
+from mock_aws import Identities, Store, error  # noqa: E402
 from schedule_client import runner  # noqa: E402
 
 PLACE = "s3://vault"
@@ -29,8 +30,26 @@ def stall_near_the_end(call):
         may_go_on.wait()
 
 
+def logs():
+    return [node.log.read_text() for node in cluster.nodes]
+
+
 def bytes_read_by_schedule():
-    return re.findall(r"backup.made .*read_bytes=(\d+)", "".join(node.log.read_text() for node in cluster.nodes))
+    return re.findall(r"backup.made .*read_bytes=(\d+)", "".join(logs()))
+
+
+def a_moment_that_is_gone_is_given_up(node):
+    """A backup fails, and its successors find its moment, whose history is soon no longer kept."""
+    def has_lost_history():
+        keys_client(node, "large").set(0, time.time())
+        return any("too old" in log or "later moment" in log for log in logs())
+
+    store.interfere = lambda call: (error(403, "AccessDenied")
+                                    if call.command == "PUT" and "/second/manifests/" in call.path else None)
+    cairn(node, "backup", "schedule", "set", "--to", f"{PLACE}/second", "--every", "15s", **variables)
+    wait_until(has_lost_history, "the moment can't be read")
+    store.interfere = lambda call: None
+    wait_until(lambda: store.names("vault/second/manifests/"), "a backup is made")
 
 
 is_stalled, may_go_on = threading.Event(), threading.Event()
@@ -61,3 +80,4 @@ with cluster:
     assert stored_bytes() < 1.05 * TABLE_BYTES
     cairn(alive, "backup", "restore", "--from", PLACE, "--table", "large", "--as", "copy", **variables)
     assert keys_client(alive, "copy").mget(range(len(VALUES))) == VALUES
+    a_moment_that_is_gone_is_given_up(alive)
