@@ -126,6 +126,10 @@ enum cluster_feature {
     FEATURE_STORAGE_CLASSES = CLUSTER_VERSION_6,   /* an object has a storage class, as a label */
     FEATURE_JSON_KEYS = CLUSTER_VERSION_6,         /* Redis's JSON commands */
     FEATURE_REDIS_FUNCTIONS = CLUSTER_VERSION_6,   /* FUNCTION and FCALL */
+
+    FEATURE_NEWER_SQL = CLUSTER_VERSION_6,         /* the syntax and functions of PostgreSQL 16 and 17 */
+    FEATURE_ANNOUNCED_VERSION = CLUSTER_VERSION_6, /* a setting says which version of PostgreSQL clients are told */
+    FEATURE_REQUIRED_KEYS = CLUSTER_VERSION_6,     /* an encrypted cluster admits no node without a key */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */
