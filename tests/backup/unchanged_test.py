@@ -76,6 +76,7 @@ def loads_and_range_deletions_are_noticed():
 
 
 def an_expired_key_is_left_out():
+    """It counts all keys of the cluster, so it runs before any SQL: a table's statistics are stored seconds later."""
     def keys_of_backup():
         return re.search(r"([\d,]+) keys", cairn(node, "backup", "create", "--to", "s3://vault/shop", **variables))[1]
 
@@ -140,6 +141,6 @@ with Cluster(sys.argv[1], 0) as cluster:
     a_failed_backup_is_resumed()
     only_written_partitions_are_read()
     a_restart_changes_nothing()
-    loads_and_range_deletions_are_noticed()
     an_expired_key_is_left_out()
+    loads_and_range_deletions_are_noticed()
     what_can_not_be_trusted_is_read()
