@@ -140,3 +140,8 @@ void commit_turn_give(struct data *d, struct commit_turn *turn)
     d->shard->options.memory->commit_bytes -= turn->reserved_bytes;
     turn->reserved_bytes = 0;
 }
+
+bool commit_turns_are_taken(const struct data *d)
+{
+    return has_limit(d) && d->shard->options.memory->commit_bytes != 0;
+}

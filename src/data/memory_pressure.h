@@ -31,5 +31,6 @@ struct commit_turn {
 enum status commit_turn_take(struct data_session *s, uint64_t buffered_bytes, struct commit_turn *out,
                              struct error *err);
 void commit_turn_give(struct data *d, struct commit_turn *turn); /* fine for a zeroed one */
+bool commit_turns_are_taken(const struct data *d);               /* on any shard of the node */
 
 #endif

@@ -13,6 +13,7 @@ struct query_budget {
     _Atomic size_t bytes_max;
     _Atomic size_t bytes[MEMORY_KINDS]; /* of operators */
     struct arena_budget values;  /* beside the operators' memory: for plans, constants and the values being computed */
+    _Atomic uint64_t failures;   /* attempts of statements that have run out of memory */
     struct query_budget *parent; /* of a share's budget: the node's, which counts the same bytes too */
 };
 

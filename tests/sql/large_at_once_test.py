@@ -2,6 +2,7 @@
 """Work that does not fit in a node's memory at once queues or spills, and none of it fails."""
 # SPDX-License-Identifier: Apache-2.0
 # test-sanitizer: no, as its shadow memory would count toward the memory-limit
+import contextlib
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -66,6 +67,21 @@ def updates_of_large_rows_queue():
     assert ask(cursors[0], "SELECT count(*) FROM large WHERE length(v) = 4000001") == [(len(cursors),)]
 
 
+def slow_holders_are_awaited():
+    """They give nothing back for three seconds, like commits on a stalled disk."""
+    hold = """SELECT pg_advisory_xact_lock(1), length(v)
+              FROM (SELECT repeat('x', 120000000 + (random() * 0)::int) v OFFSET 0) s"""
+    brake = session()
+    with contextlib.closing(brake.connection):
+        ask(brake, "SELECT pg_advisory_lock(1)")
+        holders = [pool.submit(ask, session(), hold) for _ in range(2)]
+        wait_until(lambda: len(ask(brake, "SELECT 1 FROM pg_locks WHERE NOT granted")) == 2, "they have their values")
+        waiter = pool.submit(ask, session(), "SELECT length(repeat('y', 200000000))")
+        ask(brake, "SELECT pg_sleep(3)")
+        assert not waiter.done(), waiter.result()
+    assert [each.result()[0][-1] for each in (*holders, waiter)] == [120000000, 120000000, 200000000]
+
+
 def commits_queue():
     bystander, cursors = session(), [session() for _ in range(by_tier(6, 40))]
     ask(bystander, "CREATE TABLE c (v text)")
@@ -95,7 +111,7 @@ def the_queue_makes_no_deadlock():
 
 
 with Cluster(sys.argv[1], 1, ["--memory-limit", "1GiB"], aged=False) as cluster, ThreadPoolExecutor(41) as pool:
-    for check in (with_queries_spill, held_cursors_spill, inserts_queue, updates_of_large_rows_queue, commits_queue,
-                  documents_queue, the_queue_makes_no_deadlock):
+    for check in (with_queries_spill, held_cursors_spill, inserts_queue, updates_of_large_rows_queue,
+                  slow_holders_are_awaited, commits_queue, documents_queue, the_queue_makes_no_deadlock):
         print(check.__name__, flush=True)
         check()

@@ -3,7 +3,8 @@
  *
  * Purpose:   a large message queues before it runs (wire/admission.h), but a short statement shows only later that it needs large
  *            values. It then gives up what it holds, so that those before it can end, and starts again when there is room.
- * Deadlocks: its transaction may hold a lock that they want. So it waits only while memory is seen to be given back.
+ * Deadlocks: its transaction may hold a lock that they want. So in a transaction it waits only while memory is seen to be given
+ *            back, or a large commit is under way.
  * Threading: the session's fiber. */
 #ifndef CAIRN_SQL_SESSION_MEMORY_WAIT_H
 #define CAIRN_SQL_SESSION_MEMORY_WAIT_H
@@ -13,6 +14,7 @@
 /* Of one statement. It begins zeroed. */
 struct memory_wait {
     size_t bytes_before; /* of the node's values, when the attempt began */
+    uint64_t failures_before;
     uint64_t deadline_ns;
     unsigned failures_with_room;
 };
