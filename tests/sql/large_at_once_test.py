@@ -82,6 +82,14 @@ def slow_holders_are_awaited():
     assert [each.result()[0][-1] for each in (*holders, waiter)] == [120000000, 120000000, 200000000]
 
 
+def cached_plans_leave_room():
+    """A text is cached when it comes again, and each of these plans has a constant of 20 MB."""
+    cursor = session()
+    for number in range(25):
+        for _ in range(2):
+            assert ask(cursor, f"SELECT {number} WHERE repeat('x', 20000000) > random()::text") == [(number,)]
+
+
 def commits_queue():
     bystander, cursors = session(), [session() for _ in range(by_tier(6, 40))]
     ask(bystander, "CREATE TABLE c (v text)")
@@ -112,6 +120,7 @@ def the_queue_makes_no_deadlock():
 
 with Cluster(sys.argv[1], 1, ["--memory-limit", "1GiB"], aged=False) as cluster, ThreadPoolExecutor(41) as pool:
     for check in (with_queries_spill, held_cursors_spill, inserts_queue, updates_of_large_rows_queue,
-                  slow_holders_are_awaited, commits_queue, documents_queue, the_queue_makes_no_deadlock):
+                  slow_holders_are_awaited, commits_queue, documents_queue, cached_plans_leave_room,
+                  the_queue_makes_no_deadlock):
         print(check.__name__, flush=True)
         check()

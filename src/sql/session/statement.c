@@ -18,6 +18,7 @@
 #include "sql/session/session_internal.h"
 
 enum { CACHED_TEXT_BYTES_MAX = 8192, PREPARED_MAX = 100000, LOOP_PARSE_BYTES_MAX = 32 << 10 };
+enum { LARGE_PLAN_BYTES = 1 << 20 };
 #define PLAN_LIFE_NS (30 * NS_PER_S) /* of a plan that depends on statistics, which other nodes may have renewed */
 
 struct parse_job {
@@ -292,6 +293,17 @@ static bool plan_is_usable(struct sql_session *session, struct plan *plan)
            sql_txn_clock_ns(session->txn) < plan->made_ns + PLAN_LIFE_NS;
 }
 
+/* A short text can have a large plan, as its constants are computed. A kept plan may stay for good, and counts against the node's
+ * budget, so most of that is left to the statements that run. */
+static bool may_keep(struct sql_session *session, const struct query *query)
+{
+    const struct query_budget *budget = sql_txn_budget(session->txn);
+    if (budget == NULL || query_size_bytes(query) < LARGE_PLAN_BYTES) return true;
+    for (const struct arena_budget *values = &budget->values; values != NULL; values = values->parent)
+        if (values->bytes > values->bytes_max / 4) return false;
+    return true;
+}
+
 bool statement_plan(struct sql_session *session, struct statement *statement, struct variable_source *variables,
                     struct plan **out, struct sql_error *err)
 {
@@ -325,7 +337,7 @@ bool statement_plan(struct sql_session *session, struct statement *statement, st
     }
     const struct query_description *description = query_describe(query);
     struct plan *plan = mem_alloc(sizeof *plan);
-    *plan = (struct plan){.references = 2,
+    *plan = (struct plan){.references = 1,
                           .query = query,
                           .description = description,
                           .view = schema_view_ref(session->txn->names.view),
@@ -340,7 +352,9 @@ bool statement_plan(struct sql_session *session, struct statement *statement, st
                           description->dependencies[0].relation->kind == OBJECT_TABLE &&
                           !description->dependencies[0].relation->unpopulated;
     plan_unref(statement->plan);
-    *out = statement->plan = plan;
+    statement->plan = may_keep(session, query) ? plan : NULL;
+    plan->references += statement->plan != NULL;
+    *out = plan;
     return true;
 }
 
