@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * MESH_JOIN:       format u8 | uuid 16 | stores u16 | lp address | lineage | site (model/catalog.h)
+ *                  Format 2 adds enum join_disk (u8). It is sent only to a cluster that has asked for it with ST_UNSUPPORTED.
  * MESH_JOIN_REPLY: status u8 | lp text (if not ok) | wall ms u64 | cluster id 16 | node id u64 | lp catalog from 0
  * MESH_WHO:        format u8 | cluster id 16 | node id u64 | lineage
  * MESH_WHO_REPLY:  status u8 (ok; denied: by the catalog it must not start, ever; exists: it must not now, for another process
@@ -13,6 +14,8 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "env/file_cipher.h"
+#include "model/catalog/catalog_encryption.h"
 #include "model/catalog/catalog_replaced.h"
 #include "model/catalog/catalog_version.h"
 #include "model/result.h"
@@ -21,16 +24,17 @@
 #include "node/replace.h"
 #include "table/place.h"
 
-#define JOIN_FORMAT   1
-#define JOIN_RETRY_NS (500 * NS_PER_MS) /* for a round through the --join list */
+#define JOIN_FORMAT           1
+#define JOIN_FORMAT_WITH_DISK 2
+#define JOIN_RETRY_NS         (500 * NS_PER_MS) /* for a round through the --join list */
 
-#define UNHEARD_NS    (2 * NS_PER_S) /* a start that is not in the catalog by then: perhaps the others have moved */
+#define UNHEARD_NS            (2 * NS_PER_S) /* a start that is not in the catalog by then: perhaps the others have moved */
 
-#define WHO_FORMAT    1
-#define ASKED_MAX     32u
-#define ASKS_MAX      24u
-#define ASK_NS        (400 * NS_PER_MS) /* an answer takes as long as the network; who is down mostly refuses at once */
-#define ASK_AGAIN_NS  (250 * NS_PER_MS)
+#define WHO_FORMAT            1
+#define ASKED_MAX             32u
+#define ASKS_MAX              24u
+#define ASK_NS                (400 * NS_PER_MS) /* an answer takes as long as the network; who is down mostly refuses at once */
+#define ASK_AGAIN_NS          (250 * NS_PER_MS)
 #define STILL_HEARD_NS \
     (2 * NS_PER_S) /* the connection of a process that was killed ends at once; of a lost machine it is silent */
 
@@ -172,6 +176,12 @@ static void on_answer(void *ctx, const struct mesh_frame *f, const char *why_not
             joined(n, &r);
             return;
         }
+        if (status == ST_UNSUPPORTED && !n->join_states_disk) {
+            n->join_states_disk = true;
+            n->joins--; /* the same node is asked again */
+            env_timer_start(&n->join_timer, 1);
+            return;
+        }
         if (status == ST_DENIED || status == ST_VERSION || status == ST_EXISTS) {
             char line[620];
             snprintf(line, sizeof line, "%s does not let this node join: %.*s", n->joining, (int)MIN(text.n, 300),
@@ -188,6 +198,12 @@ static void on_answer(void *ctx, const struct mesh_frame *f, const char *why_not
     if ((n->joins - 1) / address_list_count(n->join) % 10 == 0)
         diag(f != NULL ? DIAG_INFO : DIAG_WARN, "node.join_again through=%s why=\"%s\"", n->joining, n->join_text);
     ask_later(n);
+}
+
+static enum join_disk own_disk(const struct node *n)
+{
+    if (data_key_in_use()) return JOIN_DISK_ENCRYPTED;
+    return n->options.join_unencrypted ? JOIN_DISK_PLAIN_ON_PURPOSE : JOIN_DISK_PLAIN;
 }
 
 static void ask(struct node *n)
@@ -209,12 +225,13 @@ static void ask(struct node *n)
     if (n->identity.node_id != 0) mesh_set_self(n->shards[0].mesh, n->identity.node_id, n->identity.cluster_id);
     n->join_void = false;
     ask_clocks(n);
-    buf_put_u8(&body, JOIN_FORMAT);
+    buf_put_u8(&body, n->join_states_disk ? JOIN_FORMAT_WITH_DISK : JOIN_FORMAT);
     buf_put(&body, n->identity.uuid, 16);
     buf_put_u16(&body, n->identity.stores);
     buf_put_lp(&body, bytes_str(n->advertise));
     lineage_put(&n->identity.lineage, &body);
     catalog_put_site(&n->options.site, &body);
+    if (n->join_states_disk) buf_put_u8(&body, (uint8_t)own_disk(n));
     mesh_call(n->shards[0].mesh, n->joining, MESH_JOIN, buf_view(&body), 5 * NS_PER_S, on_answer, n);
     buf_deinit(&body);
 }
@@ -266,23 +283,26 @@ static void join_proposed(struct request *r)
 }
 
 enum status join_decode(struct bytes body, uint8_t uuid[16], char *address, size_t max, uint16_t *stores,
-                        struct lineage *lineage, struct catalog_site *site, struct error *err)
+                        struct lineage *lineage, struct catalog_site *site, enum join_disk *disk, struct error *err)
 {
     struct reader r = reader_of(body);
     uint8_t format = reader_u8(&r);
-    if (!r.failed && format != JOIN_FORMAT)
+    if (!r.failed && format != JOIN_FORMAT && format != JOIN_FORMAT_WITH_DISK)
         return error_set(
             err, ST_VERSION,
-            "its request to join has format %u, and this node reads format %u: use the same cairn for both", format,
-            JOIN_FORMAT);
+            "its request to join has format %u, and this node reads up to format %u: use the same cairn for both",
+            format, JOIN_FORMAT_WITH_DISK);
     reader_take(&r, uuid, 16);
     *stores = reader_u16(&r);
     struct bytes text = reader_lp(&r);
-    if (!lineage_get(&r, lineage) || !catalog_get_site(&r, site) || !reader_done(&r) || text.n == 0 || text.n >= max ||
+    bool is_read = lineage_get(&r, lineage) && catalog_get_site(&r, site);
+    uint8_t stated = format == JOIN_FORMAT_WITH_DISK ? reader_u8(&r) : JOIN_DISK_UNSTATED;
+    if (!is_read || !reader_done(&r) || stated > JOIN_DISK_ENCRYPTED || text.n == 0 || text.n >= max ||
         memchr(text.p, 0, text.n) != NULL)
         return error_set(err, ST_VERSION, "its request to join can't be read: use the same cairn for both");
     memcpy(address, text.p, text.n);
     address[text.n] = 0;
+    *disk = (enum join_disk)stated;
     return ST_OK;
 }
 
@@ -298,6 +318,25 @@ static bool knows_directory(const struct catalog *c, const uint8_t uuid[16])
     return false;
 }
 
+/* While all members encrypt their disks, S3 tells clients that their objects are encrypted. A new node without a key would get
+ * replicas of them, so it is admitted only if its operator has said so. Members always come back, and a cluster that already has a
+ * plain member, as one that is being converted does, takes both kinds. */
+static enum status admit_disk(const struct catalog *c, enum join_disk disk, struct error *err)
+{
+    uint64_t member = 0;
+    if (c->cluster_version < FEATURE_REQUIRED_KEYS || !data_key_in_use()) return ST_OK;
+    enum disk_encryption members = catalog_encryption(c, &member);
+    if (members == DISKS_PLAIN || disk == JOIN_DISK_ENCRYPTED || disk == JOIN_DISK_PLAIN_ON_PURPOSE) return ST_OK;
+    if (disk == JOIN_DISK_UNSTATED) return error_set(err, ST_UNSUPPORTED, "a new node must say whether it has a key");
+    if (members == DISKS_UNANNOUNCED)
+        return error_set(err, ST_UNAVAILABLE,
+                         "this node has no --encryption-key-file, and node %llu has not yet said whether it has one",
+                         (unsigned long long)member);
+    return error_set(err, ST_DENIED,
+                     "all nodes of the cluster encrypt their disks: start this one with an empty directory and "
+                     "--encryption-key-file, or with --join-unencrypted to store the cluster's data unencrypted here");
+}
+
 void node_on_join(struct shard *s, const struct mesh_frame *f)
 {
     uint8_t uuid[16];
@@ -305,9 +344,10 @@ void node_on_join(struct shard *s, const struct mesh_frame *f)
     uint16_t stores;
     struct lineage lineage;
     struct catalog_site site;
+    enum join_disk disk;
     void *conn = mesh_hold(s->mesh, f->conn);
     struct error err = {0};
-    enum status st = join_decode(f->body, uuid, address, sizeof address, &stores, &lineage, &site, &err);
+    enum status st = join_decode(f->body, uuid, address, sizeof address, &stores, &lineage, &site, &disk, &err);
     if (st != ST_OK) {
         answer(s, conn, st, bytes_str(err.text), 0);
         return;
@@ -316,7 +356,12 @@ void node_on_join(struct shard *s, const struct mesh_frame *f)
         refuse(s, conn, ST_UNAVAILABLE, "this node is not part of a cluster yet");
         return;
     }
-    bool may_replace = s->catalog->cluster_version >= CLUSTER_VERSION_2 && !knows_directory(s->catalog, uuid);
+    bool is_new = !knows_directory(s->catalog, uuid);
+    if (is_new && (st = admit_disk(s->catalog, disk, &err)) != ST_OK) {
+        refuse(s, conn, st, err.text);
+        return;
+    }
+    bool may_replace = s->catalog->cluster_version >= CLUSTER_VERSION_2 && is_new;
     const struct catalog_node *member = may_replace ? catalog_member_at(s->catalog, address) : NULL;
     if (member != NULL) {
         replace_make_room(s, member, uuid, refuse, conn);

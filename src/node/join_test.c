@@ -16,6 +16,7 @@ struct read {
     uint16_t stores;
     struct lineage lineage;
     struct catalog_site site;
+    enum join_disk disk;
     struct error err;
 };
 
@@ -23,7 +24,7 @@ static enum status decode(struct bytes body, struct read *out)
 {
     *out = (struct read){0};
     return join_decode(body, out->uuid, out->address, sizeof out->address, &out->stores, &out->lineage, &out->site,
-                       &out->err);
+                       &out->disk, &out->err);
 }
 
 static void encode(struct buf *out, uint8_t format, const char *address)
@@ -58,16 +59,33 @@ static void test_round_trip(void **state)
     buf_deinit(&b);
 }
 
+static void test_the_disk_is_stated(void **state)
+{
+    struct buf b = {0};
+    struct read r;
+    encode(&b, 1, "10.0.0.1:7000");
+    assert_int_equal(decode(buf_view(&b), &r), ST_OK);
+    assert_int_equal(r.disk, JOIN_DISK_UNSTATED);
+    encode(&b, 2, "10.0.0.1:7000");
+    assert_int_equal(decode(buf_view(&b), &r), ST_VERSION);
+    buf_put_u8(&b, JOIN_DISK_ENCRYPTED);
+    assert_int_equal(decode(buf_view(&b), &r), ST_OK);
+    assert_int_equal(r.disk, JOIN_DISK_ENCRYPTED);
+    b.p[b.n - 1]++;
+    assert_int_equal(decode(buf_view(&b), &r), ST_VERSION);
+    buf_deinit(&b);
+}
+
 static void test_other_formats_are_named(void **state)
 {
     struct buf b = {0};
     struct read r;
     for (unsigned format = 0; format < 256; format++) {
         char text[120];
-        if (format == 1) continue;
+        if (format == 1 || format == 2) continue;
         encode(&b, (uint8_t)format, "10.0.0.1:7000");
         snprintf(text, sizeof text,
-                 "its request to join has format %u, and this node reads format 1: use the same cairn for both",
+                 "its request to join has format %u, and this node reads up to format 2: use the same cairn for both",
                  format);
         assert_int_equal(decode(buf_view(&b), &r), ST_VERSION);
         assert_string_equal(r.err.text, text);
@@ -77,7 +95,7 @@ static void test_other_formats_are_named(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_round_trip),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_round_trip), cmocka_unit_test(test_the_disk_is_stated),
                                        cmocka_unit_test(test_other_formats_are_named)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -30,6 +30,7 @@ struct node_options {
     const char *advertise; /* the address told to others; NULL: listen, with the port taken */
     const char *join;      /* addresses of other nodes (address_list.h), or NULL: an empty node founds a cluster */
     bool keep_new_cluster; /* it serves even if it seems to have founded its cluster by mistake */
+    bool join_unencrypted; /* without a key, it joins even a cluster whose nodes all encrypt their disks */
     bool hold_upgrade;     /* the cluster version does not rise to this binary's before `cairn upgrade finish` */
     uint16_t stores;       /* when the directory is new; later what is there counts */
     uint32_t partitions;   /* of the default table, when founding */

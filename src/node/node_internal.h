@@ -161,6 +161,7 @@ struct node {
     char joining[ADDRESS_BYTES]; /* where the last one went */
     char join_text[300];         /* why the last one failed */
     bool join_void;              /* its answer must be ignored */
+    bool join_states_disk;       /* the cluster has asked whether this node encrypts its disk */
     struct init *init;           /* the `cairn init` that is under way here */
     uint64_t founded_ns;         /* when this process founded the cluster; 0: it did not */
     uint64_t stranger_ns;        /* mesh_options.stranger was last called; 0: never */
@@ -252,9 +253,11 @@ void node_catalog_saved(struct node *n);                       /* shard 0 */
 unsigned node_call_listed(struct node *n, enum mesh_kind kind, struct bytes body, uint64_t timeout_ns,
                           void (*done)(void *ctx, const struct mesh_frame *answer, const char *why_not), void *ctx);
 void node_on_join(struct shard *s, const struct mesh_frame *f);
+/* What a node that asks to join says of its disk. These numbers are sent. */
+enum join_disk { JOIN_DISK_UNSTATED, JOIN_DISK_PLAIN, JOIN_DISK_PLAIN_ON_PURPOSE, JOIN_DISK_ENCRYPTED };
 /* The body of MESH_JOIN; address has room for max bytes. */
 enum status join_decode(struct bytes body, uint8_t uuid[16], char *address, size_t max, uint16_t *stores,
-                        struct lineage *lineage, struct catalog_site *site, struct error *err);
+                        struct lineage *lineage, struct catalog_site *site, enum join_disk *disk, struct error *err);
 void node_on_who(struct shard *s, const struct mesh_frame *f); /* shard 0 */
 /* mesh_options.outdated_call: tells an older binary that it may not join or start. */
 void node_on_outdated_call(void *shard, const struct mesh_frame *f, uint16_t callers_version);

@@ -1,4 +1,6 @@
-"""S3's server-side encryption is accepted and reported exactly while every node encrypts its disk."""
+"""S3's server-side encryption is accepted and reported exactly while every node encrypts its disk.
+
+A node without a key joins such a cluster only on purpose."""
 # SPDX-License-Identifier: Apache-2.0
 import os
 import sys
@@ -12,8 +14,9 @@ FILE = BUCKET | {"Key": "file"}
 AES = {"ServerSideEncryption": "AES256"}
 
 
-def add_node(encrypts):
+def add_node(encrypts, *options):
     node = cluster.new_node()
+    node.options += options
     if encrypts:
         key = node.directory.with_suffix(".key")
         key.write_text(os.urandom(32).hex())
@@ -22,6 +25,14 @@ def add_node(encrypts):
     node.wait_ready()
     cluster.wait_healthy()
     return node
+
+
+def a_node_without_a_key_is_refused():
+    node = cluster.new_node()
+    node.start()
+    assert node.wait_for_end() != 0
+    assert "all nodes of the cluster encrypt their disks" in node.log.read_text(), node.log.read_text()
+    assert len(cluster.nodes[0].status()["nodes"]) == 2
 
 
 def refusal(call, **arguments):
@@ -69,7 +80,10 @@ with Cluster(sys.argv[1], 0) as cluster:
         xml = f"<ServerSideEncryptionConfiguration>{rule}</ServerSideEncryptionConfiguration>"
         assert b"MalformedXML" in request(cluster.nodes[0], "PUT", "/secrets?encryption", xml)[2]
 
-    for client in s3, s3_client(add_node(False)):
+    a_node_without_a_key_is_refused()
+    assert has(s3.put_object(**FILE, **AES, Body=b"text"), AES)
+    plain = add_node(False, "--join-unencrypted")
+    for client in s3, s3_client(plain):
         wait_until(lambda: "node 3 has none" in refusal(client.put_object, **FILE, **AES), "the header is refused")
         assert "encryption configuration" in refusal(client.put_object, **FILE)
         assert "node 3 has none" in refusal(client.put_bucket_encryption, **BUCKET, **configuration())
@@ -77,3 +91,10 @@ with Cluster(sys.argv[1], 0) as cluster:
         assert "ServerSideEncryption" not in client.head_object(**FILE)
     s3.delete_bucket_encryption(**BUCKET)
     assert "ServerSideEncryption" not in s3.put_object(**FILE)
+
+    # A cluster that has a plain member takes it back, and takes others.
+    plain.stop()
+    plain.options.remove("--join-unencrypted")
+    plain.start()
+    plain.wait_ready()
+    add_node(False)

@@ -2,10 +2,8 @@
 """Each function asserts the right behaviour for an entry of faults.toml, and must fail with that entry's symptom."""
 # SPDX-License-Identifier: Apache-2.0
 # test-cases: yes
-import http.client
 import os
 import re
-import subprocess
 import sys
 import tomllib
 from pathlib import Path
@@ -32,27 +30,6 @@ def xmin_ordered_as_stored_text():
         run(sql, "CREATE TABLE seen AS SELECT xmin::text AS version FROM t")
         query = "SELECT count(*) FROM seen WHERE version::xid8 < pg_snapshot_xmin(pg_current_snapshot())"
         assert fails(sql, query) == "0A000" or run(sql, query) == [(40,)], "committed rows are missing"
-
-
-def plain_node_stores_encrypted_objects():
-    with Cluster(CAIRN, 0, aged=False) as cluster:
-        key, secret = cluster.directory / "key", "QZJXKVWY"  # compression leaves it as it is
-        key.write_text(os.urandom(32).hex())
-        encrypted, plain = cluster.new_node(), cluster.new_node()
-        encrypted.options += ["--encryption-key-file", str(key)]
-        encrypted.start()
-        encrypted.wait_ready()
-        assert encrypted.http("PUT", "/secrets")[0] == 200
-        upload = http.client.HTTPConnection(encrypted.address)
-        upload.request("PUT", "/secrets/file", secret, {"x-amz-server-side-encryption": "AES256"})
-        assert upload.getresponse().status == 200
-        for node in plain, cluster.new_node():
-            node.start()
-            node.wait_ready()
-        cluster.wait_healthy()
-        plain.stop()
-        found = subprocess.run(["grep", "-rqF", secret, plain.directory]).returncode == 0
-        assert not found, "it has the object in plain text"
 
 
 def mongorestore_omits_users():

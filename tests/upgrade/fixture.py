@@ -52,6 +52,8 @@ def add_nodes(cluster: Cluster, addresses: Sequence[str | None], in_regions: boo
     for address, region in zip(addresses, REGIONS):
         cluster.new_node(address).options += ["--region", region] if in_regions else []
     cluster.nodes[0].options += key_options(cluster)
+    for node in cluster.nodes[1:]:
+        node.variables["CAIRN_JOIN_UNENCRYPTED"] = "yes"  # a release that lacks the setting ignores the variable
 
 
 def key_options(cluster: Cluster) -> list[str]:
