@@ -15,7 +15,6 @@ if sys.argv[1] == "--cases":
     print(*(name for name, fault in FAULTS.items() if "symptom" in fault))
     sys.exit()
 
-import pymongo  # noqa: E402
 from statements import connect, fails, run  # noqa: E402
 
 CAIRN, NAME = sys.argv[1:]
@@ -30,14 +29,6 @@ def xmin_ordered_as_stored_text():
         run(sql, "CREATE TABLE seen AS SELECT xmin::text AS version FROM t")
         query = "SELECT count(*) FROM seen WHERE version::xid8 < pg_snapshot_xmin(pg_current_snapshot())"
         assert fails(sql, query) == "0A000" or run(sql, query) == [(40,)], "committed rows are missing"
-
-
-def mongorestore_omits_users():
-    with Cluster(CAIRN) as cluster:
-        admin = pymongo.MongoClient(cluster.nodes[0].address).admin
-        admin.tempusers.insert_one({"_id": "admin.clerk", "user": "clerk", "db": "admin", "roles": []})
-        if admin.command("_mergeAuthzCollections", tempUsersCollection="admin.tempusers", check=False)["ok"]:
-            assert admin.command("usersInfo")["users"], "the user is missing"
 
 
 def slot_size_omits_long_values():

@@ -1,6 +1,5 @@
 /* mongo_command.c - the table of commands, and what is checked before one runs.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "base/diag.h"
 #include "base/hash.h"
 #include "base/release.h"
 #include "data/audited.h"
@@ -28,15 +27,6 @@ static void build_info(struct mongo_command *command)
 
 /* A session holds nothing but its transaction, which drivers abort themselves and which expires otherwise. */
 static void acknowledge(struct mongo_command *command) {}
-
-/* A dump's users are not restored: the first would turn logins on for the whole cluster, in the middle of the restore. An error
- * would end mongorestore before it has replayed the oplog and built the indexes. */
-static void skip_dumped_users(struct mongo_command *command)
-{
-    diag(DIAG_WARN, "documents.users_not_restored client=%s", command->peer);
-    doc_put_text(&command->reply, "note",
-                 "users and roles are not restored; create them with createUser and createRole");
-}
 
 /* ---- the table ---- */
 
@@ -122,7 +112,8 @@ static const struct command_kind {
     {"grantRolesToRole revokeRolesFromRole", mongo_change_role, 0, 0, "roles"},
     {"grantPrivilegesToRole revokePrivilegesFromRole", mongo_change_role, 0, 0, "privileges"},
     {"dropRole dropAllRolesFromDatabase", mongo_change_role, 0, 0, ""},
-    {"_mergeAuthzCollections", skip_dumped_users, 0, MAY_ADMINISTER, "tempUsersCollection tempRolesCollection drop db"},
+    {"_mergeAuthzCollections", mongo_restore_users, STORED, MAY_ADMINISTER,
+     "tempUsersCollection tempRolesCollection drop db"},
     {"connectionStatus", mongo_connection_status, ANONYMOUS, 0, "showPrivileges"},
     {"whatsmyuri", mongo_client_address, ANONYMOUS, 0, ""},
     {"logout", mongo_log_out, ANONYMOUS, 0, ""},

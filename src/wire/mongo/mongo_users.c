@@ -6,7 +6,7 @@
  *
  * A user's name holds for the whole project. The database in which it was created is remembered as its membership of the role
  * "$users@D", which has no grants. Other users count as those of "admin". */
-#include "wire/mongo/mongo_internal.h"
+#include "wire/mongo/mongo_users_internal.h"
 
 #define HOME_ROLE "$users"
 
@@ -279,13 +279,7 @@ void mongo_roles_info(struct mongo_command *command)
 
 /* ---- changing ---- */
 
-struct changes {
-    struct mongo_command *command;
-    struct policy_change *items;
-    size_t count;
-};
-
-static void add(struct changes *changes, struct policy_change change)
+static void add(struct role_changes *changes, struct policy_change change)
 {
     struct doc_context *context = &changes->command->context;
     if (changes->count >= CHANGES_MAX && change.verb != POLICY_DROP_ROLE)
@@ -295,7 +289,7 @@ static void add(struct changes *changes, struct policy_change change)
 }
 
 /* Returns whether the role is new. A user of that name must not be taken for it. */
-static bool create_unless_known(struct changes *changes, const char *name)
+static bool create_unless_known(struct role_changes *changes, const char *name)
 {
     const struct role *known = role_named(changes->command, name);
     if (known != NULL && known->can_log_in)
@@ -306,17 +300,18 @@ static bool create_unless_known(struct changes *changes, const char *name)
     return known == NULL;
 }
 
-static void change_membership(struct changes *changes, enum policy_verb verb, const char *member, const char *group)
+static void change_membership(struct role_changes *changes, enum policy_verb verb, const char *member,
+                              const char *group)
 {
     add(changes, (struct policy_change){verb, member, .object = {ON_ROLE, group}, .privileges = MAY_ALL});
 }
 
-static void change_roles(struct changes *changes, enum policy_verb verb, const char *member)
+void mongo_change_roles(struct role_changes *changes, enum policy_verb verb, const char *member, struct bson roles)
 {
     struct mongo_command *command = changes->command;
     struct doc_context *context = &command->context;
-    doc_expect(context, command_field(command, "roles"), BSON_ARRAY, "roles");
-    for (struct bson_field one = bson_fields(command_field(command, "roles")); doc_ok(context) && bson_next(&one);) {
+    doc_expect(context, roles, BSON_ARRAY, "roles");
+    for (struct bson_field one = bson_fields(roles); doc_ok(context) && bson_next(&one);) {
         bool is_pair = one.value.type == BSON_DOCUMENT;
         const char *name = bson_text(is_pair ? bson_get(one.value, "role") : one.value);
         const char *database = is_pair ? bson_text(bson_get(one.value, "db")) : command->message.database;
@@ -336,10 +331,10 @@ static void change_roles(struct changes *changes, enum policy_verb verb, const c
     }
 }
 
-static void change_privileges(struct changes *changes, enum policy_verb verb, const char *role)
+void mongo_change_privileges(struct role_changes *changes, enum policy_verb verb, const char *role,
+                             struct bson privileges)
 {
     struct doc_context *context = &changes->command->context;
-    struct bson privileges = command_field(changes->command, "privileges");
     doc_expect(context, privileges, BSON_ARRAY, "privileges");
     for (struct bson_field one = bson_fields(privileges); doc_ok(context) && bson_next(&one);) {
         struct bson resource = bson_get(one.value, "resource"), collection = bson_get(resource, "collection");
@@ -361,7 +356,7 @@ static void change_privileges(struct changes *changes, enum policy_verb verb, co
 }
 
 /* For a command that replaces the roles or the privileges. */
-static void revoke_replaced(struct changes *changes, const struct role *role, const char *name)
+static void revoke_replaced(struct role_changes *changes, const struct role *role, const char *name)
 {
     struct mongo_command *command = changes->command;
     struct doc_list groups = memberships(command, role);
@@ -397,7 +392,7 @@ static struct scram_verifier hash_password(struct mongo_command *command)
     return verifier;
 }
 
-static void commit(struct changes *changes)
+void mongo_commit_changes(struct role_changes *changes)
 {
     struct mongo_command *command = changes->command;
     struct error err;
@@ -407,7 +402,7 @@ static void commit(struct changes *changes)
     doc_check_status(&command->context, st, &err);
 }
 
-static void drop_all(struct changes *changes, bool users)
+static void drop_all(struct role_changes *changes, bool users)
 {
     struct mongo_command *command = changes->command;
     const struct policy *policy = policy_of(command);
@@ -423,7 +418,7 @@ static void drop_all(struct changes *changes, bool users)
 }
 
 /* What the commands for a user and for a role have in common, once the subject is known to exist or has been created. */
-static void change_subject(struct changes *changes, const char *name)
+static void change_subject(struct role_changes *changes, const char *name)
 {
     struct mongo_command *command = changes->command;
     const struct role *subject = role_named(command, name);
@@ -436,9 +431,48 @@ static void change_subject(struct changes *changes, const char *name)
     if (updates && subject != NULL) revoke_replaced(changes, subject, name);
     bool of_privileges = strstr(command->name, "Privileges") != NULL;
     if (updates ? command_field(command, "roles").type != BSON_MISSING : !of_privileges)
-        change_roles(changes, verb, name);
+        mongo_change_roles(changes, verb, name, command_field(command, "roles"));
     if (of_privileges || command_field(command, "privileges").type != BSON_MISSING)
-        change_privileges(changes, verb, name);
+        mongo_change_privileges(changes, verb, name, command_field(command, "privileges"));
+}
+
+void mongo_create_user(struct role_changes *changes, const char *name, const char *database,
+                       const struct scram_verifier *password)
+{
+    struct mongo_command *command = changes->command;
+    const char *home = qualified(command, HOME_ROLE, database);
+    if (role_named(command, name) != NULL)
+        doc_fail(&command->context, DOC_USER_EXISTS, "User \"%s\" already exists in this %s", name,
+                 policy_of(command)->is_of_project ? "project" : "cluster");
+    add(changes, (struct policy_change){POLICY_CREATE_ROLE, name});
+    add(changes, (struct policy_change){POLICY_SET_LOGIN, name, .can_log_in = true});
+    create_unless_known(changes, home);
+    change_membership(changes, POLICY_GRANT, name, home);
+    if (password != NULL) add(changes, (struct policy_change){POLICY_SET_PASSWORD, name, .password = *password});
+}
+
+/* The name that the project knows it by. Fails if no role of a user's making can have the name. */
+static const char *custom_role_name(struct mongo_command *command, const char *own, const char *database)
+{
+    if (*own == 0 || *own == '$' || strchr(own, '@') != NULL || builtin_named(own, "admin") != NULL ||
+        doc_name_in(own, REFUSED_ROLES))
+        doc_fail(&command->context, DOC_BAD_VALUE, "\"%s\" is built in, or is not a name for a role", own);
+    return qualified(command, own, database);
+}
+
+const char *mongo_create_role(struct role_changes *changes, const char *own, const char *database)
+{
+    const char *name = custom_role_name(changes->command, own, database);
+    if (role_named(changes->command, name) != NULL)
+        doc_fail(&changes->command->context, DOC_ROLE_EXISTS, "Role \"%s\" already exists", name);
+    add(changes, (struct policy_change){POLICY_CREATE_ROLE, name});
+    return name;
+}
+
+bool mongo_knows_role(struct mongo_command *command, const char *name, const char *database)
+{
+    return builtin_named(name, database) != NULL || doc_name_in(name, REFUSED_ROLES) ||
+           role_named(command, qualified(command, name, database)) != NULL;
 }
 
 static bool may_change(struct mongo_command *command, bool is_own_password)
@@ -451,7 +485,7 @@ static bool may_change(struct mongo_command *command, bool is_own_password)
 void mongo_change_user(struct mongo_command *command)
 {
     struct doc_context *context = &command->context;
-    struct changes changes = {command};
+    struct role_changes changes = {command};
     const char *name = subject_of(command), *self = access_name(access_of(command), command->principal);
     bool creates = strcmp(command->name, "createUser") == 0;
     bool is_external = strcmp(command->message.database, "$external") == 0; /* it has a certificate or tokens */
@@ -460,51 +494,37 @@ void mongo_change_user(struct mongo_command *command)
     if (!may_change(command, self != NULL && strcmp(self, name) == 0 && sets_password)) return;
     if (strcmp(command->name, "dropAllUsersFromDatabase") == 0) {
         drop_all(&changes, true);
-        commit(&changes);
+        mongo_commit_changes(&changes);
         return;
     }
     struct scram_verifier verifier = sets_password ? hash_password(command) : (struct scram_verifier){0};
     const struct role *user = role_named(command, name);
-    if (creates && user != NULL)
-        doc_fail(context, DOC_USER_EXISTS, "User \"%s\" already exists in this %s", name,
-                 policy_of(command)->is_of_project ? "project" : "cluster");
     if (!creates &&
         (user == NULL || !user->can_log_in || strcmp(database_of(command, user), command->message.database) != 0))
         doc_fail(context, DOC_USER_NOT_FOUND, "User %s@%s not found", name, command->message.database);
     if (!doc_ok(context)) return;
-    if (creates) {
-        const char *home = qualified(command, HOME_ROLE, command->message.database);
-        add(&changes, (struct policy_change){POLICY_CREATE_ROLE, name});
-        add(&changes, (struct policy_change){POLICY_SET_LOGIN, name, .can_log_in = true});
-        create_unless_known(&changes, home);
-        change_membership(&changes, POLICY_GRANT, name, home);
-    }
-    if (sets_password) add(&changes, (struct policy_change){POLICY_SET_PASSWORD, name, .password = verifier});
+    if (creates) mongo_create_user(&changes, name, command->message.database, sets_password ? &verifier : NULL);
+    else if (sets_password) add(&changes, (struct policy_change){POLICY_SET_PASSWORD, name, .password = verifier});
     change_subject(&changes, name);
-    commit(&changes);
+    mongo_commit_changes(&changes);
 }
 
 void mongo_change_role(struct mongo_command *command)
 {
     struct doc_context *context = &command->context;
-    struct changes changes = {command};
+    struct role_changes changes = {command};
     if (!may_change(command, false)) return;
     if (strcmp(command->name, "dropAllRolesFromDatabase") == 0) {
         drop_all(&changes, false);
-        commit(&changes);
+        mongo_commit_changes(&changes);
         return;
     }
-    const char *own = subject_of(command), *name = qualified(command, own, command->message.database);
+    const char *own = subject_of(command), *database = command->message.database;
+    bool creates = strcmp(command->name, "createRole") == 0;
+    const char *name = creates ? mongo_create_role(&changes, own, database) : custom_role_name(command, own, database);
     const struct role *role = role_named(command, name);
-    if (*own == 0 || *own == '$' || strchr(own, '@') != NULL || builtin_named(own, "admin") != NULL ||
-        doc_name_in(own, REFUSED_ROLES))
-        doc_fail(context, DOC_BAD_VALUE, "\"%s\" is built in, or is not a name for a role", own);
-    if (strcmp(command->name, "createRole") == 0) {
-        if (role != NULL) doc_fail(context, DOC_ROLE_EXISTS, "Role \"%s\" already exists", name);
-        add(&changes, (struct policy_change){POLICY_CREATE_ROLE, name});
-    } else if (role == NULL || role->can_log_in) {
+    if (!creates && (role == NULL || role->can_log_in))
         doc_fail(context, DOC_ROLE_NOT_FOUND, "Role %s not found", name);
-    }
     if (doc_ok(context)) change_subject(&changes, name);
-    commit(&changes);
+    mongo_commit_changes(&changes);
 }

@@ -10,9 +10,11 @@ import tempfile
 from pathlib import Path
 
 from bson import Decimal128, Int64, Timestamp, decode_all, encode
-from cluster import Cluster
+from cluster import Cluster, wait_until
+from pymongo import MongoClient
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
+from dumped_users import dumped_role, dumped_user  # noqa: E402
 from features import CASELESS, point  # noqa: E402
 from language import same  # noqa: E402
 from mongod import conda_programs, connect, mongod  # noqa: E402
@@ -55,6 +57,21 @@ def check(found, expected):
         same(found[name], expected[name], name)
 
 
+def check_users(node, directory):
+    """mongorestore names the user that is left out, and still builds the indexes."""
+    users = [dumped_user("ada", "shop", "first", ["clerk"]), dumped_user("ops", "admin", "x", ["clusterAdmin"])]
+    (directory / "admin").mkdir()
+    for name, documents in {"users": users, "roles": [dumped_role("clerk", "shop", ["find"], [])],
+                            "version": [{"_id": "authSchema", "currentVersion": 5}]}.items():
+        (directory / "admin" / f"system.{name}.bson").write_bytes(b"".join(map(encode, documents)))
+    MongoClient(node.address).admin.command("createUser", "root", pwd="secret", roles=["root"])
+    command = [tools / "mongorestore", f"mongodb://root:secret@{node.address}", "--drop", directory]
+    wait_until(lambda: subprocess.run([*command, "--dryRun"]).returncode == 0, "the administrator can log in")
+    printed = subprocess.run(command, check=True, stderr=subprocess.PIPE, text=True).stderr
+    assert "the user ops@admin is not restored" in printed and "ada@shop" not in printed, printed
+    assert "price_1" in MongoClient(node.address, username="ada", password="first").shop.items.index_information()
+
+
 tools = conda_programs("mongo-tools", "100")
 with tempfile.TemporaryDirectory() as scratch:
     first, second, third = (Path(scratch) / name for name in ("first", "second", "third"))
@@ -67,3 +84,4 @@ with tempfile.TemporaryDirectory() as scratch:
         check(dump(b, second), original)
         run("mongorestore", c, "--drop", second)
         check(dump(a, third), original)
+        check_users(cluster.nodes[0], third)
