@@ -2,13 +2,12 @@
 """Each function asserts the right behaviour for an entry of faults.toml, and must fail with that entry's symptom."""
 # SPDX-License-Identifier: Apache-2.0
 # test-cases: yes
-import os
 import re
 import sys
 import tomllib
 from pathlib import Path
 
-from cluster import Cluster, wait_until
+from cluster import Cluster
 
 FAULTS = tomllib.loads(Path(__file__).with_name("faults.toml").read_text())
 if sys.argv[1] == "--cases":
@@ -29,18 +28,6 @@ def xmin_ordered_as_stored_text():
         run(sql, "CREATE TABLE seen AS SELECT xmin::text AS version FROM t")
         query = "SELECT count(*) FROM seen WHERE version::xid8 < pg_snapshot_xmin(pg_current_snapshot())"
         assert fails(sql, query) == "0A000" or run(sql, query) == [(40,)], "committed rows are missing"
-
-
-def slot_size_omits_long_values():
-    with Cluster(CAIRN, aged=False) as cluster:
-        sql = connect(cluster.port)
-        run(sql, "CREATE TABLE t (id int PRIMARY KEY, v text); INSERT INTO t VALUES (0)")
-        run(sql, "SELECT pg_create_logical_replication_slot('unread', 'pgoutput')")
-        for _ in range(8):
-            run(sql, f"UPDATE t SET v = '{os.urandom(2**20).hex()}'")
-        (size,), = wait_until(lambda: run(sql, "SELECT bytes FROM cairn.holds WHERE name <> 'retention' AND bytes > 0"),
-                              "the slot has been measured")
-        assert size >= 2**20, f"the slot is said to keep {size} bytes"
 
 
 try:

@@ -609,8 +609,8 @@ static void lose_costly_readers(struct data_session *s)
     if (data_holds_are_in_danger(d)) (void)!data_set_setting(s, FULL_SETTING, until, &err);
 }
 
-/* The size of a hold leaves out long values, which the version log only names. So in the end any reader goes that has unread changes,
- * although its project has written nothing for that long. */
+/* The size of a hold leaves out the old long values of keys that have since moved to another partition. So in the end any reader goes
+ * that has unread changes, although its project has written nothing for that long. */
 static bool is_in_projects_way(struct data_session *s, struct catalog_hold hold, uint64_t refused_ns)
 {
     struct error ignored;

@@ -11,6 +11,7 @@
 #include "base/buf_array.h"
 #include "base/mutation.h"
 #include "model/txn/txn_internal.h"
+#include "model/view/history_view.h"
 #include "model/view/version_log.h"
 
 #define ROW_COST 256u /* in bytes, of passing a row */
@@ -40,7 +41,7 @@ enum status txn_op_hold(struct txn_run *run)
 struct found_row {
     struct version_mark mark;
     size_t at, size; /* in `text`: the row as it is answered */
-    size_t cost;
+    size_t stored_bytes, cost;
 };
 
 struct log_pass {
@@ -121,6 +122,20 @@ static bool put_versions(struct log_pass *s, const struct version_mark *mark, st
     return !in.failed;
 }
 
+/* For measuring: notes the timestamp (u64) and the key (lp) of each version whose old value is a long string. */
+static bool note_long_strings(struct log_pass *s, struct found_row *found, struct bytes versions)
+{
+    struct reader in = reader_of(versions);
+    struct logged_version version;
+    while (!version_mark_is_chunk(&found->mark) && logged_version_get(&in, &version)) {
+        if (version.before.n == 0 || version.before.p[0] != KV_LONG) continue;
+        buf_put_u64(s->text, version_mark_ts(&found->mark));
+        buf_put_lp(s->text, version.key);
+        found->cost += OP_ROW_COST;
+    }
+    return !in.failed;
+}
+
 static bool go_on_above(struct log_pass *s, const struct point *at, const struct version_mark *mark)
 {
     version_row_key(s->next, s->run->kv.view->table, at, mark);
@@ -138,7 +153,7 @@ static bool pass_row(void *ctx, struct bytes row, struct bytes value)
 {
     struct log_pass *s = ctx;
     struct row_parts p;
-    struct found_row found = {.at = s->text->n, .cost = ROW_COST + value.n};
+    struct found_row found = {.at = s->text->n, .stored_bytes = value.n, .cost = ROW_COST + value.n};
     s->status = row_parse(row, &p) && p.rest.n >= 8 ? kv_through(&s->run->kv, found.cost) : ST_CORRUPT;
     if (s->status != ST_OK) return false;
     if (!point_equal(&p.at, &s->at)) {
@@ -149,7 +164,8 @@ static bool pass_row(void *ctx, struct bytes row, struct bytes value)
     if (get_be64(p.rest.p) > version_mark_ts(&s->closed)) return leave_point(s);
     if (!version_row(&p, &found.mark)) return true; /* of the change feed */
     if (version_mark_compare(&found.mark, &s->closed) > 0) return leave_point(s);
-    if (!(s->run->header.flags & TXN_FLAG_KEYS_ONLY) && !put_versions(s, &found.mark, value)) s->status = ST_CORRUPT;
+    bool measures = s->run->header.flags & TXN_FLAG_KEYS_ONLY;
+    if (!(measures ? note_long_strings(s, &found, value) : put_versions(s, &found.mark, value))) s->status = ST_CORRUPT;
     found.size = s->text->n - found.at;
     buf_put(s->rows, &found, sizeof found);
     s->cost_here += found.cost;
@@ -172,6 +188,45 @@ static enum status pass_points(struct log_pass *s, const struct point *first, co
         if (s->cost_here != 0) trim_rows(s);
     }
     trim_rows(s);
+    return ST_OK;
+}
+
+/* Its type is KV_NONE if the key was absent. Of its text only the length may be used. */
+static enum status read_head_at(struct op_view *view, struct bytes row, hlc_t ts, struct kv_head *out)
+{
+    struct history_reader then;
+    struct bytes stored;
+    *out = (struct kv_head){0};
+    history_reader_init(&then, view, ts, view->ts);
+    enum status st = then.view.get(then.view.ctx, row, &stored);
+    if (st == ST_OK && !kv_head_decode(stored, out)) st = ST_CORRUPT;
+    history_reader_deinit(&then);
+    return st == ST_NOT_FOUND ? ST_OK : st;
+}
+
+/* The log only names a long string, so its old value stays in the history for as long as the version is needed. That costs the old
+ * head's patch, and the pieces too unless the new value goes on using them. A key that a split has taken away is not counted. */
+static enum status measure_long_strings(struct txn_run *run, struct reader noted)
+{
+    struct op_view *view = run->kv.view;
+    struct buf *row = kv_temp(&run->kv);
+    while (reader_left(&noted) != 0) {
+        hlc_t ts = reader_u64(&noted);
+        struct bytes key = reader_lp(&noted);
+        struct kv_head before, after;
+        struct point at;
+        place_of(view->by, key, &at);
+        if (!op_here(view, &at)) continue;
+        buf_clear(row);
+        row_head(row, view->table, view->by, key);
+        enum status st = kv_through_rows(&run->kv, 2);
+        if (st == ST_OK) st = read_head_at(view, buf_view(row), ts - 1, &before);
+        if (st == ST_OK) st = read_head_at(view, buf_view(row), ts, &after);
+        if (st != ST_OK) return st;
+        if (before.type != KV_LONG) continue;
+        bool shares_pieces = after.type == KV_LONG && after.incarnation == before.incarnation;
+        run->number += before.text.n + (shares_pieces ? 0 : before.count);
+    }
     return ST_OK;
 }
 
@@ -200,9 +255,13 @@ enum status txn_op_versions(struct txn_run *run)
     end = place_changes(hashed, point_compare(&end, view->hi) < 0 ? &end : view->hi);
     if (version_mark_compare(&s.closed, &s.from) <= 0) s.closed = s.from;
     else st = pass_points(&s, &first, &end);
+    if (st == ST_OK && run->header.flags & TXN_FLAG_KEYS_ONLY) {
+        st = measure_long_strings(run, reader_of(buf_view(s.text)));
+        buf_clear(s.text);
+    }
     if (st != ST_OK) return st;
     for (size_t i = 0; i < BUF_COUNT(*s.rows, struct found_row); i++)
-        run->number += BUF_ITEMS(*s.rows, struct found_row)[i].cost - ROW_COST;
+        run->number += BUF_ITEMS(*s.rows, struct found_row)[i].stored_bytes;
     buf_put_u8(&run->rest, s.more);
     buf_put(&run->rest, s.closed.bytes, sizeof s.closed.bytes);
     buf_put_bytes(&run->rest, buf_view(s.text));

@@ -13,7 +13,8 @@
  *
  * VERSIONS reads the rows above the mark that lie from the header's point to the end, or to the partition's end. Each is its mark and
  * its versions (lp) of the keys from lo to hi (empty: no end); with TXN_FLAG_KEYS_ONLY there are none. They come in the order of
- * their marks. All rows up to the closed mark are in the answer, and there will never be others. `more` says that bytes_max ended it. */
+ * their marks. All rows up to the closed mark are in the answer, and there will never be others. `more` says that bytes_max ended it.
+ * With TXN_FLAG_KEYS_ONLY, the number also counts the old long strings that the history keeps for those versions. */
 #ifndef CAIRN_MODEL_TXN_VERSIONS_H
 #define CAIRN_MODEL_TXN_VERSIONS_H
 
