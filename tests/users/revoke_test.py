@@ -267,6 +267,39 @@ def undo_revives_nothing(root, database):
         == [("team",)]
 
 
+def undo_gives_a_database_to_its_owner(root, database):
+    def administers(user, name):
+        grants = json.loads(administrator.cairn("user", "list", "--json"))["users"]
+        return any(name in grant.values() and grant["level"] == "admin"
+                   for each in grants if each["name"] == user for grant in each["grants"])
+
+    run(root, "CREATE DATABASE press OWNER ann")
+    run(login("ann", "press"), "CREATE TABLE drafts AS SELECT 1 n")
+    run(root, "DROP DATABASE press")
+    assert not administers("ann", "press")
+    assert warnings(root, "SELECT cairn.undo_database('press')") == ""
+    assert administers("ann", "press") and run(login("ann", "press"), "DELETE FROM drafts RETURNING n") == [(1,)]
+
+    # Only an administrator of the cluster gives the owner a grant on another name.
+    run(root, "DROP DATABASE press")
+    run(root, "SELECT cairn.undo_database('press', 'paper')")
+    assert administers("ann", "paper") and not administers("ann", "press")
+    for name in database, "paper", "journal":
+        administrator.cairn("user", "grant", "bob", "admin", "--database", name)
+    bob = login("bob", database)
+    run(bob, "DROP DATABASE paper")
+    assert warnings(bob, "SELECT cairn.undo_database('paper')") == "" and administers("ann", "paper")
+    run(bob, "DROP DATABASE paper")
+    assert '"ann" did not get its rights' in warnings(bob, "SELECT cairn.undo_database('paper', 'journal')")
+    assert not administers("ann", "journal")
+
+    run(root, "ALTER DATABASE journal OWNER TO ann")
+    run(root, "REVOKE ALL ON DATABASE journal FROM ann")
+    run(root, "DROP DATABASE journal")
+    run(root, "SELECT cairn.undo_database('journal')")
+    assert not may_connect("ann", "journal")
+
+
 def a_branch_of_the_past_revives_nothing(root, database):
     run(root, "CREATE TABLE s.gone (); CREATE TABLE s.kept (); CREATE FUNCTION s.f() RETURNS int RETURN 1;"
               "CREATE TABLE open (); GRANT SELECT ON s.other, open TO PUBLIC; GRANT SELECT ON s.gone, s.kept TO ann;"
@@ -291,7 +324,7 @@ CASES = [revoke_usage_closes, revoke_connect_closes, only_the_same_grants_imply,
          a_commit_meets_other_changes_of_roles, a_role_gets_nothing_of_its_namesake,
          returning_needs_select, an_outweighed_revoke_warns,
          an_exemption_from_policies_is_named, the_remedy_leaves_a_role_its_objects, grants_without_usage_are_named,
-         as_of_revives_nothing, undo_revives_nothing,
+         as_of_revives_nothing, undo_revives_nothing, undo_gives_a_database_to_its_owner,
          a_branch_of_the_past_revives_nothing]
 
 # A shard hears of another's DDL a moment after its commit; with one shard, the sessions of a node need not wait.

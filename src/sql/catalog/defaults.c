@@ -7,6 +7,7 @@
 
 #include "router/gate/gate.h"
 #include "sql/catalog/database_registry.h"
+#include "sql/catalog/privileges.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/catalog/txn.h"
 
@@ -97,6 +98,16 @@ bool defaults_write(struct sql_txn *txn, enum default_kind kind, struct default_
         st = data_put(txn->data, table, catalog_key(&key, PREFIX_DEFAULTS, kind), buf_view(&value), &txn->data_error);
     buf_deinit(&value);
     return sql_txn_ok(txn, st, err);
+}
+
+struct stored_grant *defaults_database_owner(const struct sql_txn *txn, struct default_list grants, uint32_t oid)
+{
+    for (size_t i = 0; i < grants.count; i++) {
+        struct stored_grant *grant = &grants.entries[i].grant;
+        if (grants.entries[i].scope == oid && (grant->privileges & MAY_OWN) != 0 && privileges_role_exists(txn, grant))
+            return grant;
+    }
+    return NULL;
 }
 
 struct default_entry *defaults_entry(struct sql_txn *txn, struct default_list *list, struct default_entry like)

@@ -54,6 +54,9 @@ bool defaults_write(struct sql_txn *txn, enum default_kind kind, struct default_
 /* Finds the entry that differs at most in its privileges and value, or adds one without either. */
 struct default_entry *defaults_entry(struct sql_txn *txn, struct default_list *list, struct default_entry like);
 
+/* In the list of DEFAULT_DATABASE_GRANTS; NULL if the database has no owner. The entry outlasts a drop of the database. */
+struct stored_grant *defaults_database_owner(const struct sql_txn *txn, struct default_list grants, uint32_t oid);
+
 /* The connection limit of a role or of a database is among the settings, under a name that no setting can have. */
 #define CONNECTION_LIMIT_ENTRY "connection limit"
 enum { NO_CONNECTION_LIMIT = -1 };

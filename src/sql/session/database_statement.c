@@ -62,19 +62,18 @@ bool database_statement_grant(struct role_statement *statement, const PgQuery__G
                              *role == 0 && (stored & MAY_CREATE_TEMPORARY) != 0 ? TEMPORARY_REVOKED : 0u, stored);
 }
 
-static bool find_database_owner(struct sql_txn *txn, const char *name, const char **out, struct sql_error *err)
+/* *out_owner is NULL if the database has no owner, or does not exist. */
+static bool find_database_owner(struct sql_txn *txn, const char *name, uint32_t *out_oid, const char **out_owner,
+                                struct sql_error *err)
 {
     struct sql_database *database;
     struct default_list list;
-    *out = NULL;
+    *out_owner = NULL;
     if (!database_open(txn, name, &database, err)) return strcmp(err->sqlstate, "3D000") == 0;
+    *out_oid = database->oid;
     if (!defaults_read(txn, DEFAULT_DATABASE_GRANTS, false, &list, err)) return false;
-    for (size_t i = 0; i < list.count; i++) {
-        const struct stored_grant *grant = &list.entries[i].grant;
-        if (list.entries[i].scope == database->oid && (grant->privileges & MAY_OWN) != 0 &&
-            privileges_role_exists(txn, grant))
-            *out = grant->role_name;
-    }
+    const struct stored_grant *owner = defaults_database_owner(txn, list, *out_oid);
+    if (owner != NULL) *out_owner = owner->role_name;
     return true;
 }
 
@@ -251,6 +250,20 @@ static bool drop_absent(struct role_statement *statement, const PgQuery__DropdbS
     return true;
 }
 
+/* An undo makes the owner an administrator again. So an owner from whom that was revoked is none once the database is dropped. */
+static bool forget_revoked_owner(struct role_statement *statement, uint32_t oid)
+{
+    struct sql_txn *txn = statement->session->txn;
+    struct default_list list;
+    txn->run->irrevocable = true;
+    if (!sql_txn_restart(txn, statement->err) ||
+        !defaults_read(txn, DEFAULT_DATABASE_GRANTS, true, &list, statement->err))
+        return false;
+    struct stored_grant *owner = defaults_database_owner(txn, list, oid);
+    if (owner != NULL) owner->privileges &= ~(unsigned)MAY_OWN;
+    return defaults_write(txn, DEFAULT_DATABASE_GRANTS, list, statement->err);
+}
+
 bool database_statement_drop(struct role_statement *statement, PgQuery__Node *node)
 {
     struct sql_txn *txn = statement->session->txn;
@@ -261,12 +274,17 @@ bool database_statement_drop(struct role_statement *statement, PgQuery__Node *no
     if (!privileges_check(txn, change.object, MAY_ADMINISTER, statement->err))
         return drop_absent(statement, node->dropdb_stmt);
     const char *owner;
+    uint32_t oid = 0;
     bool gives_up = user_has_role_option(txn, ROLE_OPTION_CREATEDB) &&
                     role_holds_in_policy(statement, change.role, change.object) != 0;
     bool still_used = false;
-    if (!find_database_owner(txn, change.object.name, &owner, statement->err) ||
+    if (!find_database_owner(txn, change.object.name, &oid, &owner, statement->err) ||
         (gives_up && !has_collections(txn, change.object.name, &still_used, statement->err)) ||
         !ddl_run(txn, node, tag, statement->err))
+        return false;
+    if (owner != NULL && !privileges_role_administers(txn, owner) &&
+        (role_holds_in_policy(statement, owner, change.object) & MAY_ADMINISTER) == 0 &&
+        !forget_revoked_owner(statement, oid))
         return false;
     statement->is_authorized = true; /* only grants on the dropped database are taken */
     if (gives_up && !still_used && !role_statement_add(statement, change)) return false;

@@ -7,6 +7,7 @@
 #include "data/audited.h"
 #include "document/lost_collections.h"
 #include "scalar/value/datetime.h"
+#include "sql/catalog/defaults.h"
 #include "sql/catalog/dropped_databases.h"
 #include "sql/catalog/privileges.h"
 #include "sql/storage/past.h"
@@ -148,6 +149,28 @@ static bool refuse_unknown(const char *kind, const char *name, struct sql_error 
     return sql_hint(err, "cairn.undoable() lists those that were.");
 }
 
+/* The drop has taken the owner's grant, which goes by the database's name. A grant on another name also covers MongoDB's database of
+ * that name, so only an administrator of the cluster gives it. The database is back by now, and a failure is only a warning. */
+static void give_owner_its_grant(struct sql_txn *txn, uint32_t oid, const char *name, bool is_renamed)
+{
+    struct access *access = data_access(data_of(txn->data));
+    struct default_list grants;
+    struct sql_error unread;
+    struct error cause;
+    if (access == NULL) return;
+    if (!defaults_read(txn, DEFAULT_DATABASE_GRANTS, false, &grants, &unread)) {
+        sql_txn_notice(txn, "WARNING", "01007", "the owner of database \"%s\" may lack its rights: %s", name,
+                       unread.message);
+        return;
+    }
+    const struct stored_grant *owner = defaults_database_owner(txn, grants, oid);
+    if (owner == NULL || privileges_role_administers(txn, owner->role_name)) return;
+    struct policy_change grant = {POLICY_GRANT, owner->role_name, .object = {ON_DATABASE, name}, .privileges = MAY_ALL};
+    if (access_change(access, is_renamed ? data_principal(txn->data) : PRINCIPAL_NODE, &grant, 1, &cause) != ST_OK)
+        sql_txn_notice(txn, "WARNING", "01007", "role \"%s\" did not get its rights on database \"%s\" back: %s",
+                       owner->role_name, name, cause.text);
+}
+
 bool undo_database(struct call *call, const struct value *args, struct value *out)
 {
     struct sql_txn *txn = call->context->txn;
@@ -168,6 +191,7 @@ bool undo_database(struct call *call, const struct value *args, struct value *ou
     if (st == ST_NOT_FOUND) return refuse_unknown("database", name, err);
     audit_object(data_audited_user(txn->data), st, "create", "database", new_name);
     if (st == ST_EXISTS) return sql_fail(err, "42P04", "database \"%s\" already exists", new_name);
+    if (st == ST_OK) give_owner_its_grant(txn, oid, new_name, strcmp(name, new_name) != 0);
     *out = value_string("");
     return sql_txn_ok(txn, st, err);
 }
