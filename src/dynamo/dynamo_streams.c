@@ -237,7 +237,8 @@ struct page {
     const struct dynamo_table *table;
     struct place start, place;
     int64_t left;
-    bool full; /* which is why the sink has failed */
+    bool full;      /* which is why the sink has failed */
+    bool is_expiry; /* the change at hand is a deletion by the time to live */
 };
 
 static bool wants(void *ctx, const struct relation *table)
@@ -284,6 +285,12 @@ static bool answer_record(struct page *page, const struct relation *table, struc
     json_put_text(out, "eventVersion", "1.1");
     json_put_text(out, "eventSource", "aws:dynamodb");
     json_put_text(out, "awsRegion", "local");
+    if (page->is_expiry) {
+        json_begin_object(out, "userIdentity");
+        json_put_text(out, "Type", "Service");
+        json_put_text(out, "PrincipalId", "dynamodb.amazonaws.com");
+        json_end_object(out);
+    }
     json_begin_object(out, "dynamodb");
     json_put_u64(out, "ApproximateCreationDateTime", hlc_ms(page->place.ts) / 1000);
     size_t size = answer_image(request, "Keys", &keys);
@@ -317,6 +324,7 @@ static bool add_record(struct page *page, hlc_t ts, const struct relation *table
 static bool add_change(void *ctx, hlc_t ts, const struct changed_row *row, struct sql_error *err)
 {
     const struct bytes none = {0};
+    ((struct page *)ctx)->is_expiry = row->flags & ROW_HAS_EXPIRED;
     if (row->flags & ROW_HAS_MADE_WAY) return add_record(ctx, ts, row->table, none, row->after);
     if (!(row->flags & ROW_GETS_OTHER_KEY)) return add_record(ctx, ts, row->table, row->before, row->after);
     return add_record(ctx, ts, row->table, row->before, none) && add_record(ctx, ts, row->table, none, row->after);

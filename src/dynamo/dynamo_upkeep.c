@@ -161,6 +161,6 @@ void dynamo_start_upkeep(struct dynamo_engine *engine)
 {
     env_timer_init(data_loop(engine->data), &engine->upkeep_timer, on_timer);
     await_turn(engine);
-    engine->expiry = (struct row_expiry){&engine->sessions, expiry_index, EXPIRY_AGE_S_MAX};
+    engine->expiry = (struct row_expiry){&engine->sessions, expiry_index, EXPIRY_AGE_S_MAX, .marks_deletions = true};
     row_expiry_start(engine->data, &engine->expiry, EXPIRY_PERIOD_NS);
 }

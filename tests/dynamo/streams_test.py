@@ -2,6 +2,7 @@
 """DynamoDB Streams with boto3 on three nodes: records, iterators, a node's death, and what is kept."""
 # SPDX-License-Identifier: Apache-2.0
 import sys
+import time
 
 import boto3
 import psycopg2
@@ -68,6 +69,23 @@ def check_records(client, readers):
     return arn
 
 
+def check_expiry(client, readers):
+    """Only a deletion by the time to live has a userIdentity, although the client's item has expired too."""
+    create_table(client, "sessions", id="S")
+    arn = client.update_table(TableName="sessions", StreamSpecification={
+        "StreamEnabled": True, "StreamViewType": "KEYS_ONLY"})["TableDescription"]["LatestStreamArn"]
+    for name in "left", "deleted":
+        client.put_item(TableName="sessions", Item=item(name, until=int(time.time()) - 60))
+    client.delete_item(TableName="sessions", Key=item("deleted"))
+    client.update_time_to_live(TableName="sessions",
+                               TimeToLiveSpecification={"Enabled": True, "AttributeName": "until"})
+    records, _ = read(readers, iterator(readers[0], arn, "TRIM_HORIZON"), 4)
+    same([(each["eventName"], each["dynamodb"]["Keys"], each.get("userIdentity")) for each in records[2:]],
+         [("REMOVE", item("deleted"), None),
+          ("REMOVE", item("left"), {"Type": "Service", "PrincipalId": "dynamodb.amazonaws.com"})])
+    client.delete_table(TableName="sessions")
+
+
 def check_enabling(client, readers):
     def specify(**specification):
         return client.update_table(TableName="other", StreamSpecification=specification)["TableDescription"]
@@ -114,5 +132,6 @@ with Cluster(sys.argv[1], 3) as nodes:
     all_readers = [boto3.client("dynamodbstreams", endpoint_url=f"http://{node.address}", config=writer.meta.config)
                    for node in nodes.nodes]
     stream_arn = check_records(writer, all_readers)
+    check_expiry(writer, all_readers)
     check_enabling(writer, all_readers)
     check_a_death(nodes, writer, all_readers, stream_arn)

@@ -8,6 +8,7 @@
 #include "base/mutation.h"
 #include "data/sweeper.h"
 #include "sql/catalog/catalog.h"
+#include "sql/storage/journaling.h"
 #include "sql/storage/locking.h"
 #include "sql/storage/table.h"
 
@@ -72,6 +73,7 @@ static bool delete_unchanged(struct pass *pass, const struct relation *relation,
     bool ok = table_lock_rows(pass->txn, relation, rows, count, ROW_LOCK_UPDATE, ROW_SKIP_LOCKED, arena, outcomes,
                               err) &&
               table_writer_open(pass->txn, relation, &writer, err);
+    if (ok && pass->expiry->marks_deletions) journaling_mark_expiry(writer);
     for (size_t i = 0; ok && i < count; i++) {
         if (!has_expired(outcomes[i])) continue;
         struct sql_context context = sql_txn_local_context(pass->txn, arena, err);

@@ -16,11 +16,12 @@ struct row_expiry {
     /* NULL if the relation is not the caller's, or its rows do not expire. Must not block. */
     const struct index *(*index_of)(struct sql_txn *txn, const struct relation *relation);
     int64_t age_s_max; /* a row whose expiry is longer ago than this stays; 0: none does */
-    /* The other two may be NULL. This one gives how many seconds after their expiry the relation's rows stay. */
+    /* The next two may be NULL. This one gives how many seconds after their expiry the relation's rows stay. */
     int64_t (*delay_s)(struct sql_txn *txn, const struct relation *relation);
     /* Gives what takes an expired row's place, in the context's arena, or NULL to delete it. That must not count as expired. */
     bool (*remains)(struct sql_context *context, const struct relation *relation, const struct value *row,
                     int64_t now_s, struct value **out);
+    bool marks_deletions; /* so that a stream can tell them from those of clients */
 };
 
 void row_expiry_start(struct data *data, struct row_expiry *expiry, uint64_t period_ns);

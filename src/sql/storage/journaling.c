@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "data/changes/journal.h"
+#include "router/gate/gate.h"
 #include "sql/catalog/publication.h"
 #include "sql/storage/writer_internal.h"
 
@@ -80,6 +81,11 @@ static bool add_row_entry(struct table_writer *writer, struct journal_entry entr
     return sql_txn_ok(txn, journal_add(txn->data, txn->database->table, &entry, &txn->data_error), err);
 }
 
+void journaling_mark_expiry(struct table_writer *writer)
+{
+    writer->marks_expiry = gate_has_feature(data_gate(data_of(writer->txn->data)), CLUSTER_VERSION_6);
+}
+
 bool journaling_note_row(struct table_writer *writer, const struct row_change *change, uint64_t taken_at,
                          struct sql_error *err)
 {
@@ -89,7 +95,7 @@ bool journaling_note_row(struct table_writer *writer, const struct row_change *c
         !table_is_publishable(writer->table))
         return true;
     struct journal_entry entry = {.key = old != NULL ? old->key : buf_view(&writer->row_key)};
-    unsigned flags = 0;
+    unsigned flags = writer->marks_expiry && change->values == NULL ? ROW_HAS_EXPIRED : 0;
     if (old != NULL) {
         buf_clear(&writer->scratch.key);
         row_encode(writer->table, old->values, &writer->scratch.key);

@@ -16,6 +16,7 @@ struct table_writer {
     unsigned changes;                            /* so far; it may wrap around */
     bool rewriting;                              /* see writer_set_rewriting */
     bool only_copies;                            /* the rows that the table has, so streams are not told */
+    bool marks_expiry;                           /* see journaling_mark_expiry */
     uint64_t first_added_at;                     /* the journal_position of its first new row; or 0 */
     const struct column *random_column;          /* see across.h */
     unsigned begun_events;                       /* enum trigger_type: those that table_writer_begin has had */
