@@ -44,7 +44,7 @@ class Session:
 def logged_by(node, action):
     start = node.log.stat().st_size
     action()
-    return re.findall(r" info  (sql\.(?:failed|statement|duration) .*)\n", node.log.read_bytes()[start:].decode())
+    return re.findall(r" info  (sql\.(?:failed|statement|duration|message) .*)\n", node.log.read_bytes()[start:].decode())
 
 
 def bind(root, statement, value):
@@ -131,6 +131,25 @@ def the_rate_is_bounded(sql):
     assert count == 600 or re.search(r"sqlstate=22012 more_like_it=[1-9]", sql.node.log.read_text()), line
 
 
+def routines_log_messages(session):
+    def raises(level, text="seen %"):
+        """The lines of the log, and the levels of the notices."""
+        session.connection.notices.clear()
+        lines = session.logs(f"DO $$ BEGIN RAISE {level} '{text}', 7; END $$")
+        return lines, [notice.partition(":")[0] for notice in session.connection.notices]
+
+    [line], notices = raises("LOG")
+    assert line.startswith("sql.message ") and 'message="seen 7"' in line and not notices, line
+    assert raises("DEBUG") == ([], [])
+    [line], _ = raises("LOG", "the password is %")
+    assert "(hidden)" in line and "password" not in line, line
+    session.logs("SET log_min_messages = fatal; SET client_min_messages = log")
+    assert raises("LOG") == ([], ["LOG"]) and raises("DEBUG") == ([], [])
+    session.logs("SET client_min_messages = debug1")
+    assert raises("LOG") == ([], ["LOG"]) and raises("DEBUG") == ([], ["DEBUG"])
+    session.logs("RESET log_min_messages; RESET client_min_messages")
+
+
 def an_encrypted_node_logs_no_values():
     with Cluster(CAIRN, nodes=0) as cluster:
         key = cluster.directory / "key"
@@ -142,6 +161,8 @@ def an_encrypted_node_logs_no_values():
         node.wait_ready()
         [line] = Session(node, "cairn").logs("SELECT 'private'::int")
         assert "private" not in line and line.endswith('statement="SELECT $1::int"'), line
+        [line] = Session(node, "cairn").logs("DO $$ BEGIN RAISE LOG 'private'; END $$")
+        assert "private" not in line, line
 
 
 with Cluster(CAIRN) as cluster:
@@ -151,6 +172,7 @@ with Cluster(CAIRN) as cluster:
     session = Session(administrator.wait_known().node, "root")
     failures_are_logged(administrator, session)
     statements_are_logged_by_class(session)
+    routines_log_messages(session)
     durations_are_logged(session)
     the_operator_decides_for_all(administrator, session)
     secrets_are_never_logged(administrator)

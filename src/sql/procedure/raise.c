@@ -15,6 +15,14 @@ static void copy_text(char *to, size_t size, const char *text)
     to[length] = 0;
 }
 
+/* Whether client_min_messages lets a message of the level "log" or "debug" through. By default it does not. */
+static bool is_asked_for(const struct sql_txn *txn, const char *level)
+{
+    const char *least = sql_settings_get(txn->settings, "client_min_messages", NULL);
+    if (strncmp(least, "debug", strlen("debug")) == 0) return true;
+    return strcmp(level, "log") == 0 && strcmp(least, "log") == 0;
+}
+
 static const char *describe_frame(const struct routine_frame *frame, struct sql_context *context)
 {
     static const char *const names[] = {[STEP_ASSIGN] = "assignment",
@@ -160,6 +168,7 @@ bool run_raise_step(struct routine_frame *frame, const struct step *step)
     for (const struct option *option = step->options; option != NULL; option = option->next)
         if (!apply_option(frame, option, raised, &condition)) return false;
     bool is_error = strcmp(level, "exception") == 0, is_warning = strcmp(level, "warning") == 0;
+    bool is_log = strcmp(level, "log") == 0;
     if (raised->sqlstate[0] == 0)
         copy_text(raised->sqlstate, sizeof raised->sqlstate, is_error ? "P0001" : is_warning ? "01000" : "00000");
     if (step->value == NULL && raised->message[0] == 0)
@@ -170,6 +179,8 @@ bool run_raise_step(struct routine_frame *frame, const struct step *step)
     else if (is_warning && txn->settings->warnings) txn->notice(txn, "WARNING", raised);
     else if (strcmp(level, "notice") == 0 && txn->settings->notices) txn->notice(txn, "NOTICE", raised);
     else if (strcmp(level, "info") == 0) txn->notice(txn, "INFO", raised);
+    else if (is_asked_for(txn, level)) txn->notice(txn, is_log ? "LOG" : "DEBUG", raised);
+    if (is_log) nested_log_message(txn, raised);
     return !is_error && nested_send_notices(txn, frame->err);
 }
 

@@ -401,4 +401,9 @@ bool nested_send_notices(struct sql_txn *txn, struct sql_error *err)
     return session->frontend->drain == NULL || session->frontend->drain(session->frontend_ctx, err);
 }
 
+void nested_log_message(struct sql_txn *txn, const struct sql_error *raised)
+{
+    statement_log_message(session_of_txn(txn), raised);
+}
+
 void nested_settings_changed(struct sql_txn *txn) { session_apply_settings(session_of_txn(txn)); }

@@ -24,7 +24,8 @@ bool nested_parse(struct sql_txn *txn, struct bytes text, struct arena *arena, s
                   size_t *out_count, struct sql_error *err);
 void nested_release(struct statement *statement); /* NULL is fine */
 const PgQuery__Node *nested_syntax(const struct statement *statement);
-bool nested_send_notices(struct sql_txn *txn, struct sql_error *err); /* waits for a client that reads slowly */
+bool nested_send_notices(struct sql_txn *txn, struct sql_error *err);         /* waits for a client that reads slowly */
+void nested_log_message(struct sql_txn *txn, const struct sql_error *raised); /* of RAISE LOG */
 
 /* If an expression only appends to this array or string, nested_evaluate gives what it appends, and sets the other fields. */
 struct nested_append {

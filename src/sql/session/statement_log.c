@@ -15,6 +15,7 @@
 
 enum {
     FAILURES_PER_S = 10,
+    MESSAGES_PER_S = 100,
     STATEMENTS_PER_S = 1000,
     BURST_S = 20, /* the lines of so many seconds may come at once */
 
@@ -363,5 +364,25 @@ void statement_log_failure(struct sql_session *session, const struct sql_error *
         put_statement(is_misspelt ? first_words(log->text) : log->text, is_hidden, &line);
         if (!is_hidden) put_field(&line, "parameters", buf_view(&log->parameters), PARAMETERS_BYTES_MAX);
     }
+    emit(&line);
+}
+
+/* ---- messages of routines ---- */
+
+/* The whole message may be made of values, so none of it is shown where those are hidden. */
+void statement_log_message(struct sql_session *session, const struct sql_error *raised)
+{
+    struct log_rate *rate = &session->engine->registry->log_rates.messages;
+    const char *least = sql_settings_get(&session->settings, "log_min_messages", NULL);
+    if (!may_log(session) || strcmp(least, "fatal") == 0 || strcmp(least, "panic") == 0 ||
+        !admit(rate, MESSAGES_PER_S, sql_txn_clock_ns(session->txn)))
+        return;
+    bool is_hidden = hides_values(&session->log) || may_hold_secret(bytes_str(raised->message));
+    struct buf line = {0};
+    buf_printf(&line, "sql.message");
+    put_session(session, rate, &line);
+    put_field(&line, "message", bytes_str(is_hidden ? "(hidden)" : raised->message), MESSAGE_BYTES_MAX);
+    if (!is_hidden && !may_hold_secret(bytes_str(raised->context)))
+        put_field(&line, "context", bytes_str(raised->context), DETAIL_BYTES_MAX);
     emit(&line);
 }

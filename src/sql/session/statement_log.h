@@ -1,7 +1,7 @@
 /* statement_log.h - clients' statements in the node's log: those that fail, and those that the session's settings ask for.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   the events sql.failed, sql.statement, sql.duration and sql.lock_wait. docs/operations/monitor.md states what they hold.
+ * Purpose:   the events sql.failed, sql.statement, sql.duration, sql.lock_wait and sql.message. docs/operations/monitor.md states what they hold.
  * Bounds:    each shard logs at a limited rate, and the next line counts those that were left out. A line has under 4,000 bytes.
  * Threading: the shard's loop. Nothing blocks. */
 #ifndef CAIRN_SQL_SESSION_STATEMENT_LOG_H
@@ -19,9 +19,9 @@ struct log_rate {
     uint64_t left_out;
 };
 
-/* Of a shard. They are apart, so that a flood of errors can't hide the statements that an operator has asked for. */
+/* Of a shard. They are apart, so that a flood of errors or messages can't hide the statements that an operator has asked for. */
 struct statement_log_rates {
-    struct log_rate failures, statements;
+    struct log_rate failures, statements, messages;
 };
 
 /* Of a session: what its client's current message is about. */
@@ -50,6 +50,9 @@ struct logged_run {
 };
 struct logged_run statement_log_begin(struct sql_session *session, const struct portal *portal);
 void statement_log_end(struct sql_session *session, const struct portal *portal, const struct logged_run *run, bool ok);
+
+/* What a routine has raised at the level LOG. */
+void statement_log_message(struct sql_session *session, const struct sql_error *raised);
 
 /* For a front end, before sql_session_fail. */
 void statement_log_failure(struct sql_session *session, const struct sql_error *err);
