@@ -223,10 +223,14 @@ def check_a_new_cluster():
     """Its first drops come before it has made its default retention."""
     with Cluster(sys.argv[1], aged=False) as cluster:
         sql = connect(cluster.port)
-        for statement in ("CREATE DATABASE early", "CREATE TABLE first AS SELECT 1 AS k", "DROP DATABASE early",
+        run(sql, "CREATE DATABASE early")
+        run(connect(cluster.port, "early"), "CREATE EXTENSION pg_cron; CREATE TABLE t (k int PRIMARY KEY)")
+        run(connect(cluster.port, "early"), "CREATE MATERIALIZED VIEW total WITH (continuous) AS SELECT sum(k) FROM t")
+        for statement in ("CREATE TABLE first AS SELECT 1 AS k", "DROP DATABASE early",
                           "DROP TABLE first", "SELECT cairn.undo_database('early')", "CALL cairn.undo('first')"):
             run(sql, statement)
         assert run(sql, "TABLE first") == run(connect(cluster.port, "early"), "SELECT 1") == [(1,)]
+        assert all(stopped in "".join(sql.notices) for stopped in ('view "total"', "cairn.start_schedules()"))
 
 
 def main():

@@ -2,15 +2,18 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/system/undo_functions.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "data/audited.h"
 #include "document/lost_collections.h"
 #include "scalar/value/datetime.h"
+#include "sql/catalog/catalog.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/dropped_databases.h"
 #include "sql/catalog/privileges.h"
 #include "sql/storage/past.h"
+#include "sql/storage/storage.h"
 
 /* A session of its own for the collections, and those of them that can return. */
 struct collection_losses {
@@ -171,6 +174,31 @@ static void give_owner_its_grant(struct sql_txn *txn, uint32_t oid, const char *
                        owner->role_name, name, cause.text);
 }
 
+/* The database's jobs end soon after the drop. A continuous view would go on giving its last rows, and nobody would notice. */
+static void warn_of_stopped_jobs(struct sql_txn *txn, const char *name)
+{
+    struct sql_error err;
+    size_t count = 0;
+    struct sql_txn *reader = sql_txn_new(txn->engine, txn->settings, txn->context.hooks);
+    reader->storage = storage_session_new();
+    reader->context.error = &err;
+    sql_txn_set_principal(reader, PRINCIPAL_NODE);
+    snprintf(reader->names.database_name, sizeof reader->names.database_name, "%s", name);
+    bool ok = database_open(txn, name, &reader->database, &err) && catalog_refresh(reader, &err);
+    const struct relation *const *objects = ok ? schema_objects(&reader->names, &count) : NULL;
+    if (!ok) sql_txn_notice(txn, "WARNING", "01000", "continuous views and schedules may be stopped: %s", err.message);
+    for (size_t i = 0; i < count; i++)
+        if (objects[i]->continuous.state_id != 0)
+            sql_txn_notice(txn, "WARNING", "01000",
+                           "continuous view \"%s\" may have stopped: run REFRESH MATERIALIZED VIEW", objects[i]->name);
+    if (ok && schema_find_extension(&reader->names, "pg_cron") != NULL)
+        sql_txn_notice(txn, "WARNING", "01000",
+                       "the schedules of database \"%s\" may have stopped: call cairn.start_schedules() there", name);
+    catalog_end_statement(reader);
+    storage_session_free(reader->storage);
+    sql_txn_free(reader);
+}
+
 bool undo_database(struct call *call, const struct value *args, struct value *out)
 {
     struct sql_txn *txn = call->context->txn;
@@ -192,6 +220,7 @@ bool undo_database(struct call *call, const struct value *args, struct value *ou
     audit_object(data_audited_user(txn->data), st, "create", "database", new_name);
     if (st == ST_EXISTS) return sql_fail(err, "42P04", "database \"%s\" already exists", new_name);
     if (st == ST_OK) give_owner_its_grant(txn, oid, new_name, strcmp(name, new_name) != 0);
+    if (st == ST_OK) warn_of_stopped_jobs(txn, new_name);
     *out = value_string("");
     return sql_txn_ok(txn, st, err);
 }
