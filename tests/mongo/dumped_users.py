@@ -19,7 +19,8 @@ def dumped_user(name: str, database: str, password: str, roles: list[str]) -> di
     salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, ITERATIONS)
     keys = {"salt": salt, "storedKey": hashlib.sha256(hmac.digest(salted, b"Client Key", "sha256")).digest(),
             "serverKey": hmac.digest(salted, b"Server Key", "sha256")}
-    credentials = {"iterationCount": ITERATIONS, **{key: base64.b64encode(keys[key]).decode() for key in keys}}
+    credentials: dict[str, Any] = {key: base64.b64encode(value).decode() for key, value in keys.items()}
+    credentials["iterationCount"] = ITERATIONS
     return {"_id": f"{database}.{name}", "user": name, "db": database, "roles": references(database, roles),
             "credentials": {"SCRAM-SHA-256": credentials}}
 

@@ -44,7 +44,8 @@ class Session:
 def logged_by(node, action):
     start = node.log.stat().st_size
     action()
-    return re.findall(r" info  (sql\.(?:failed|statement|duration|message) .*)\n", node.log.read_bytes()[start:].decode())
+    logged = node.log.read_bytes()[start:].decode()
+    return re.findall(r" info  (sql\.(?:failed|statement|duration|message) .*)\n", logged)
 
 
 def bind(root, statement, value):
