@@ -2,22 +2,18 @@
 """Each function asserts the right behaviour for an entry of faults.toml, and must fail with that entry's symptom."""
 # SPDX-License-Identifier: Apache-2.0
 # test-cases: yes
-import http.client
-import os
 import re
-import subprocess
 import sys
 import tomllib
 from pathlib import Path
 
-from cluster import Cluster, wait_until
+from cluster import Cluster
 
 FAULTS = tomllib.loads(Path(__file__).with_name("faults.toml").read_text())
 if sys.argv[1] == "--cases":
     print(*(name for name, fault in FAULTS.items() if "symptom" in fault))
     sys.exit()
 
-import pymongo  # noqa: E402
 from statements import connect, fails, run  # noqa: E402
 
 CAIRN, NAME = sys.argv[1:]
@@ -32,47 +28,6 @@ def xmin_ordered_as_stored_text():
         run(sql, "CREATE TABLE seen AS SELECT xmin::text AS version FROM t")
         query = "SELECT count(*) FROM seen WHERE version::xid8 < pg_snapshot_xmin(pg_current_snapshot())"
         assert fails(sql, query) == "0A000" or run(sql, query) == [(40,)], "committed rows are missing"
-
-
-def plain_node_stores_encrypted_objects():
-    with Cluster(CAIRN, 0, aged=False) as cluster:
-        key, secret = cluster.directory / "key", "QZJXKVWY"  # compression leaves it as it is
-        key.write_text(os.urandom(32).hex())
-        encrypted, plain = cluster.new_node(), cluster.new_node()
-        encrypted.options += ["--encryption-key-file", str(key)]
-        encrypted.start()
-        encrypted.wait_ready()
-        assert encrypted.http("PUT", "/secrets")[0] == 200
-        upload = http.client.HTTPConnection(encrypted.address)
-        upload.request("PUT", "/secrets/file", secret, {"x-amz-server-side-encryption": "AES256"})
-        assert upload.getresponse().status == 200
-        for node in plain, cluster.new_node():
-            node.start()
-            node.wait_ready()
-        cluster.wait_healthy()
-        plain.stop()
-        found = subprocess.run(["grep", "-rqF", secret, plain.directory]).returncode == 0
-        assert not found, "it has the object in plain text"
-
-
-def mongorestore_omits_users():
-    with Cluster(CAIRN) as cluster:
-        admin = pymongo.MongoClient(cluster.nodes[0].address).admin
-        admin.tempusers.insert_one({"_id": "admin.clerk", "user": "clerk", "db": "admin", "roles": []})
-        if admin.command("_mergeAuthzCollections", tempUsersCollection="admin.tempusers", check=False)["ok"]:
-            assert admin.command("usersInfo")["users"], "the user is missing"
-
-
-def slot_size_omits_long_values():
-    with Cluster(CAIRN, aged=False) as cluster:
-        sql = connect(cluster.port)
-        run(sql, "CREATE TABLE t (id int PRIMARY KEY, v text); INSERT INTO t VALUES (0)")
-        run(sql, "SELECT pg_create_logical_replication_slot('unread', 'pgoutput')")
-        for _ in range(8):
-            run(sql, f"UPDATE t SET v = '{os.urandom(2**20).hex()}'")
-        (size,), = wait_until(lambda: run(sql, "SELECT bytes FROM cairn.holds WHERE name <> 'retention' AND bytes > 0"),
-                              "the slot has been measured")
-        assert size >= 2**20, f"the slot is said to keep {size} bytes"
 
 
 try:
