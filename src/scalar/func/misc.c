@@ -1,10 +1,10 @@
 /* misc.c - functions of uuids, enums and network addresses, and those that take any type.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/hash.h"
-#include "base/release.h"
 #include "base/status.h"
 #include "scalar/func/func_internal.h"
 #include "scalar/func/pgcrypto.h"
+#include "scalar/func/server_version.h"
 #include "scalar/value/numeric.h"
 
 static bool cast(struct call *call, const struct value *args, struct value *out)
@@ -47,9 +47,14 @@ static bool count_nulls(struct call *call, const struct value *args, struct valu
     return give(out, value_int(count));
 }
 
+static const char *(*server_version_of)(const struct sql_txn *txn);
+
+void server_version_register(const char *(*of_session)(const struct sql_txn *txn)) { server_version_of = of_session; }
+
 static bool version(struct call *call, const struct value *args, struct value *out)
 {
-    return give(out, value_string("PostgreSQL 15.0 (Cairn " CAIRN_VERSION ") on x86_64-pc-linux-gnu, 64-bit"));
+    return give(out, value_string(arena_printf(call->context->arena, "PostgreSQL %s on x86_64-pc-linux-gnu, 64-bit",
+                                               server_version_of(call->context->txn))));
 }
 
 bool random_uuid(struct call *call, const struct value *args, struct value *out)
@@ -178,7 +183,7 @@ const struct function misc_functions[] = {
     SQL_FUNCTION("num_nulls", count_nulls, TYPE_INT4, (TYPE_ANY), .flags = FUNCTION_TAKES_NULL | FUNCTION_VARIADIC,
                  .variant = true),
     SQL_FUNCTION("num_nonnulls", count_nulls, TYPE_INT4, (TYPE_ANY), .flags = FUNCTION_TAKES_NULL | FUNCTION_VARIADIC),
-    SQL_FUNCTION("version", version, TYPE_TEXT, (TYPE_NONE), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("version", version, TYPE_TEXT, (TYPE_NONE), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("gen_random_uuid", random_uuid, TYPE_UUID, (TYPE_NONE), .flags = FUNCTION_VOLATILE),
     SQL_FUNCTION("hashtext", hash_text, TYPE_INT4, (TYPE_TEXT)),
     SQL_FUNCTION("hashtextextended", hash_text, TYPE_INT8, (TYPE_TEXT, TYPE_INT8)),

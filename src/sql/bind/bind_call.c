@@ -457,7 +457,9 @@ static struct expr *bind_built_in(struct binder *binder, const PgQuery__FuncCall
         resolve_spreading(binder, function_spreading(name, call->args.count), call, syntax->location);
         return NULL;
     }
-    if (syntax->func_variadic && call->args.count != 0 && !spread_variadic(binder, &call->args, syntax->location))
+    bool takes_array = strcmp(name, "pg_get_publication_tables") == 0; /* it has an overload for the array */
+    if (syntax->func_variadic && !takes_array && call->args.count != 0 &&
+        !spread_variadic(binder, &call->args, syntax->location))
         return NULL;
     for (size_t i = 0; syntax->agg_within_group && i < syntax->n_agg_order; i++)
         expr_list_add(binder->builder, &call->args, bind_expr(binder, syntax->agg_order[i]->sort_by->node));

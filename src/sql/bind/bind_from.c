@@ -1,5 +1,6 @@
 /* bind_from.c - the FROM clause: tables, views, subqueries, functions and joins.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "router/gate/gate.h"
 #include "scalar/func/row_functions.h"
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/bind_declared.h"
@@ -9,6 +10,7 @@
 #include "sql/bind/binder_internal.h"
 #include "sql/bind/owned_calls.h"
 #include "sql/bind/variables.h"
+#include "sql/catalog/announced_version.h"
 #include "sql/catalog/editions.h"
 #include "sql/catalog/extensions.h"
 #include "sql/catalog/inheritance.h"
@@ -31,11 +33,25 @@ bool bind_check_schema_of(struct binder *binder, const struct relation *object, 
     return false;
 }
 
+/* Stored SQL names the version of each newer form of a catalog, so its other names mean those of PostgreSQL 15. */
+static const struct relation *find_in_form(struct binder *binder, const char *schema, const char *name)
+{
+    struct sql_txn *txn = binder->builder->txn;
+    bool is_stored = binder->view_depth > 0 || binder->is_stored;
+    enum postgresql_version version;
+    if (schema != NULL && version_of_catalog_schema(schema, &version) &&
+        (is_stored || gate_has_feature(data_gate(txn->engine->options.data), FEATURE_ANNOUNCED_VERSION)))
+        return catalog_of_version(name, version);
+    const struct relation *relation = schema_find_relation(&txn->names, schema, name);
+    if (relation == NULL || !is_stored || relation_form_version(relation) == POSTGRESQL_15) return relation;
+    return catalog_of_version(name, POSTGRESQL_15);
+}
+
 const struct relation *bind_find_relation(struct binder *binder, const PgQuery__RangeVar *name)
 {
     struct sql_txn *txn = binder->builder->txn;
     const char *schema = name->schemaname[0] != 0 ? name->schemaname : NULL;
-    const struct relation *relation = schema_find_relation(&txn->names, schema, name->relname), *table;
+    const struct relation *relation = find_in_form(binder, schema, name->relname), *table;
     if (relation == NULL && schema_find_index(&txn->names, schema, name->relname, &table) != NULL)
         return bind_fail(binder, name->location, "42809", "\"%s\" is an index", name->relname);
     if (relation == NULL)
@@ -185,9 +201,9 @@ static bool fit_system_view(struct binder *binder, const struct relation *view, 
     query->results = (struct named_columns){0};
     for (const struct column *column = view->columns; column < view->columns + view->column_count; column++) {
         struct expr *value = expr_constant(binder->builder, column->type, (struct value){.null = !column->not_null});
-        for (size_t i = 0; i < given.count; i++)
-            if (strcmp(given.items[i].name, column->name) == 0)
-                value = bind_cast(binder, given.items[i].value, column->type, -1, -1);
+        size_t end = given.count; /* of two results with the name, the last counts */
+        while (end > 0 && strcmp(given.items[end - 1].name, column->name) != 0) end--;
+        if (end > 0) value = bind_cast(binder, given.items[end - 1].value, column->type, -1, -1);
         if (value == NULL) return false;
         value = expr_column(binder->builder, plan_mapper_add(&mapper, value, column->name));
         named_columns_add(binder, &query->results, (struct named_column){column->name, value});

@@ -8,6 +8,7 @@
 #include "sql/bind/file_views.h"
 
 #include "sql/bind/print_internal.h"
+#include "sql/bind/stored_catalogs.h"
 #include "sql/files/file_scan.h"
 
 static struct type_choices changed_types(struct binder *binder, const struct relation *view,
@@ -82,7 +83,9 @@ bool bind_view_text_with_types(struct builder *builder, const struct relation *v
     PgQuery__ParseResult *parsed;
     *out = view->view_sql;
     if (strstr(*out, "read_csv") == NULL && strstr(*out, "read_json") == NULL) return true;
-    if (!sql_parse(bytes_str(*out), builder->arena, &parsed, builder->error)) return false;
+    if (!sql_parse(bytes_str(stored_catalogs_pin(builder->txn, builder->arena, *out)), builder->arena, &parsed,
+                   builder->error))
+        return false;
     const PgQuery__Node *select = parsed->stmts[0]->stmt;
     if (!bind_query(&binder, select, (struct select_options){0}, &query)) return false;
     if (!files.lack_types) return true;

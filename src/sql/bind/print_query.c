@@ -5,6 +5,7 @@
  * FROM item has a name that no enclosing query uses, each column has that name before it, `*` and NATURAL are spelled
  * out, and ORDER BY and GROUP BY do not use the names of results. */
 #include "sql/bind/print_internal.h"
+#include "sql/catalog/announced_version.h"
 
 enum { NUMBERED_NAME_BYTES = NAME_BYTES_MAX - 8 };
 
@@ -130,8 +131,17 @@ static void print_alias(struct printer *printer, const void *syntax, const PgQue
 static void print_relation(struct printer *printer, const PgQuery__RangeVar *name, const struct note *note)
 {
     const char *schema = name->schemaname;
-    if (note != NULL && note->item->relation != NULL)
-        schema = schema_namespace_name(&printer->context->txn->names, note->item->relation->namespace_oid);
+    enum postgresql_version version;
+    if (note != NULL && note->item->relation != NULL) {
+        version = relation_form_version(note->item->relation);
+        schema = version != POSTGRESQL_15
+                     ? catalog_schema_of_version(version)
+                     : schema_namespace_name(&printer->context->txn->names, note->item->relation->namespace_oid);
+    }
+    /* A reader of an earlier version keeps the name of the later one, without which its dump would not load. */
+    if (printer->options.for_reader && version_of_catalog_schema(schema, &version) &&
+        version <= announced_version(printer->context->txn->settings))
+        schema = "pg_catalog";
     if (printer->options.for_reader && schema[0] != '\0' && !is_taken(printer->cte_names, name->relname)) {
         const struct relation *found = schema_find_relation(&printer->context->txn->names, NULL, name->relname);
         if (found != NULL && found == schema_find_relation(&printer->context->txn->names, schema, name->relname))

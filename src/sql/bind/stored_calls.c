@@ -4,6 +4,7 @@
 
 #include "sql/bind/parse.h"
 #include "sql/bind/routine_body.h"
+#include "sql/bind/stored_catalogs.h"
 #include "sql/catalog/routine.h"
 
 /* A view over files is bound without them, and so only as far as the first file. */
@@ -24,7 +25,7 @@ void stored_calls(struct sql_txn *txn, const struct relation *owner, const char 
         struct builder builder;
         const char *resolved;
         builder_init(&builder, &txn->context, &arena, &ignored);
-        if (sql_parse(bytes_str(text), &arena, &parsed, &ignored))
+        if (sql_parse(bytes_str(stored_catalogs_pin(txn, &arena, text)), &arena, &parsed, &ignored))
             bind_resolve_query(&builder, parsed->stmts[0]->stmt, &(struct resolve_options){.no_files = true},
                                &resolved);
     } else {

@@ -10,6 +10,7 @@
 #include "scalar/func/extension.h"
 #include "scalar/func/json_populate.h"
 #include "scalar/func/row_functions.h"
+#include "scalar/func/server_version.h"
 #include "scalar/func/time_windows.h"
 #include "scalar/func/variadic.h"
 #include "scalar/func/vector_functions.h"
@@ -17,8 +18,10 @@
 #include "scalar/search/words.h"
 #include "scalar/value/type_io.h"
 #include "sql/bind/current_of.h"
+#include "sql/catalog/txn.h"
 #include "sql/procedure/built_in_queries.h"
 #include "sql/procedure/runner.h"
+#include "sql/system/newer_catalogs.h"
 #include "sql/system/system.h"
 
 /* Of scalar/func and scalar/search. */
@@ -184,6 +187,11 @@ static void register_types(void)
     type_io_register(TYPE_JSONPATH, &jsonpath_io);
 }
 
+static const char *server_version_of(const struct sql_txn *txn)
+{
+    return sql_settings_get(txn->settings, "server_version", NULL);
+}
+
 void sql_register_built_ins(const struct function *front_end_functions)
 {
     static bool registered;
@@ -200,6 +208,8 @@ void sql_register_built_ins(const struct function *front_end_functions)
     vector_functions_add();
     functions_derive();
     system_relations_register(system_defined_relation);
+    newer_catalogs_register();
+    server_version_register(server_version_of);
     current_of_register(cursor_row_functions);
     routine_runner_register(&procedure_runner);
 }

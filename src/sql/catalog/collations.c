@@ -137,7 +137,10 @@ uint32_t collation_find(struct sql_names *names, const char *schema, const char 
         const struct relation *object = schema_find_collation(names, path[i], name);
         if (object != NULL) return object->oid;
     }
-    return 0;
+    /* Other names, from PostgreSQL 16 and 17. They come last, as a user's collation may have had one first. */
+    if (schema != NULL && path[0] != OID_NAMESPACE_CATALOG) return 0;
+    if (strcmp(name, "unicode") == 0) return collation_of_icu_locale("und");
+    return strcmp(name, "pg_c_utf8") == 0 ? COLLATION_C_UTF8 : 0;
 }
 
 static bool has_version_3(const struct sql_txn *txn)

@@ -1,7 +1,7 @@
 /* setting_definitions.h - the list of the settings of SQL sessions.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   has every setting of PostgreSQL 15 with its type, unit and range, and those of Cairn.
+ * Purpose:   has every setting of PostgreSQL 15 to 17 with its type, unit and range, and those of Cairn.
  * Threading: pure. */
 #ifndef CAIRN_SQL_CATALOG_SETTING_DEFINITIONS_H
 #define CAIRN_SQL_CATALOG_SETTING_DEFINITIONS_H
@@ -44,10 +44,17 @@ struct setting_definition {
     bool reported;     /* to the client, by ParameterStatus */
     bool set_at_login; /* by the session itself, although its user can't change it */
     bool inert;        /* it tunes a part that only PostgreSQL has, and changes no result */
+    /* The first and the last announced version that list it; 0: no bound. SET and SHOW know it in all, so that any dump loads. */
+    uint8_t since, until;
 };
 
 const struct setting_definition *setting_definition_at(size_t index);       /* by name; NULL past the end */
 const struct setting_definition *setting_definition_find(const char *name); /* in any case; or NULL */
+
+static inline bool setting_is_listed(const struct setting_definition *definition, unsigned version)
+{
+    return version >= definition->since && (definition->until == 0 || version <= definition->until);
+}
 
 static inline bool setting_is_fixed(const struct setting_definition *definition)
 {

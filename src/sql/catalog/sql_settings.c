@@ -9,7 +9,9 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/release.h"
 #include "scalar/value/value.h"
+#include "sql/catalog/announced_version.h"
 #include "sql/catalog/authorization.h"
 #include "sql/catalog/log_settings.h"
 #include "sql/catalog/setting_sources.h"
@@ -60,6 +62,23 @@ static bool is_on_in_standby(const char *name)
     return strcmp(name, "in_hot_standby") == 0 || strcmp(name, "transaction_read_only") == 0;
 }
 
+enum postgresql_version announced_version(const struct sql_settings *settings)
+{
+    if (find_value(settings, ANNOUNCED_VERSION_SETTING) == NULL) return POSTGRESQL_15;
+    return (enum postgresql_version)strtol(sql_settings_get(settings, ANNOUNCED_VERSION_SETTING, NULL), NULL, 10);
+}
+
+/* The value of a setting that was never set, or was reset. */
+static const char *initial_value(const struct sql_settings *settings, const struct setting_definition *definition)
+{
+    static const char *const versions[][2] = {{"16.0 (Cairn " CAIRN_VERSION ")", "160000"},
+                                              {"17.0 (Cairn " CAIRN_VERSION ")", "170000"}};
+    bool is_version = definition->context == CONTEXT_INTERNAL && strncmp(definition->name, "server_version", 14) == 0;
+    enum postgresql_version version = is_version ? announced_version(settings) : POSTGRESQL_15;
+    return version == POSTGRESQL_15 ? definition->initial
+                                    : versions[version - POSTGRESQL_16][definition->kind == KIND_INTEGER];
+}
+
 const char *sql_settings_get(const struct sql_settings *settings, const char *name, const char **out_name)
 {
     const struct setting_definition *definition = setting_definition_find(name);
@@ -69,7 +88,7 @@ const char *sql_settings_get(const struct sql_settings *settings, const char *na
     for (int scope = SETTING_LOCAL; value != NULL && scope >= SETTING_STARTUP; scope--)
         if (value->texts[scope] != NULL) return value->texts[scope];
     if (definition == NULL) return value != NULL ? "" : NULL;
-    if (definition->initial != NULL) return definition->initial;
+    if (definition->initial != NULL) return initial_value(settings, definition);
     char default_name[NORMAL_BYTES];
     snprintf(default_name, sizeof default_name, "default_%s", definition->name);
     return sql_settings_get(settings, default_name, NULL);
@@ -249,6 +268,7 @@ static void derive(struct sql_settings *settings)
                           query->table_scan_disabled,
                           query->index_scan_disabled,
                           has_value(settings, "cairn.rewrites", "off"),
+                          (uint8_t)announced_version(settings),
                           (uint8_t)settings->extra_float_digits,
                           settings->style.dates,
                           settings->style.date_order,
@@ -610,7 +630,7 @@ struct setting_origin sql_settings_origin(const struct sql_settings *settings,
                                           [SOURCE_DATABASE] = "database",
                                           [SOURCE_SYSTEM] = "configuration file"};
     const struct setting_value *value = find_value(settings, definition->name);
-    const char *initial = definition->initial != NULL ? definition->initial
+    const char *initial = definition->initial != NULL ? initial_value(settings, definition)
                                                       : sql_settings_get(settings, definition->name, NULL);
     const char *startup = value != NULL ? value->texts[SETTING_STARTUP] : NULL;
     struct setting_origin origin = {"default", initial, startup != NULL ? startup : initial};

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/hash.h"
 #include "base/mem.h"
+#include "sql/catalog/announced_version.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/shared_tree.h"
 #include "sql/catalog/txn.h"
@@ -298,7 +299,8 @@ static bool is_system_namespace(uint32_t oid) { return oid < OID_FIRST_USER && o
 static const struct relation *find_in(struct sql_names *names, uint32_t namespace_oid, const char *name)
 {
     if (!is_system_namespace(namespace_oid)) return look_up(names, namespace_oid, name);
-    if (namespace_oid == OID_NAMESPACE_CATALOG && strncmp(name, "pg_", 3) != 0) return NULL;
+    if (namespace_oid == OID_NAMESPACE_CATALOG)
+        return strncmp(name, "pg_", 3) == 0 ? catalog_of_version(name, announced_version(names->settings)) : NULL;
     const struct relation *relation;
     for (size_t i = 0; (relation = system_relation_at(i)) != NULL; i++)
         if (relation->namespace_oid == namespace_oid && strcmp(relation->name, name) == 0) return relation;
@@ -414,6 +416,9 @@ const struct relation *schema_object(struct sql_names *names, uint32_t oid)
     if (object != NULL || oid >= OID_FIRST_USER) return object != NULL && object->oid == oid ? object : NULL;
     for (size_t i = 0; (object = system_relation_at(i)) != NULL; i++)
         if (object->oid == oid) return object;
+    const struct newer_form *form;
+    for (size_t i = 0; (form = newer_form_at(i)) != NULL; i++)
+        if (form->relation.oid == oid) return &form->relation;
     return NULL;
 }
 

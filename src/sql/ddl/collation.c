@@ -6,6 +6,7 @@
 
 #include "scalar/func/collator.h"
 #include "scalar/value/scalar.h"
+#include "sql/catalog/announced_version.h"
 #include "sql/catalog/partitions.h"
 #include "sql/ddl/index_functions.h"
 #include "sql/ddl/owners.h"
@@ -150,10 +151,22 @@ static const char *find_option(struct ddl *ddl, PgQuery__Node *const *options, s
 
 static const char *either(const char *first, const char *second) { return first != NULL ? first : second; }
 
+static bool is_builtin(const char *provider) { return provider != NULL && strcasecmp(provider, "builtin") == 0; }
+
+/* The locales of PostgreSQL 17's own provider sort by code points, as Cairn's C library locales of the same names do. */
+static bool read_builtin_locale(struct ddl *ddl, const char *locale, struct collation_definition *out)
+{
+    if (locale == NULL) return sql_fail(ddl->err, "42P17", "parameter \"locale\" must be specified");
+    if (strcmp(locale, "C") != 0 && strcmp(locale, "C.UTF-8") != 0 && strcmp(locale, "C.UTF8") != 0)
+        return sql_fail(ddl->err, "42809", "invalid locale name \"%s\" for builtin provider", locale);
+    out->collate = out->ctype = locale[1] == 0 ? "C" : "C.UTF-8";
+    return true;
+}
+
 static bool is_icu(struct ddl *ddl, const char *provider, bool *out)
 {
     *out = provider != NULL && strcasecmp(provider, "icu") == 0;
-    return *out || provider == NULL || strcasecmp(provider, "libc") == 0 ||
+    return *out || provider == NULL || strcasecmp(provider, "libc") == 0 || is_builtin(provider) ||
            sql_fail(ddl->err, "42P17", "unrecognized collation provider: %s", provider);
 }
 
@@ -175,6 +188,7 @@ static bool read_definition(struct ddl *ddl, PgQuery__Node *const *options, size
     for (size_t i = 0; i < count; i++) {
         const PgQuery__DefElem *option = options[i]->def_elem;
         if (count == 1 && strcmp(option->defname, "from") == 0) return copy_definition(ddl, option->arg, out);
+        if (strcmp(option->defname, "rules") == 0) return sql_unsupported(ddl->err, "a collation with ICU rules");
         if (strstr(" locale lc_collate lc_ctype provider deterministic version ",
                    arena_printf(ddl->arena, " %s ", option->defname)) == NULL)
             return sql_fail(ddl->err, "42601", "collation attribute \"%s\" not recognized", option->defname);
@@ -197,6 +211,8 @@ static bool read_definition(struct ddl *ddl, PgQuery__Node *const *options, size
         return sql_fail(ddl->err, "42601", "conflicting or redundant options");
     out->collate = either(find_option(ddl, options, count, "lc_collate"), locale);
     out->ctype = either(find_option(ddl, options, count, "lc_ctype"), locale);
+    if (is_builtin(find_option(ddl, options, count, "provider")) && !read_builtin_locale(ddl, locale, out))
+        return false;
     if (out->collate == NULL || out->ctype == NULL)
         return sql_fail(ddl->err, "42P17", "parameter \"%s\" must be specified",
                         out->collate == NULL ? "lc_collate" : "lc_ctype");
@@ -239,7 +255,14 @@ bool read_database_locale(struct ddl *ddl, const PgQuery__CreatedbStmt *node, st
         either(find_option(ddl, node->options, node->n_options, "lc_collate"), either(locale, usual_locale.collate)),
         either(find_option(ddl, node->options, node->n_options, "lc_ctype"), either(locale, usual_locale.ctype)),
         find_option(ddl, node->options, node->n_options, "icu_locale")};
-    if (!is_icu(ddl, find_option(ddl, node->options, node->n_options, "locale_provider"), &icu)) return false;
+    const char *provider = find_option(ddl, node->options, node->n_options, "locale_provider"),
+               *builtin = find_option(ddl, node->options, node->n_options, "builtin_locale");
+    if (!is_icu(ddl, provider, &icu)) return false;
+    if (builtin != NULL && !is_builtin(provider))
+        return sql_fail(ddl->err, "42P17", "BUILTIN_LOCALE cannot be specified unless locale provider is builtin");
+    if (is_builtin(provider) && !read_builtin_locale(ddl, either(builtin, locale), out)) return false;
+    if (icu && out->icu_locale == NULL && announced_version(ddl->txn->settings) >= POSTGRESQL_16)
+        out->icu_locale = locale;
     if (icu != (out->icu_locale != NULL))
         return sql_fail(ddl->err, icu ? "22023" : "42P17",
                         icu ? "ICU locale must be specified"

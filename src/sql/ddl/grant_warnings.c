@@ -47,7 +47,7 @@ static const char *privilege_words(struct sql_txn *txn, unsigned privileges, enu
                  {MAY_EXECUTE, "EXECUTE"},
                  {MAY_USE_SCHEMA, "USAGE"},
                  {MAY_CREATE, "CREATE"},
-                 {MAY_CREATE_TEMPORARY, "TEMPORARY"}};
+                 {MAY_CREATE_TEMPORARY, kind == 0 ? "TEMPORARY" : "MAINTAIN"}};
     const char *text = "";
     for (size_t i = 0; i < ARRAY_COUNT(words); i++)
         if ((privileges & words[i].privilege) != 0)

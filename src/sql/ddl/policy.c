@@ -4,6 +4,7 @@
 
 #include <strings.h>
 
+#include "sql/bind/stored_catalogs.h"
 #include "sql/bind/updatable.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/predefined_roles.h"
@@ -110,7 +111,8 @@ static bool set_conditions(struct ddl *ddl, struct relation *object, PgQuery__No
                                           ddl_qualified(ddl,
                                                         schema_namespace_name(&ddl->txn->names, table->namespace_oid),
                                                         table->name));
-    if (!sql_parse(bytes_str(text), ddl->arena, &parsed, ddl->err)) return false;
+    if (!sql_parse(bytes_str(stored_catalogs_pin(ddl->txn, ddl->arena, text)), ddl->arena, &parsed, ddl->err))
+        return false;
     PgQuery__Node *query = parsed->stmts[0]->stmt;
     for (size_t i = 0; i < 2; i++) {
         if (parts[i] == NULL) continue;

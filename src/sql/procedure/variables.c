@@ -3,6 +3,7 @@
 #include "base/diag.h"
 #include "sql/bind/bind.h"
 #include "sql/bind/qualified.h"
+#include "sql/catalog/announced_version.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/user_operators.h"
 #include "sql/catalog/user_types.h"
@@ -73,6 +74,14 @@ static struct full_type type_of_table(const struct relation *table, struct arena
     return (struct full_type){TYPE_RECORD, -1, layout_of_relation(table, arena)};
 }
 
+/* The row type of a catalog is PostgreSQL 15's, but a variable must fit the rows that this session reads. */
+static const struct relation *newer_form_of_type(struct sql_txn *txn, uint32_t type)
+{
+    if (!type_is_composite(type) || type_object(type) >= OID_FIRST_USER) return NULL;
+    const struct relation *catalog = schema_object(&txn->names, type_object(type));
+    return catalog != NULL ? newer_form_named(catalog->name, announced_version(txn->settings)) : NULL;
+}
+
 static bool find_named_type(struct routine_frame *frame, const char *text, struct arena *arena, struct full_type *out)
 {
     PgQuery__Node *cast;
@@ -89,7 +98,8 @@ static bool find_named_type(struct routine_frame *frame, const char *text, struc
     const PgQuery__TypeName *name = cast->type_cast->type_name;
     builder_init(&builder, &frame->context, frame->scratch, frame->err);
     if (bind_type_of(&builder, name, &out->type, &out->typmod)) {
-        *out = full_type_of(frame, out->type, out->typmod, arena);
+        const struct relation *form = newer_form_of_type(frame->txn, out->type);
+        *out = form != NULL ? type_of_table(form, arena) : full_type_of(frame, out->type, out->typmod, arena);
         bool pseudo = type_category(out->type) == 'P' && !type_is_row(out->type);
         return !pseudo || sql_fail(frame->err, "0A000", "a variable cannot have the pseudo-type %s", text);
     }

@@ -18,7 +18,7 @@
 #include "sql/replication/unique_updates.h"
 #include "sql/storage/row.h"
 
-enum { PROTOCOL_MAX = 3, MESSAGE_BYTES_MAX = 1 << 30, KEPT_BYTES = 1 << 20 };
+enum { PROTOCOL_MAX = 4, MESSAGE_BYTES_MAX = 1 << 30, KEPT_BYTES = 1 << 20 };
 
 struct pgoutput {
     struct sql_txn *txn;
@@ -67,6 +67,13 @@ static bool read_boolean(const struct pgoutput_option *option, bool *out, struct
     return sql_fail(err, "42601", "%s requires a Boolean value", option->name);
 }
 
+/* A change does not record whether a subscription made it. */
+static bool check_origin(const char *value, struct sql_error *err)
+{
+    if (strcasecmp(value, "none") == 0) return sql_unsupported(err, "origin = none");
+    return strcasecmp(value, "any") == 0 || sql_fail(err, "22023", "unrecognized origin value: \"%.63s\"", value);
+}
+
 /* Cairn has no prepared transactions, and streaming is up to the server. */
 static bool read_options(struct pgoutput *p, const struct pgoutput_option *options, size_t count, struct sql_error *err)
 {
@@ -78,6 +85,8 @@ static bool read_options(struct pgoutput *p, const struct pgoutput_option *optio
         else if (strcmp(name, "publication_names") == 0) ok = read_publications(p, value, err);
         else if (strcmp(name, "binary") == 0) ok = read_boolean(option, &p->binary, err);
         else if (strcmp(name, "messages") == 0) ok = read_boolean(option, &p->sends_messages, err);
+        else if (strcmp(name, "origin") == 0) ok = check_origin(value, err);
+        else if (strcmp(name, "streaming") == 0 && strcasecmp(value, "parallel") == 0) continue;
         else if (strcmp(name, "streaming") == 0 || strcmp(name, "two_phase") == 0)
             ok = read_boolean(option, &unused, err);
         else ok = sql_fail(err, "0A000", "the option \"%.63s\" of pgoutput is not supported", name);

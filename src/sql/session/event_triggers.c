@@ -41,6 +41,7 @@ static bool is_due(const struct sql_txn *txn, const struct event_trigger *trigge
     bool has_tag = trigger->tag_count == 0;
     for (size_t i = 0; i < trigger->tag_count; i++) has_tag |= strcmp(trigger->tags[i], tag) == 0;
     return has_tag && trigger->event == event &&
+           strcmp(sql_settings_get(txn->settings, "event_triggers", NULL), "on") == 0 &&
            (trigger->state == TRIGGER_ALWAYS ||
             trigger->state == (txn->settings->as_replica ? TRIGGER_ON_REPLICA : TRIGGER_ON_ORIGIN));
 }

@@ -3,6 +3,7 @@
 #include "base/cluster_version.h"
 #include "data/access/draft.h"
 #include "router/gate/gate.h"
+#include "sql/catalog/announced_version.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/past_grants.h"
 #include "sql/catalog/predefined_roles.h"
@@ -62,7 +63,9 @@ static bool read_privileges(struct role_statement *statement, const PgQuery__Gra
                        : sql_fail(statement->err, "0LP01", "invalid privilege type %s for this kind of object", name);
         *out |= rows[row].privileges;
     }
-    if (node->objtype == OBJECT_TYPE(TABLE) && !node->is_grant && node->n_privileges == 0) *out |= MAY_MAINTAIN;
+    if (node->objtype == OBJECT_TYPE(TABLE) && node->n_privileges == 0 &&
+        (!node->is_grant || announced_version(&statement->session->settings) >= POSTGRESQL_17))
+        *out |= MAY_MAINTAIN;
     if (node->objtype == OBJECT_TYPE(TABLE) && node->is_grant && (*out & MAY_MAINTAIN) != 0 &&
         !gate_has_feature(data_gate(statement->session->engine->options.data), FEATURE_MORE_SQL_OBJECTS))
         return sql_fail(statement->err, "0A000", "MAINTAIN: not until all nodes are upgraded");

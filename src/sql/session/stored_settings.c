@@ -13,6 +13,12 @@
 #include "sql/session/connection_limits.h"
 #include "sql/session/node_settings.h"
 
+static bool is_of_one_transaction(const char *name)
+{
+    const struct setting_definition *definition = setting_definition_find(name);
+    return definition != NULL && definition->initial == NULL;
+}
+
 /* Tries the value on fresh settings, and gives the setting's usual spelling. */
 static bool check_value(struct arena *arena, const char **name, const char *value, struct sql_error *err)
 {
@@ -23,7 +29,7 @@ static bool check_value(struct arena *arena, const char **name, const char *valu
     if (ok) sql_settings_get(&trial, *name, &usual);
     *name = arena_strdup(arena, usual);
     sql_settings_deinit(&trial);
-    return ok && ((strncmp(*name, "transaction_", 12) != 0 && strcmp(*name, "role") != 0) ||
+    return ok && ((!is_of_one_transaction(*name) && strcmp(*name, "role") != 0) ||
                   sql_unsupported(err, "storing this setting"));
 }
 

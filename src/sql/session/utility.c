@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "sql/catalog/announced_version.h"
 #include "sql/catalog/authorization.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/effective_role.h"
@@ -154,9 +155,10 @@ static bool run_show(struct sql_session *session, struct portal *portal, const c
     if (portal->shape.column_count == 1)
         portal_add_row(portal, (struct value[]){value_string(session_setting(session, name))});
     for (size_t i = 0; portal->shape.column_count > 1 && (setting = setting_definition_at(i)) != NULL; i++)
-        portal_add_row(portal, (struct value[]){value_string(setting->name),
-                                                value_string(sql_txn_setting(session->txn, setting->name)),
-                                                value_string(setting->description)});
+        if (setting_is_listed(setting, announced_version(&session->settings)))
+            portal_add_row(portal, (struct value[]){value_string(setting->name),
+                                                    value_string(sql_txn_setting(session->txn, setting->name)),
+                                                    value_string(setting->description)});
     return set_tag(portal, "SHOW");
 }
 

@@ -14,6 +14,7 @@
 
 static void add_object(struct system_scan *scan, const struct relation *object)
 {
+    if (object != NULL) object = object_as_announced(scan, object);
     if (object == NULL ||
         (object->kind == OBJECT_VIRTUAL && object->namespace_oid == OID_NAMESPACE_CAIRN && !shows_own_schema(scan)))
         return;
@@ -72,7 +73,7 @@ static bool add_by_prefix(struct system_scan *scan, struct bytes prefix)
     if (prefix.p[0] >= '0' && prefix.p[0] <= '9') return false; /* see add_by_name_of_not_null */
     size_t count;
     const struct relation *object, *const *stored = schema_objects(&scan->txn->names, &count);
-    for (size_t i = 0; (object = system_relation_at(i)) != NULL; i++)
+    for (size_t i = 0; (object = any_system_relation_at(i)) != NULL; i++)
         if (starts_with(object->name, prefix)) add_object(scan, object);
     for (size_t i = 0; i < count; i++)
         if (has_name_with(stored[i], prefix)) add_object(scan, stored[i]);
@@ -99,7 +100,7 @@ static bool add_by_names(struct system_scan *scan, const struct system_lookup *l
         if (value->n == 0 || value->n >= sizeof name) continue;
         memcpy(name, value->p, value->n);
         const struct relation *object;
-        for (size_t i = 0; (object = system_relation_at(i)) != NULL; i++)
+        for (size_t i = 0; (object = any_system_relation_at(i)) != NULL; i++)
             if (strcmp(object->name, name) == 0) add_object(scan, object);
         for (size_t i = 0; i < count; i++) {
             add_linked(scan, link_of_name(LINK_NAME, namespaces[i]->oid, name));

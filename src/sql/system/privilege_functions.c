@@ -10,6 +10,7 @@
 #include "data/access/prefix_grants.h"
 #include "scalar/func/support.h"
 #include "sql/bind/qualified.h"
+#include "sql/catalog/announced_version.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/project_scope.h"
 #include "sql/catalog/setting_rights.h"
@@ -267,7 +268,8 @@ static bool default_privileges(struct call *call, const struct value *args, stru
 {
     struct arena *arena = call->context->arena;
     int kind = value_view(args[0]).n > 0 ? value_view(args[0]).p[0] : 0;
-    const char *letters = kind == 'r'   ? "arwdDxt"
+    bool has_maintain = announced_version(call->context->txn->settings) >= POSTGRESQL_17;
+    const char *letters = kind == 'r'   ? (has_maintain ? "arwdDxtm" : "arwdDxt")
                           : kind == 's' ? "rwU"
                           : kind == 'n' ? "UC"
                           : kind == 'L' ? "rw"

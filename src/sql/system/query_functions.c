@@ -11,6 +11,8 @@ static const struct function_column version_columns[] = {
     {"name", TYPE_NAME},           {"version", TYPE_TEXT},     {"superuser", TYPE_BOOL},
     {"trusted", TYPE_BOOL},        {"relocatable", TYPE_BOOL}, {"schema", TYPE_NAME},
     {"requires", TYPE_NAME_ARRAY}, {"comment", TYPE_TEXT},     {0}};
+static const struct function_column published_columns[] = {
+    {"pubid", TYPE_OID}, {"relid", TYPE_OID}, {"attrs", TYPE_INT2VECTOR}, {"qual", TYPE_PG_NODE_TREE}, {0}};
 
 /* clang-format off */
 #define ROWS_OF(name, relation) {name, TYPE_RECORD, .view = (relation)}
@@ -91,6 +93,11 @@ const struct query_function catalog_query_functions[] = {
     {"pg_ts_dict_is_visible", TYPE_BOOL, {TYPE_OID}, "SELECT true FROM pg_ts_dict WHERE oid = $1"},
     {"pg_ts_parser_is_visible", TYPE_BOOL, {TYPE_OID}, "SELECT true FROM pg_ts_parser WHERE oid = $1"},
     {"pg_ts_template_is_visible", TYPE_BOOL, {TYPE_OID}, "SELECT true FROM pg_ts_template WHERE oid = $1"},
+    /* As from PostgreSQL 16 on. A partition that one of the publications sends as its root is not listed by itself. */
+    {"pg_get_publication_tables", TYPE_RECORD, {TYPE_TEXT_ARRAY},
+     "WITH t AS (SELECT p.oid, g.* FROM unnest($1) n, pg_get_publication_tables(n) g, pg_publication p WHERE pubname = n) "
+     "SELECT * FROM t WHERE NOT EXISTS (SELECT FROM pg_partition_ancestors(t.relid) a "
+     "WHERE a.relid <> t.relid AND a.relid IN (SELECT relid FROM t))", .columns = published_columns},
     {0},
 };
 /* clang-format on */

@@ -8,6 +8,7 @@
  * The connected user has OID_USER, also in a cluster without users, where it is no role of the policy. */
 #include "data/access/access.h"
 #include "data/access/role_options.h"
+#include "sql/catalog/announced_version.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/predefined_roles.h"
@@ -215,6 +216,14 @@ static struct value acl_item(struct arena *arena, const char *role, unsigned may
         arena_printf(arena, "%s=%s/%s", role_name_in_acl(arena, role), text, role_name_in_acl(arena, grantor)));
 }
 
+/* An owner may always maintain its table. PostgreSQL 17 lists that. */
+static unsigned shown_of_owner(const struct system_scan *scan, enum object_kind kind, unsigned privileges)
+{
+    bool is_table = kind == OBJECT_TABLE || kind == OBJECT_VIEW;
+    bool has_any = (privileges & privileges_all_on(kind)) != 0;
+    return is_table && has_any && scan->version >= POSTGRESQL_17 ? privileges | MAY_MAINTAIN : privileges;
+}
+
 static bool is_shown(struct system_scan *scan, const struct stored_grant *grant)
 {
     return privileges_role_exists(scan->txn, grant) &&
@@ -275,7 +284,7 @@ static bool default_rows(struct system_scan *scan, enum default_kind kind)
         }
         if (is_public) items[count++] = acl_item(arena, "", MAY_EXECUTE, object_kind, creator);
         if (kind == DEFAULT_PRIVILEGES && first->scope == 0 && own != 0) /* it replaces the built-in list */
-            items[count++] = acl_item(arena, creator, own, object_kind, creator);
+            items[count++] = acl_item(arena, creator, shown_of_owner(scan, object_kind, own), object_kind, creator);
         for (size_t k = i; k < list.count; k++) {
             const struct default_entry *entry = &list.entries[k];
             if (!share_row(first, entry) || !is_shown(scan, &entry->grant)) continue;
@@ -362,7 +371,9 @@ static void row_grants(struct system_scan *scan, const char *column, const struc
     bool sees_all = holds_on_database(scan->txn, MAY_READ) || (privileges_held(scan->txn, object) & MAY_OWN) != 0;
     struct acl acl = {0};
     if (object->routine != NULL && !restricted) acl_add(arena, &acl, "", MAY_EXECUTE, owner);
-    if (number == 0) acl_add(arena, &acl, owner, of_owner != NULL ? of_owner->privileges : all, owner);
+    if (number == 0)
+        acl_add(arena, &acl, owner, shown_of_owner(scan, object->kind, of_owner != NULL ? of_owner->privileges : all),
+                owner);
     if (object->oid == OID_NAMESPACE_PUBLIC && privileges_use_schema(scan->txn, "public", object->oid))
         acl_add(arena, &acl, "", MAY_USE_SCHEMA, owner);
     for (; of_policy != NULL; of_policy = of_policy->next)

@@ -1,6 +1,7 @@
 /* scan.c - builds the rows of a system relation, column by column.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/status.h"
+#include "sql/catalog/announced_version.h"
 #include "sql/catalog/system_keys.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/lookup.h"
@@ -10,22 +11,33 @@ bool shows_own_schema(const struct system_scan *scan)
     return strcmp(sql_settings_get(scan->txn->settings, "cairn.show_own_schema", NULL), "on") == 0;
 }
 
+const struct relation *object_as_announced(const struct system_scan *scan, const struct relation *object)
+{
+    if (object->kind != OBJECT_VIRTUAL) return object;
+    const struct relation *form = scan->version > POSTGRESQL_15 ? newer_form_named(object->name, scan->version) : NULL;
+    if (form != NULL) return form;
+    return relation_form_version(object) == POSTGRESQL_15 ? object : NULL;
+}
+
 void system_scan_init(struct system_scan *scan, struct sql_txn *txn, struct arena *arena, struct virtual_rows *rows,
                       struct sql_error *err)
 {
     *scan = (struct system_scan){.context = *sql_txn_context(txn), .txn = txn, .rows = rows};
     scan->context.arena = arena;
     scan->context.error = err;
+    scan->version = announced_version(txn->settings);
     scan->has_routines = scan->has_some_objects = lookup_objects(scan);
     if (scan->has_some_objects) return;
     size_t system_count = 0, stored_count;
-    while (system_relation_at(system_count) != NULL) system_count++;
+    while (any_system_relation_at(system_count) != NULL) system_count++;
     const struct relation *const *stored = schema_objects(&txn->names, &stored_count);
     scan->objects = ARENA_ARRAY(arena, const struct relation *, system_count + stored_count);
     bool own_too = shows_own_schema(scan);
-    for (size_t i = 0; i < system_count; i++)
-        if (own_too || system_relation_at(i)->namespace_oid != OID_NAMESPACE_CAIRN)
-            scan->objects[scan->object_count++] = system_relation_at(i);
+    for (size_t i = 0; i < system_count; i++) {
+        const struct relation *relation = object_as_announced(scan, any_system_relation_at(i));
+        if (relation != NULL && (own_too || relation->namespace_oid != OID_NAMESPACE_CAIRN))
+            scan->objects[scan->object_count++] = relation;
+    }
     for (size_t i = 0; i < stored_count; i++) scan->objects[scan->object_count++] = stored[i];
     for (size_t i = 0; i < stored_count; i++)
         scan->has_routines |= stored[i]->routine != NULL || stored[i]->kind == OBJECT_OPERATOR;

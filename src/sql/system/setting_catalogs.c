@@ -1,5 +1,6 @@
 /* setting_catalogs.c - the rows of pg_settings.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/catalog/announced_version.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/setting_sources.h"
 #include "sql/catalog/txn.h"
@@ -50,8 +51,9 @@ static void add_setting(struct system_scan *scan, const struct setting_definitio
     row_text(scan, "source", origin.source);
     if (setting->kind == KIND_INTEGER || setting->kind == KIND_REAL) {
         int digits = setting->kind == KIND_REAL ? 6 : 15;
-        row_text(scan, "min_val", arena_printf(arena, "%.*g", digits, setting->min));
-        row_text(scan, "max_val", arena_printf(arena, "%.*g", digits, setting->max));
+        bool is_version = strcmp(setting->name, "server_version_num") == 0;
+        row_text(scan, "min_val", is_version ? origin.boot_value : arena_printf(arena, "%.*g", digits, setting->min));
+        row_text(scan, "max_val", is_version ? origin.boot_value : arena_printf(arena, "%.*g", digits, setting->max));
     }
     if (setting->choices != NULL) set_choices(scan, setting->choices);
     row_text(scan, "boot_val", setting_in_unit(setting, origin.boot_value, arena));
@@ -63,6 +65,7 @@ static void add_setting(struct system_scan *scan, const struct setting_definitio
 bool pg_settings_rows(struct system_scan *scan)
 {
     const struct setting_definition *setting;
-    for (size_t i = 0; (setting = setting_definition_at(i)) != NULL; i++) add_setting(scan, setting);
+    for (size_t i = 0; (setting = setting_definition_at(i)) != NULL; i++)
+        if (setting_is_listed(setting, announced_version(scan->txn->settings))) add_setting(scan, setting);
     return !scan->failed;
 }

@@ -389,7 +389,8 @@ QUERY(12319, table_privileges, role_table_grants_columns,
     "is_grantable, current_database() table_catalog, nspname table_schema, relname table_name, CASE a.privilege_type "
     "WHEN 'SELECT' THEN 'YES' ELSE 'NO' END with_hierarchy FROM pg_class c JOIN pg_namespace n ON n.oid = "
     "c.relnamespace, aclexplode(coalesce(relacl, acldefault('r', relowner))) a WHERE relkind IN ('r', 'v', 'p') AND "
-    "has_table_privilege(c.oid, 'SELECT, INSERT, UPDATE, DELETE')");
+    "has_table_privilege(c.oid, 'SELECT, INSERT, UPDATE, DELETE') AND "
+    "(a.privilege_type <> 'MAINTAIN' OR current_setting('server_version_num') < '170000')");
 
 static struct column transforms_columns[] = {
     C(1, udt_catalog, NAME), C(2, udt_schema, NAME), C(3, udt_name, NAME), C(4, specific_catalog, NAME),

@@ -50,6 +50,7 @@ struct system_scan {
     const struct relation **objects; /* the system relations, then the stored objects; or only some (lookup.h) */
     size_t object_count;
     bool has_some_objects; /* not all */
+    unsigned version;      /* that the session announces */
     bool has_routines;     /* perhaps */
     struct virtual_rows *rows;
     const struct column *columns;
@@ -61,6 +62,10 @@ struct system_scan {
 
 void system_scan_init(struct system_scan *scan, struct sql_txn *txn, struct arena *arena, struct virtual_rows *rows,
                       struct sql_error *err);
+/* Any object in the form that the session's announced version gives it; NULL if that version lacks it. */
+const struct relation *object_as_announced(const struct system_scan *scan, const struct relation *object);
+/* The system relations of all versions, each once. NULL past the end. */
+const struct relation *any_system_relation_at(size_t index);
 /* Tools take every schema but PostgreSQL's own for the user's, so the catalogs list `cairn` only on request. */
 bool shows_own_schema(const struct system_scan *scan);
 struct data_session *system_data(struct system_scan *scan);
