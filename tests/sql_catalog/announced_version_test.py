@@ -71,6 +71,20 @@ def scopes(cluster):
     assert Session(port, **login).told() == 16
 
 
+def own_commands(cluster):
+    """They read the catalogs of a database that announces 17, here beside a branch that announces 15."""
+    def cairn(*words):
+        done = subprocess.run([cluster.binary, *words, "--address", cluster.nodes[0].address], capture_output=True,
+                              text=True)
+        assert done.returncode == 0, done
+
+    Session(cluster.port, dbname="newer").rows("CREATE VIEW locales AS SELECT datlocale FROM pg_database")
+    cairn("branch", "create", "twig", "--database", "newer")
+    Session(cluster.port).rows(f"ALTER DATABASE newer_twig SET {SETTING} = 15")
+    cairn("branch", "diff", "twig")
+    cairn("check")
+
+
 def in_cairn_run(binary):
     setup = f'psql -X "$DATABASE_URL" -qc "ALTER SYSTEM SET {SETTING} = 17"'
     done = subprocess.run([binary, "run", "--setup", setup, "--", "sh", "-c",
@@ -107,6 +121,7 @@ def shapes(sessions):
                      "SELECT * INTO a FROM pg_attribute WHERE attrelid = 1259 AND attname = 'relname'; "
                      "SELECT * INTO b FROM pg_attribute WHERE attrelid = 1259 AND attname = 'relname'; "
                      "ASSERT a.attnum = 2 AND b.attnum = 2; END $$")
+    assert sessions[17].one("SELECT has_column_privilege('pg_database', 'datlocale', 'SELECT')")
     assert sessions[15].refusal("TABLE pg_stat_io") == "42P01"
     assert sessions[17].refusal("SELECT daticulocale FROM pg_database") == "42703"
 
@@ -202,6 +217,7 @@ def main(binary):
         shipped_plans(sessions)
         what_newer_peers_send(sessions[15])
         scopes(cluster)
+        own_commands(cluster)
     in_cairn_run(binary)
 
 

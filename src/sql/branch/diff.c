@@ -284,7 +284,9 @@ static enum status open_databases(struct diff *d, const struct diff_request *req
             d,
             "SET search_path = pg_catalog; SET row_security = off; SET TimeZone = 'UTC'; SET DateStyle = 'ISO'; "
             "SET IntervalStyle = 'postgres'; SET bytea_output = 'hex'; SET extra_float_digits = 1; SET statement_timeout = 0; "
-            "SET idle_in_transaction_session_timeout = 0");
+            "SET idle_in_transaction_session_timeout = 0; "
+            /* The queries are written for the catalogs of version 15. An older cluster lacks the setting, or refuses it. */
+            "SELECT set_config(name, '15', false) FROM pg_settings WHERE name = 'cairn.postgresql_version' AND setting <> '15'");
     if (st == ST_OK && request->as_of != NULL)
         st = run(d, DIFF_PARENT, arena_printf(&d->arena, "SET cairn.as_of = %s", quoted(d, request->as_of)));
     return st == ST_OK ? run_on_both(d, "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY") : st;

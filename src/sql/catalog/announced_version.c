@@ -21,6 +21,11 @@ const struct relation *newer_form_named(const char *name, enum postgresql_versio
     return NULL;
 }
 
+const struct relation *newer_form_of(const struct relation *relation, const struct sql_settings *settings)
+{
+    return relation->kind == OBJECT_VIRTUAL ? newer_form_named(relation->name, announced_version(settings)) : NULL;
+}
+
 enum postgresql_version relation_form_version(const struct relation *relation)
 {
     for (size_t i = 0; relation->kind == OBJECT_VIRTUAL && i < registered_count; i++)

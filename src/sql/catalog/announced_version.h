@@ -27,6 +27,8 @@ const struct newer_form *newer_form_at(size_t index); /* NULL past the end */
 
 /* NULL if the relation of pg_catalog that has this name is as in PostgreSQL 15, or does not exist. */
 const struct relation *newer_form_named(const char *name, enum postgresql_version version);
+/* The same for any relation, in the version of these settings. */
+const struct relation *newer_form_of(const struct relation *relation, const struct sql_settings *settings);
 /* The first version that has this form of the relation; POSTGRESQL_15 unless it is a newer form. */
 enum postgresql_version relation_form_version(const struct relation *relation);
 

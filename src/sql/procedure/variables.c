@@ -79,7 +79,7 @@ static const struct relation *newer_form_of_type(struct sql_txn *txn, uint32_t t
 {
     if (!type_is_composite(type) || type_object(type) >= OID_FIRST_USER) return NULL;
     const struct relation *catalog = schema_object(&txn->names, type_object(type));
-    return catalog != NULL ? newer_form_named(catalog->name, announced_version(txn->settings)) : NULL;
+    return catalog != NULL ? newer_form_of(catalog, txn->settings) : NULL;
 }
 
 static bool find_named_type(struct routine_frame *frame, const char *text, struct arena *arena, struct full_type *out)

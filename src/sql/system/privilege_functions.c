@@ -91,6 +91,8 @@ static bool find_relation(struct question *question, const struct value *column,
     const struct relation *relation = schema_object(&context->txn->names, oid);
     if (relation == NULL) schema_index(&context->txn->names, oid, &relation);
     if (relation == NULL || !object_has_columns(relation)) return fail_unknown(question, "42P01", "relation");
+    const struct relation *form = newer_form_of(relation, context->txn->settings);
+    if (form != NULL) relation = form;
     if (question->subject == OF_SEQUENCE && relation->kind != OBJECT_SEQUENCE)
         return sql_fail(context->error, "42809", "\"%s\" is not a sequence", relation->name);
     question->target = privileges_object(context->txn, relation);
