@@ -10,6 +10,7 @@
 #include "data/access/prefix_grants.h"
 #include "scalar/func/support.h"
 #include "sql/bind/qualified.h"
+#include "sql/catalog/announced_version.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/project_scope.h"
 #include "sql/catalog/setting_rights.h"
@@ -90,6 +91,8 @@ static bool find_relation(struct question *question, const struct value *column,
     const struct relation *relation = schema_object(&context->txn->names, oid);
     if (relation == NULL) schema_index(&context->txn->names, oid, &relation);
     if (relation == NULL || !object_has_columns(relation)) return fail_unknown(question, "42P01", "relation");
+    const struct relation *form = newer_form_of(relation, context->txn->settings);
+    if (form != NULL) relation = form;
     if (question->subject == OF_SEQUENCE && relation->kind != OBJECT_SEQUENCE)
         return sql_fail(context->error, "42809", "\"%s\" is not a sequence", relation->name);
     question->target = privileges_object(context->txn, relation);
@@ -267,7 +270,8 @@ static bool default_privileges(struct call *call, const struct value *args, stru
 {
     struct arena *arena = call->context->arena;
     int kind = value_view(args[0]).n > 0 ? value_view(args[0]).p[0] : 0;
-    const char *letters = kind == 'r'   ? "arwdDxt"
+    bool has_maintain = announced_version(call->context->txn->settings) >= POSTGRESQL_17;
+    const char *letters = kind == 'r'   ? (has_maintain ? "arwdDxtm" : "arwdDxt")
                           : kind == 's' ? "rwU"
                           : kind == 'n' ? "UC"
                           : kind == 'L' ? "rw"
