@@ -95,35 +95,29 @@ enum status database_registry_add(struct data_session *s, const char *name, stru
     return st == ST_OK ? database_registry_name(s, name, oid, err) : st;
 }
 
-struct renaming {
-    uint32_t registry, oid;
-    struct bytes keys[2]; /* the old one and the new */
-};
-
-static enum status move_name(struct data_session *s, void *ctx, struct error *err)
+static enum status move_name(struct data_session *s, uint32_t registry, const struct bytes keys[2], uint32_t oid,
+                             struct error *err)
 {
-    const struct renaming *renaming = ctx;
     struct data_value stored[2];
     uint8_t value[4];
-    put_be32(value, renaming->oid);
-    enum status st = data_get(s, renaming->registry, renaming->keys, 2, DATA_EXCLUSIVE, DATA_LATEST, stored, err);
+    put_be32(value, oid);
+    enum status st = data_get(s, registry, keys, 2, DATA_EXCLUSIVE, DATA_LATEST, stored, err);
     if (st != ST_OK) return st;
     if (!stored[0].found || !bytes_equal(stored[0].value, bytes_of(value, sizeof value)))
         return error_set(err, ST_NOT_FOUND, "the database does not exist");
     if (stored[1].found) return error_set(err, ST_EXISTS, "a database of the new name already exists");
-    st = data_delete(s, renaming->registry, renaming->keys[0], err);
-    return st == ST_OK ? data_put(s, renaming->registry, renaming->keys[1], bytes_of(value, sizeof value), err) : st;
+    st = data_delete(s, registry, keys[0], err);
+    return st == ST_OK ? data_put(s, registry, keys[1], bytes_of(value, sizeof value), err) : st;
 }
 
-enum status database_registry_rename(struct data_session *s, const char *from, const char *to, uint32_t oid,
-                                     struct error *err)
+enum status database_registry_rename(struct data_session *s, uint32_t registry, const char *from, const char *to,
+                                     uint32_t oid, struct error *err)
 {
     struct buf old_key = {0}, new_key = {0};
+    ASSERT(txn_active(s));
     database_registry_key(from, &old_key);
     database_registry_key(to, &new_key);
-    struct renaming renaming = {0, oid, {buf_view(&old_key), buf_view(&new_key)}};
-    enum status st = database_registry_open(s, &renaming.registry, err);
-    if (st == ST_OK) st = txn_run(s, TXN_READ_COMMITTED, move_name, &renaming, err);
+    enum status st = move_name(s, registry, (struct bytes[]){buf_view(&old_key), buf_view(&new_key)}, oid, err);
     buf_deinit(&old_key);
     buf_deinit(&new_key);
     return st;

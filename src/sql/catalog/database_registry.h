@@ -25,9 +25,9 @@ enum status database_registry_add(struct data_session *s, const char *name, stru
 enum status database_registry_new_oid(struct data_session *s, uint32_t *out, struct error *err);
 enum status database_registry_name(struct data_session *s, const char *name, uint32_t oid, struct error *err);
 
-/* ST_NOT_FOUND unless `from` names this oid; ST_EXISTS. */
-enum status database_registry_rename(struct data_session *s, const char *from, const char *to, uint32_t oid,
-                                     struct error *err);
+/* Unlike the others, this runs within a transaction. ST_NOT_FOUND unless `from` names this oid; ST_EXISTS. */
+enum status database_registry_rename(struct data_session *s, uint32_t registry, const char *from, const char *to,
+                                     uint32_t oid, struct error *err);
 
 /* Drops the tables of a database, but leaves its name. */
 enum status database_drop_tables(struct data_session *s, uint32_t oid, struct error *err);

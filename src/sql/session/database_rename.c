@@ -4,11 +4,16 @@
 
 #include <stdio.h>
 
+#include "data/access/draft.h"
 #include "data/audited.h"
 #include "sql/branch/branch.h"
 #include "sql/catalog/database_registry.h"
+#include "sql/catalog/listed_grants.h"
+#include "sql/catalog/role_drafts.h"
+#include "sql/distribute/survey.h"
 #include "sql/session/answers.h"
 #include "sql/session/background_reader.h"
+#include "sql/session/session_internal.h"
 
 #define PATIENCE_NS (5 * NS_PER_S) /* as in PostgreSQL, for clients that are just leaving */
 #define PAUSE_NS    (100 * NS_PER_MS)
@@ -73,12 +78,83 @@ static bool wait_for_clients(struct sql_txn *txn, const char *name, uint32_t oid
 
 static bool change_name(struct sql_txn *txn, const char *from, const char *to, uint32_t oid, struct sql_error *err)
 {
-    enum status st = database_registry_rename(txn->side, from, to, oid, &txn->data_error);
-    audit_object(data_audited_user(txn->data), st, "rename", "database",
-                 arena_printf(&txn->arena, "%s to %s", from, to));
+    uint32_t registry;
+    enum status st = database_registry_open(txn->side, &registry, &txn->data_error);
+    if (st == ST_OK) st = database_registry_rename(txn->data, registry, from, to, oid, &txn->data_error);
     if (st == ST_EXISTS) return sql_fail(err, "42P04", "database \"%s\" already exists", to);
     if (st == ST_NOT_FOUND) return sql_fail(err, "3D000", "database \"%s\" does not exist", from);
     return sql_txn_ok(txn, st, err);
+}
+
+/* The policy may change whenever the fiber waits, so this copies what it needs of the grants. An earlier rename may have left its
+ * draft unfinished, and that has the grants on `from`. */
+static bool move_grants(struct sql_txn *txn, const char *from, const char *to, struct sql_error *err)
+{
+    if (!sql_txn_ok(txn, role_drafts_catch_up(data_of(txn->data), &txn->data_error), err)) return false;
+    const struct policy *policy = grants_policy(txn);
+    struct buf changes = {0};
+    for (size_t i = 0; i < policy->grant_count; i++) {
+        const struct grant *grant = &policy->grants[i];
+        if ((grant->type != ON_DATABASE && grant->type != ON_RELATION) || strcmp(grant->name, from) != 0) continue;
+        struct policy_change change = {
+            POLICY_REVOKE, arena_strdup(&txn->arena, policy_role(policy, grant->role_id)->name),
+            .object = {grant->type, from, grant->object_id}, .label = arena_strdup(&txn->arena, grant->label),
+            .privileges = grant->privileges};
+        buf_put(&changes, &change, sizeof change);
+        change.verb = POLICY_GRANT;
+        change.object.name = to;
+        buf_put(&changes, &change, sizeof change);
+    }
+    const struct policy_change *items = BUF_ITEMS(changes, struct policy_change);
+    size_t count = BUF_COUNT(changes, struct policy_change);
+    /* The user needs no right to make these changes, since nobody gains a right on anything but this database. */
+    enum status st = access_draft_add(txn->data, DRAFT_UPKEEP, items, count, &txn->data_error);
+    if (st == ST_OK) st = access_draft_add(txn->data, DRAFT_AUDIT, items, count, &txn->data_error);
+    buf_deinit(&changes);
+    return sql_txn_ok(txn, st, err);
+}
+
+/* ---- clients that have come in during the rename ----
+ *
+ * They would get their rights from the grants on the old name, which another database may get. PostgreSQL turns them away too.
+ * The question is ASK_TO_LEAVE_NAME u8 | the database's oid u32 | its old name. */
+
+static void end_late_clients(struct sql_txn *txn, const char *from, uint32_t oid)
+{
+    struct buf question = {0}, answers = {0};
+    struct sql_error ignored; /* the rename has committed */
+    size_t missed;
+    buf_put_u8(&question, ASK_TO_LEAVE_NAME);
+    buf_put_u32(&question, oid);
+    buf_put_bytes(&question, bytes_str(from));
+    if (survey_gather(txn, buf_view(&question), &answers, &missed, &ignored)) survey_warn(txn, missed);
+    buf_deinit(&question);
+    buf_deinit(&answers);
+}
+
+/* A session without a database is still looking the name up, and may get an answer from before the commit. */
+void database_rename_respond(struct sql_engine *engine, struct bytes question)
+{
+    struct reader in = reader_of(question);
+    enum question kind = reader_u8(&in);
+    ASSERT(kind == ASK_TO_LEAVE_NAME);
+    uint32_t oid = reader_u32(&in);
+    if (in.failed) return;
+    struct bytes name = bytes_of(question.p + question.n - reader_left(&in), reader_left(&in));
+    struct buf late = {0}; /* ending a session may change the registry */
+    uint64_t id;
+    void *value;
+    for (size_t at = 0; map_each(&engine->registry->sessions, &at, &id, &value);) {
+        const struct sql_session *session = value;
+        const struct sql_txn *txn = session->txn;
+        if (session->client[0] != 0 && bytes_equal(bytes_str(txn->names.database_name), name) &&
+            (txn->database == NULL || txn->database->oid == oid))
+            buf_put(&late, &session->key.process_id, sizeof(uint32_t));
+    }
+    for (size_t i = 0; i < BUF_COUNT(late, uint32_t); i++)
+        sql_engine_signal(engine,
+                          &(struct sql_signal){BUF_ITEMS(late, uint32_t)[i], .trusted = true, .terminate = true});
+    buf_deinit(&late);
 }
 
 bool database_rename(struct sql_txn *txn, const char *from, const char *to, struct sql_error *err)
@@ -93,11 +169,11 @@ bool database_rename(struct sql_txn *txn, const char *from, const char *to, stru
     if (!wait_for_clients(txn, from, oid, err) || !check_no_jobs(txn, from, database, err) ||
         !check_no_branches(txn, from, err))
         return false;
-    txn->run->irrevocable = true;
-    if (!change_name(txn, from, to, oid, err)) return false;
-    /* A client that has come in meanwhile would get its rights from the grants on the old name. No later one can. */
-    struct sql_error late, ignored;
-    if (check_no_clients(txn, from, oid, &late) || !change_name(txn, to, from, oid, &ignored)) return true;
-    *err = late;
-    return false;
+    if (!change_name(txn, from, to, oid, err) || !move_grants(txn, from, to, err)) return false;
+    bool has_committed = sql_txn_restart(txn, err);
+    if (!has_committed && strcmp(err->sqlstate, "40003") != 0) return false;
+    audit_object(data_audited_user(txn->data), has_committed ? ST_OK : ST_OUTCOME_UNKNOWN, "rename", "database",
+                 arena_printf(&txn->arena, "%s to %s", from, to));
+    end_late_clients(txn, from, oid);
+    return has_committed;
 }

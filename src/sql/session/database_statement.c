@@ -7,6 +7,7 @@
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/predefined_roles.h"
 #include "sql/catalog/project_scope.h"
+#include "sql/catalog/role_drafts.h"
 #include "sql/ddl/ddl.h"
 #include "sql/ddl/listed_changes.h"
 #include "sql/session/database_rename.h"
@@ -169,6 +170,8 @@ bool database_statement_create(struct role_statement *statement, PgQuery__Node *
     char tag[COMMAND_TAG_BYTES];
     struct sql_error ignored;
     statement->tag = "CREATE DATABASE";
+    /* A rename whose node has failed must first take its grants away from the name. */
+    if (!sql_txn_ok(txn, role_drafts_catch_up(data_of(txn->data), &txn->data_error), statement->err)) return false;
     for (size_t i = 0; i < create->n_options; i++)
         if (strcmp(create->options[i]->def_elem->defname, "owner") == 0)
             owner = project_role_name(txn, option_text(create->options[i]->def_elem, &txn->arena));
@@ -185,31 +188,6 @@ bool database_statement_create(struct role_statement *statement, PgQuery__Node *
     statement->is_authorized = by_option;
     return sql_txn_restart(txn, statement->err) &&
            (by_option ? store_database_owner : database_statement_set_owner)(statement, create->dbname, owner);
-}
-
-/* The policy may change whenever the fiber waits, so this copies what it needs of the grants before it adds any change. */
-static bool move_grants(struct role_statement *statement, const char *from, const char *to)
-{
-    struct sql_txn *txn = statement->session->txn;
-    const struct policy *policy = grants_policy(txn);
-    struct policy_change *moved = NULL;
-    size_t count = 0;
-    for (size_t i = 0; i < policy->grant_count; i++) {
-        const struct grant *grant = &policy->grants[i];
-        if ((grant->type != ON_DATABASE && grant->type != ON_RELATION) || strcmp(grant->name, from) != 0) continue;
-        moved = arena_grow(&txn->arena, moved, count, sizeof *moved);
-        moved[count++] = (struct policy_change){
-            POLICY_GRANT, arena_strdup(&txn->arena, policy_role(policy, grant->role_id)->name),
-            .object = {grant->type, to, grant->object_id}, .label = arena_strdup(&txn->arena, grant->label),
-            .privileges = grant->privileges};
-    }
-    for (size_t i = 0; i < count; i++) {
-        struct policy_change old = moved[i];
-        old.verb = POLICY_REVOKE;
-        old.object.name = from;
-        if (!role_statement_add(statement, old) || !role_statement_add(statement, moved[i])) return false;
-    }
-    return true;
 }
 
 bool database_statement_rename(struct role_statement *statement, const char *from, const char *to)
@@ -232,8 +210,7 @@ bool database_statement_rename(struct role_statement *statement, const char *fro
     if (is_shared)
         return sql_fail(err, "55006", "database \"%s\" shares its name and its grants with MongoDB's collections",
                         from);
-    statement->is_authorized = true; /* nobody gains a right on anything but this database */
-    return move_grants(statement, from, to) && database_rename(txn, from, to, err);
+    return database_rename(txn, from, to, err);
 }
 
 /* Tools drop a database before they create it. The statement keeps its refusal if the database exists. */

@@ -292,13 +292,13 @@ static bool drafts_roles(const struct sql_txn *txn)
     return gate_has_feature(data_gate(data_of(txn->data)), FEATURE_ROLE_DRAFTS);
 }
 
-/* CREATE, DROP and a rename of a database take effect at once, with the grants that are part of them. So does a change of a role that is all of its
+/* CREATE and DROP DATABASE take effect at once, with the grants that are part of them. So does a change of a role that is all of its
  * transaction and sets no connection limit, and below FEATURE_ROLE_DRAFTS any. */
 static bool waits_for_commit(const struct role_statement *statement, const PgQuery__Node *node)
 {
     const struct policy_change *changes = BUF_ITEMS(statement->changes, struct policy_change);
     bool waits = statement->is_transactional && node->node_case != PG_QUERY__NODE__NODE_CREATEDB_STMT &&
-                 node->node_case != PG_QUERY__NODE__NODE_DROPDB_STMT && !renames_database(node);
+                 node->node_case != PG_QUERY__NODE__NODE_DROPDB_STMT;
     const struct sql_txn *txn = statement->session->txn;
     bool is_whole = txn->run->alone && txn->run->depth == 0 && statement->limited_role == NULL;
     if (!is_whole && drafts_roles(txn)) return waits;
