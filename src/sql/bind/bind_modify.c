@@ -712,12 +712,13 @@ static bool bind_change_in_scope(struct binder *binder, enum plan_kind kind, con
     input = bind_from(binder, input, syntax->from_clause, syntax->n_from_clause);
     if (input == NULL) return false;
     if (syntax->where_clause != NULL) {
-        struct expr *where = NODE_IS(syntax->where_clause, CURRENT_OF_EXPR)
-                                 ? bind_current_of(binder, syntax->where_clause->current_of_expr, table)
-                                 : bind_condition(binder, syntax->where_clause, "WHERE");
+        bool is_of_cursor = NODE_IS(syntax->where_clause, CURRENT_OF_EXPR);
+        struct expr *where = is_of_cursor ? bind_current_of(binder, syntax->where_clause->current_of_expr, table)
+                                          : bind_condition(binder, syntax->where_clause, "WHERE");
         if (where == NULL) return false;
         input = plan_filter(builder, input, where);
-        expr_list_add(builder, &scope->join_conditions, where);
+        /* These are tested again on a row that another transaction has updated. That is still the cursor's row. */
+        if (!is_of_cursor) expr_list_add(builder, &scope->join_conditions, where);
     }
     struct plan change = {
         .kind = kind, .targets = arena_copy(binder->arena, &target, sizeof target), .target_count = 1};

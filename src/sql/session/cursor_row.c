@@ -4,6 +4,7 @@
 
 #include "scalar/func/func.h"
 #include "sql/exec/query.h"
+#include "sql/session/parked_portal.h"
 #include "sql/storage/following.h"
 #include "sql/storage/routing.h"
 
@@ -22,10 +23,22 @@ static struct portal *find_cursor(struct sql_session *session, const char *name)
     return *name != 0 ? portal_find(session, name) : NULL;
 }
 
-void cursor_row_start(struct sql_session *session, struct portal *portal)
+/* A cursor that locks its rows gives the keys at which it has locked them, and these can't change. Any other needs to know the time
+ * of its keys, and a scan that is a statement's only read would take no snapshot. */
+bool cursor_row_start(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
+    struct sql_txn *txn = session->txn;
     query_keyed_tables(portal->plan->query, &portal->key_count);
-    portal->key_change_mark = following_mark(session->txn);
+    portal->key_change_mark = following_mark(txn);
+    portal->keys_read_at = 0;
+    ASSERT(portal->key_count == 0 || portal->statement->node->node_case == PG_QUERY__NODE__NODE_SELECT_STMT);
+    /* At the higher levels all statements have one snapshot, and a lock reports any later change. */
+    if (portal->key_count == 0 || portal->statement->node->select_stmt->n_locking_clause != 0 ||
+        txn->settings->isolation != SQL_READ_COMMITTED)
+        return true;
+    if (!parked_portal_take_snapshot(txn, query_describe(portal->plan->query), err)) return false;
+    portal->keys_read_at = txn_snapshot_time(txn->data);
+    return true;
 }
 
 /* The keys are copied, as `row` does not outlast the next statement, which stores the cursor's other rows. */
@@ -78,9 +91,13 @@ static bool current_key(struct call *call, const struct value *args, struct valu
     struct reader in = reader_of(buf_view(&cursor->current_keys));
     while (position-- > 0) reader_lp(&in);
     struct bytes key = reader_lp(&in);
-    if (table_of_key(txn, key) == NULL)
+    const struct relation *holder = table_of_key(txn, key);
+    if (holder == NULL)
         return sql_unsupported(err, "WHERE CURRENT OF on a table that was rewritten after its cursor was opened");
-    if (!following_own_changes(txn, cursor->key_change_mark, &key))
+    if (cursor->keys_read_at != 0 &&
+        !following_others_changes(txn, holder, cursor->keys_read_at, call->context->arena, &key, err))
+        return false;
+    if (key.n != 0 && !following_own_changes(txn, cursor->key_change_mark, &key))
         return sql_fail(
             err, "0A000",
             "WHERE CURRENT OF can't find a row that has moved to another partition, or after its transaction has changed over 1 MiB of primary keys");

@@ -244,7 +244,8 @@ static bool run_attempt(struct sql_session *session, struct statement *statement
     struct portal *portal;
     if (!portal_new(session, options.cursor, statement, &portal, err)) return false;
     statement->of_cursor = options.may_stop_early || options.first_row_only;
-    statement->gives_row_keys |= options.cursor != NULL || options.loop_cursor != NULL;
+    statement->gives_row_keys |= (options.cursor != NULL || options.loop_cursor != NULL) &&
+                                 statement->node->node_case != PG_QUERY__NODE__NODE_EXPLAIN_STMT;
     if (options.loop_cursor != NULL) cursor_row_begin_loop(session, portal, options.loop_cursor);
     portal->variables = options.variables;
     portal->first_row_only = options.first_row_only;

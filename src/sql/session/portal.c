@@ -400,8 +400,7 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
         !parked_portal_take_snapshot(session->txn, description, err))
         return false;
     struct query *query;
-    if (!portal_query(session, portal, variables, &query, err)) return false;
-    cursor_row_start(session, portal);
+    if (!cursor_row_start(session, portal, err) || !portal_query(session, portal, variables, &query, err)) return false;
     portal->row_buffer = ARENA_ARRAY(&portal->arena, struct value, description->column_count + portal->key_count + 1);
     /* A routine has copied the rows that it wants before it changes a variable, unless they are read as it fetches them. */
     portal->cursor = query_open(session->txn, query, portal->parameters, variables != NULL && !portal->parks);

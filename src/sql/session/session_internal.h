@@ -138,6 +138,7 @@ struct portal {
     size_t key_count;
     struct buf current_keys; /* those of the row at `position`, each with its length; empty if there is no row */
     size_t key_change_mark;  /* following_mark when it started */
+    hlc_t keys_read_at;      /* 0: others can't have changed them since */
     const char *loop_name;
     struct link in_loops;
 };

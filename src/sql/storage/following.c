@@ -407,3 +407,50 @@ bool table_follow_rows(struct sql_txn *txn, const struct relation *relation, str
     }
     return true;
 }
+
+/* ---- up to the snapshot, without locks ---- */
+
+/* A key that was absent already when the row arrived is that of a row which this transaction has written. */
+static bool check_row_stayed(const struct history *history, struct trail *trail, hlc_t snapshot)
+{
+    const struct bytes *key = &trail->row->key;
+    struct data_value now, before;
+    if (!read_keys_at(history, snapshot, key, 1, &now) || !read_keys_at(history, trail->arrived_at, key, 1, &before))
+        return false;
+    hlc_t version = now.found ? now.version : 0;
+    if (!find_gaps(history, key, &version, 1, trail->arrived_at)) return false;
+    if (before.found && version == 0) trail->fate = FATE_REPLACED;
+    return true;
+}
+
+static bool follow_to_snapshot(struct history *history, struct trail *trail, hlc_t snapshot)
+{
+    struct data_value now;
+    if (!read_keys_at(history, snapshot, &trail->row->key, 1, &now)) return false;
+    if (now.found && now.version <= history->scanned_at) return true;
+    if (!read_commits(history)) return false;
+    while (history->commit_count != 0 && history->commits[history->commit_count - 1].time > snapshot)
+        history->commit_count--;
+    if (history->unknown) return true;
+    return pass_commits(history, trail) &&
+           (trail->fate == FATE_LEAVES || trail->fate == FATE_REPLACED || check_row_stayed(history, trail, snapshot));
+}
+
+bool following_others_changes(struct sql_txn *txn, const struct relation *table, hlc_t since, struct arena *arena,
+                              struct bytes *key, struct sql_error *err)
+{
+    if (txn_snapshot_time(txn->data) == 0 && !storage_snapshot(txn, &table, 1, err)) return false;
+    hlc_t snapshot = txn_snapshot_time(txn->data);
+    if (snapshot <= since) return true;
+    struct history history = {txn, table, .arena = arena, err, since, .relation = table};
+    struct table_row row = {*key};
+    struct trail trail = {&row, since};
+    bool ok = follow_to_snapshot(&history, &trail, snapshot);
+    bytes_map_deinit(&history.named);
+    if (!ok && strcmp(err->sqlstate, "72000") != 0) return false;
+    if (!ok || history.unknown || trail.fate == FATE_LEAVES)
+        return sql_fail(err, "40001",
+                        "could not serialize access: another transaction has changed the row, which can't be followed");
+    *key = trail.fate != FATE_REPLACED ? row.key : BYTES_LIT("");
+    return true;
+}

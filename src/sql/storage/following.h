@@ -26,6 +26,10 @@ bool table_follow_rows(struct sql_txn *txn, const struct relation *relation, str
 /* Before the commit. Without this call the transaction's records are empty, and its rows can't be followed. */
 bool following_write_records(struct sql_txn *txn, struct sql_error *err);
 
+/* Turns the key that a row of this table had at an earlier time into the one that it has at the statement's snapshot, by what other
+ * transactions have committed. The key becomes empty if the row is gone. Error 40001 if it can't be followed. */
+bool following_others_changes(struct sql_txn *txn, const struct relation *table, hlc_t since, struct arena *arena,
+                              struct bytes *key, struct sql_error *err);
 /* Marks how far the transaction has come with its own changes of keys. */
 size_t following_mark(const struct sql_txn *txn);
 /* Turns the key that a row had at the mark into its present one, which is valid until the transaction next writes. The key becomes
