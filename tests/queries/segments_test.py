@@ -152,15 +152,21 @@ def shortcuts_of_reports(pair):
               "FROM large, LATERAL (SELECT date '2020-01-01' + id * interval '7 minutes') s (t)")
 
 
-def cursors_without_keys(pair):
-    """A cursor that WHERE CURRENT OF can't use reads the cache."""
-    hits, query = "SELECT sum(hits) FROM cairn.column_cache WHERE source = 'large'", "SELECT FROM large WHERE kind = 8"
-    for statements in [("BEGIN READ ONLY", f"DECLARE c CURSOR FOR {query}", "FETCH ALL c", "COMMIT"),
-                       (f"DECLARE c CURSOR WITH HOLD FOR {query}", "CLOSE c")]:
+def cursors_read_the_cache(pair):
+    """The cache also gives them the keys for WHERE CURRENT OF: of a segment's rows, and of those changed since."""
+    for table, suffix in ("walked", ""), ("walked_hashed", " WITH (partitions = 3)"):
+        hits = f"SELECT sum(hits) FROM cairn.column_cache WHERE source = '{table}'"
+        pair.both(f"CREATE TABLE {table} (id int PRIMARY KEY, kind int)", suffix)
+        pair.both(f"INSERT INTO {table} SELECT g, g FROM generate_series(1, 300) g")
+        wait_until(lambda: pair.rows_from_cache(table) == 300, "the table is cached")
+        pair.both(f"UPDATE {table} SET kind = 7 WHERE id = 200")
         before = pair.own(hits)
-        for statement in statements:
-            pair.own(statement)
-        assert pair.own(hits) != before, statements
+        pair.both(f"BEGIN; DECLARE c CURSOR FOR SELECT FROM {table} WHERE kind = 7 AND ctid IS NOT NULL")
+        for _ in range(2):
+            pair.both(f"MOVE c; UPDATE {table} SET kind = -id WHERE CURRENT OF c")
+        pair.both("COMMIT")
+        assert pair.own(hits) != before, table
+        pair.both(f"SELECT * FROM {table} WHERE kind < 0 ORDER BY id")
 
 
 def no_setting_is_needed(pair):
@@ -172,7 +178,6 @@ def no_setting_is_needed(pair):
     assert pair.rows_from_cache("large") == 0
     wait_until(lambda: pair.rows_from_cache("large") == 12000, "a repeated scan reads only segments")
     assert pair.own("SELECT count(*) FROM cairn.column_cache WHERE source = 'large' AND column_number = 3") == [("0",)]
-    cursors_without_keys(pair)
     pair.both("UPDATE large SET kind = 9, page = 'new' WHERE id = 77")
     pair.both("SELECT max(kind), max(page), min(page) FROM large")
     shortcuts_of_reports(pair)
@@ -210,6 +215,7 @@ def main():
                        "the metric counts what is cached")
             if budget > 1 << 20:
                 serializable_scans_conflict(reader, old)
+                cursors_read_the_cache(reader)
                 no_setting_is_needed(reader)
 
 

@@ -323,7 +323,10 @@ static bool read_rows(struct scan_state *state, bool *out_ended)
     size_t segment_rows = 0;
     bool ok = state->cached != NULL ? segment_scan_next(state->cached, &stretch, exec_error(op))
                                     : table_scan_next(state->scan, &stretch.rows, &stretch.row_count, exec_error(op));
-    if (ok && stretch.view.segment != NULL) exec_leave_loop(op->execution);
+    if (ok && stretch.view.segment != NULL) {
+        state->segment.has_rotated_keys = placement_rotates_keys(&segment_scan_relation(state->cached)->placement);
+        exec_leave_loop(op->execution);
+    }
     if (!ok || (stretch.view.segment != NULL && !segment_rows_begin(op, &state->segment, stretch.view, &segment_rows)))
         return false;
     state->rows = stretch.rows;

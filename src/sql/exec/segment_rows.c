@@ -6,6 +6,7 @@
 #include "sql/exec/segment_rows.h"
 
 #include "sql/exec/query.h"
+#include "sql/storage/segment_scan.h"
 
 struct scan_condition {
     const struct expr *expr;
@@ -36,6 +37,8 @@ static bool survey(struct exec_operator *op, const struct expr *expr, struct sca
     for (size_t i = 0; i < expr->arg_count; i++)
         if (!survey(op, expr->args[i], condition)) return false;
     if (expr->kind != EXPR_INPUT) return true;
+    if (op->plan->kind == PLAN_SCAN && (size_t)expr->slot == op->plan->scan->relation->column_count)
+        condition->is_pure = false; /* the row's key, which only `unpack` gives in its right form */
     for (size_t i = 0; i < condition->column_count; i++)
         if (condition->columns[i] == (size_t)expr->slot) return true;
     condition->columns = arena_grow(op->execution->arena, condition->columns, condition->column_count, sizeof(size_t));
@@ -310,12 +313,16 @@ static void unpack(struct exec_operator *op, struct segment_rows *state, size_t 
 {
     const struct value *unpacked = column_of(state, column)->values;
     if (batch->columns[column] != NULL) return;
-    if (unpacked != NULL && rows[batch->count - 1] - rows[0] == batch->count - 1) { /* it has no changes */
+    bool is_rotated = state->has_rotated_keys && column == state->view.segment->column_count;
+    if (unpacked != NULL && !is_rotated &&
+        rows[batch->count - 1] - rows[0] == batch->count - 1) { /* it has no changes */
         batch->columns[column] = unpacked + rows[0];
         return;
     }
     struct value *values = arena_alloc(&op->scratch, batch->count * sizeof *values);
     packed_column_read(column_of(state, column), others_of(state, column), rows, batch->count, values);
+    for (size_t i = 0; is_rotated && i < batch->count; i++)
+        values[i] = value_bytes(segment_scan_row_key(&op->scratch, value_view(values[i])));
     batch->columns[column] = values;
 }
 

@@ -24,6 +24,7 @@ struct segment_rows {
     /* While many rows pass, those of the segment are marks, and `rows` has only the changes. */
     uint8_t *marks;
     size_t marked_count;
+    bool has_rotated_keys; /* the scan sets it: the segment's keys are those of a placed table, as they are stored */
 };
 
 struct segment_rows *scan_segment_rows(struct exec_operator *op);   /* scan.c */

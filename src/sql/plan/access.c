@@ -554,7 +554,7 @@ static enum scan_caching choose_caching(const struct planner *planner, const str
     return rows >= ROWS_WORTH_CACHING ? CACHED_WHEN_REPEATED : NOT_CACHED;
 }
 
-/* Whether a plan may count on segments. A statement that changes or locks rows needs their keys, which segments don't give. */
+/* Whether a plan may count on segments. A statement that changes or locks rows reads them without the cache. */
 static bool will_be_cached(const struct planner *planner, const struct relation *relation, double rows)
 {
     const struct sql_engine_options *engine = &planner->builder->txn->engine->options;

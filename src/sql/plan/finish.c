@@ -207,8 +207,12 @@ static void note_scan(struct finisher *finisher, struct plan *plan, struct colum
 {
     bool *wanted = ARENA_ARRAY(finisher->builder->arena, bool, plan->produces.count);
     for (size_t i = 0; i < plan->produces.count; i++) wanted[i] = column_set_has(needed, plan->produces.ids[i]);
-    /* Segments have neither stamps nor keys, and scan_is_cached looks only at the first of the two. */
     if (plan_scans_stamps(plan)) wanted[plan->produces.count - 2] |= wanted[plan->produces.count - 1];
+    /* Segments have no stamps, and their keys serve only a cursor that locks nothing. */
+    if (plan->kind == PLAN_SCAN && wanted[plan->scan->relation->column_count] && !scan_is_nearest(plan->scan) &&
+        (plan_scans_stamps(plan) || finisher->planner.statement->is_volatile ||
+         column_list_find(finisher->planner.results, plan->produces.ids[plan->produces.count - 1]) < 0))
+        plan->scan->caching = NOT_CACHED;
     *(plan->kind == PLAN_SCAN ? &plan->scan->wanted : &plan->source->wanted) = wanted;
     finisher->scan_count++;
     finisher->has_point_scan |= plan->kind == PLAN_SCAN && plan->scan->point;

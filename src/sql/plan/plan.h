@@ -189,11 +189,8 @@ static inline bool scan_bounds_row_key(const struct scan *scan)
            (scan->low != NULL || scan->high != NULL);
 }
 
-/* Whether a finished scan goes through the column cache, which has all rows in their stored order, and no keys. */
-static inline bool scan_is_cached(const struct scan *scan)
-{
-    return scan->caching != NOT_CACHED && !scan->will_lock && !scan->wanted[scan->relation->column_count];
-}
+/* Whether a finished scan goes through the column cache, which has all rows in their stored order. */
+static inline bool scan_is_cached(const struct scan *scan) { return scan->caching != NOT_CACHED && !scan->will_lock; }
 
 /* The statistics of one column of a PLAN_SOURCE that has no conditions yet. The distribution lies in the arena. */
 typedef bool source_sample_fn(struct sql_txn *txn, const struct plan *plan, size_t column, uint32_t type,

@@ -240,7 +240,7 @@ PgQuery__Node *utility_inner_query(const PgQuery__Node *node)
     return statement_is_query(query) ? query : NULL;
 }
 
-/* Otherwise a cursor needs no row keys for WHERE CURRENT OF, and so can read the column cache, which has none. */
+/* Otherwise a cursor needs no row keys for WHERE CURRENT OF, and need not keep them with its rows. */
 static bool may_write_later(const struct sql_session *session)
 {
     const struct sql_txn *txn = session->txn;

@@ -522,6 +522,11 @@ void segment_scan_release_kept(struct segment_scan *scan)
     scan->kept_bytes = 0;
 }
 
+struct bytes segment_scan_row_key(struct arena *arena, struct bytes rotated)
+{
+    return placed_key_from_stored(arena, rotated);
+}
+
 bool segment_scan_fetch(struct segment_scan *scan, const struct relation *relation, const struct bytes *keys,
                         size_t count, struct arena *arena, struct scan_stretch *out, struct sql_error *err)
 {

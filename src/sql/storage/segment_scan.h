@@ -53,6 +53,8 @@ bool segment_scan_summary(struct segment_scan *scan, struct bytes *out, struct s
 bool segment_scan_keep(struct segment_scan *scan);
 void segment_scan_release_kept(struct segment_scan *scan);
 const struct relation *segment_scan_relation(const struct segment_scan *scan); /* of the current stretch */
+/* Pure. A row's key, from the one that a view has if its table's placement rotates keys. */
+struct bytes segment_scan_row_key(struct arena *arena, struct bytes rotated);
 /* Reads rows into the arena, by the keys that views of this relation have shown. */
 bool segment_scan_fetch(struct segment_scan *scan, const struct relation *relation, const struct bytes *keys,
                         size_t count, struct arena *arena, struct scan_stretch *out, struct sql_error *err);
