@@ -374,7 +374,9 @@ bool operator_resolve_with(struct sql_context *context, const char *name, struct
     const char *sign = choices.without_built_in ? "none" : strcmp(name, "!=") == 0 ? "<>" : name;
     find_candidates(context, &search, sign, true);
     search.with_additions = true;
-    if (search.candidate_count != 1) find_candidates(context, &search, sign, true);
+    /* An added operator never takes the place of an earlier built-in one, but it competes with a user's as an equal. */
+    if (search.candidate_count != 1 || (search.candidates[0]->flags & FUNCTION_ROUTINE) != 0)
+        find_candidates(context, &search, sign, true);
     if (search.candidate_count == 1) return describe_call(context, &search, out);
     if (name[0] == '*' && name[1] != '\0' && type_is_row(left) && type_is_row(right))
         return sql_fail(error, "0A000", "operator %s, which compares the stored bytes of rows, is not supported", name);

@@ -113,6 +113,11 @@ CREATE OPERATOR = (LEFTARG = text, RIGHTARG = text, FUNCTION = never);
 CREATE OPERATOR = (LEFTARG = anyarray, RIGHTARG = anyarray, FUNCTION = never);
 CREATE OPERATOR = (LEFTARG = money, RIGHTARG = money, FUNCTION = never);
 SELECT 'a' = 'a', 'a'::varchar = 'a', ARRAY[1] = ARRAY[1], 1::money = 1::money, 'a' OPERATOR(user_operators.=) 'a'::text;
+CREATE FUNCTION never(date, timestamp) RETURNS bool LANGUAGE sql AS 'SELECT false';
+CREATE FUNCTION never_alike(anycompatible, anycompatible) RETURNS bool LANGUAGE sql AS 'SELECT false';
+CREATE OPERATOR = (LEFTARG = date, RIGHTARG = timestamp, FUNCTION = never);
+CREATE OPERATOR ~= (LEFTARG = anycompatible, RIGHTARG = anycompatible, FUNCTION = never_alike);
+SELECT date '2020-01-01' = timestamp '2020-01-01', point '(1,1)' ~= point '(1,1)', 1 ~= 1;
 
 -- A routine converts what it assigns or returns.
 CREATE FUNCTION loud(mood) RETURNS varchar LANGUAGE sql AS $$SELECT 'LOUD'$$;
