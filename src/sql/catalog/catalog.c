@@ -375,7 +375,7 @@ struct data_range catalog_rows_range(struct catalog_key *key, const struct relat
 /* An object's names are its own and those of its indexes; so are its storage ids. */
 static size_t part_count(const struct relation *object)
 {
-    return object != NULL && object->routine == NULL && !object_is_operation(object) ? object->index_count + 1 : 0;
+    return object != NULL && !object_has_signature(object) ? object->index_count + 1 : 0;
 }
 
 static const char *name_of_part(const struct relation *object, size_t part)
@@ -441,21 +441,24 @@ static bool claim_names(struct sql_txn *txn, const struct relation *old, const s
     return sql_txn_ok(txn, st, err);
 }
 
-/* Routines and operators share names, so their key also has the types of their inputs. No name is so, as it begins with a zero byte. */
+/* Routines and operators share names, so their key also has the types of their inputs. No name is so, as it begins with a zero byte.
+ * The length of the rest tells routines, operators and text search configurations apart. */
 static struct bytes signature_key(struct arena *arena, const struct relation *object)
 {
     uint32_t types[FUNCTION_ARGUMENTS_MAX];
     struct buf key = {0};
-    if (object == NULL || (object->routine == NULL && !object_is_operation(object))) return BYTES_LIT("");
+    if (object == NULL || !object_has_signature(object)) return BYTES_LIT("");
     buf_put_be32(&key, PREFIX_NAME);
     buf_put_be32(&key, object->namespace_oid);
     buf_put_u8(&key, 0);
     buf_put(&key, object->name, strlen(object->name) + 1);
-    size_t count = object->routine != NULL ? routine_input_types(object->routine, types)
-                                           : operator_operands(object->operation, types);
+    size_t count = object->routine != NULL       ? routine_input_types(object->routine, types)
+                   : object_is_operation(object) ? operator_operands(object->operation, types)
+                                                 : 0;
     if (object->kind == OBJECT_CAST) types[count++] = object->operation->result;
     for (size_t i = 0; i < count; i++) buf_put_be32(&key, types[i]);
     if (object->routine == NULL) buf_put_u8(&key, 0); /* a function may have an operator's name */
+    if (object->kind == OBJECT_SEARCH_CONFIGURATION) buf_put_u8(&key, 0);
     struct bytes copy = bytes_of(arena_copy(arena, key.p, key.n), key.n);
     buf_deinit(&key);
     return copy;

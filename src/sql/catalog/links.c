@@ -73,6 +73,8 @@ static void add_parts(struct buf *out, const struct relation *object)
         const struct column *column = &object->columns[i];
         add_id(out, LINK_USES, type_object(column->type));
         add_id(out, LINK_USES, type_object(type_declared(TYPE_NONE, column->typmod)));
+        if (column->type == TYPE_REGCONFIG || column->type == type_array_of(TYPE_REGCONFIG))
+            add_id(out, LINK_USES, TYPE_REGCONFIG);
         if (column->collation >= OID_FIRST_USER) add_id(out, LINK_USES, column->collation);
         add_words(out, column->default_sql);
         add_words(out, column->generated_sql);
@@ -146,7 +148,8 @@ void links_of_object(const struct relation *object, struct buf *out)
     ASSERT(out->n == 0);
     if (object_is_operation(object)) add_operation(out, object->operation);
     else
-        add(out, link_of_name(object->routine != NULL ? LINK_ROUTINE : LINK_NAME, object->namespace_oid, object->name));
+        add(out,
+            link_of_name(object_has_signature(object) ? LINK_ROUTINE : LINK_NAME, object->namespace_oid, object->name));
     add(out, link_of_id(LINK_NAMESPACE, object->namespace_oid));
     add_id(out, LINK_STORAGE, object->storage_id);
     add_id(out, LINK_USES, object->part_of);

@@ -28,6 +28,12 @@ static inline bool object_is_operation(const struct relation *object)
     return object->kind == OBJECT_OPERATOR || object->kind == OBJECT_CAST;
 }
 
+/* Its name is apart from those of relations and types, so schema_view_find does not find it. */
+static inline bool object_has_signature(const struct relation *object)
+{
+    return object->routine != NULL || object_is_operation(object) || object->kind == OBJECT_SEARCH_CONFIGURATION;
+}
+
 /* The types of its operands; returns how many it has. */
 size_t operator_operands(const struct user_operator *operation, uint32_t out[2]);
 bool operator_built_in(struct sql_context *context, const struct user_operator *operation, struct resolved_call *out);

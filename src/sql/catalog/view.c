@@ -67,7 +67,7 @@ const struct relation *schema_view_find(const struct schema_view *view, uint32_t
 {
     uint32_t link = link_of_name(LINK_NAME, namespace_oid, name), after = 0;
     for (const struct relation *object; (object = next_linked(view, link, &after)) != NULL;)
-        if (object->namespace_oid == namespace_oid && object->kind != OBJECT_ROUTINE && !object_is_operation(object) &&
+        if (object->namespace_oid == namespace_oid && !object_has_signature(object) &&
             (strcmp(object->name, name) == 0 || index_named(object, name) != NULL))
             return object;
     return NULL;
@@ -313,8 +313,7 @@ static const struct relation *find(struct sql_names *names, const char *namespac
     else count = schema_search_path(names, true, path, ARRAY_COUNT(path));
     for (size_t i = 0; i < count && path[i] != 0; i++) {
         const struct relation *object = find_in(names, path[i], name);
-        if (object != NULL && (object->kind == OBJECT_COLLATION || object->kind == OBJECT_SEARCH_CONFIGURATION))
-            object = NULL;
+        if (object != NULL && object->kind == OBJECT_COLLATION) object = NULL;
         if (object != NULL &&
             (object->kind == OBJECT_ENUM || object->kind == OBJECT_DOMAIN || object->kind == OBJECT_RANGE) == type)
             return object;
@@ -342,6 +341,16 @@ const struct relation *schema_find_collation(struct sql_names *names, uint32_t n
     return object != NULL && object->kind == OBJECT_COLLATION ? object : NULL;
 }
 
+/* Records a look-up of all that have the link of a routine with this name, and returns that link. */
+static uint32_t look_up_routines(struct sql_names *names, uint32_t namespace_oid, const char *name)
+{
+    if (names->lookups != NULL && !names->lookups->incomplete)
+        note_lookup(names->lookups,
+                    (struct lookup){.oid = namespace_oid, .routines = routines_hash(names->view, namespace_oid, name)},
+                    name);
+    return link_of_name(LINK_ROUTINE, namespace_oid, name);
+}
+
 const struct relation *schema_find_configuration(struct sql_names *names, const char *namespace_name, const char *name)
 {
     uint32_t path[SEARCH_PATH_MAX];
@@ -350,8 +359,11 @@ const struct relation *schema_find_configuration(struct sql_names *names, const 
     else count = schema_search_path(names, false, path, ARRAY_COUNT(path));
     names->shadowable = true; /* no guard covers it */
     for (size_t i = 0; i < count; i++) {
-        const struct relation *object = look_up(names, path[i], name);
-        if (object != NULL && object->kind == OBJECT_SEARCH_CONFIGURATION) return object;
+        uint32_t link = look_up_routines(names, path[i], name), after = 0;
+        for (const struct relation *object; (object = next_linked(names->view, link, &after)) != NULL;)
+            if (object->kind == OBJECT_SEARCH_CONFIGURATION && object->namespace_oid == path[i] &&
+                strcmp(object->name, name) == 0)
+                return object;
     }
     return NULL;
 }
@@ -360,8 +372,7 @@ const struct relation *schema_find_configuration(struct sql_names *names, const 
 const struct relation *schema_next_operation(struct sql_names *names, uint32_t *after_oid)
 {
     const struct relation *object;
-    if (*after_oid == 0 && names->lookups != NULL && !names->lookups->incomplete)
-        note_lookup(names->lookups, (struct lookup){.routines = routines_hash(names->view, 0, "")}, "");
+    if (*after_oid == 0) look_up_routines(names, 0, "");
     do object = next_linked(names->view, link_of_name(LINK_ROUTINE, 0, ""), after_oid);
     while (object != NULL && !object_is_operation(object));
     return object;
@@ -385,10 +396,7 @@ const struct relation *const *schema_find_routines(struct sql_names *names, stru
     for (size_t i = 0; i < count; i++) {
         bool is_named = namespace_name != NULL && *namespace_name != 0;
         if (is_system_namespace(path[i]) || (!is_named && path[i] == names->temporary_namespace)) continue;
-        if (names->lookups != NULL && !names->lookups->incomplete)
-            note_lookup(names->lookups,
-                        (struct lookup){.oid = path[i], .routines = routines_hash(names->view, path[i], name)}, name);
-        uint32_t link = link_of_name(LINK_ROUTINE, path[i], name), after = 0;
+        uint32_t link = look_up_routines(names, path[i], name), after = 0;
         for (const struct relation *object; (object = next_linked(names->view, link, &after)) != NULL;) {
             if (object->kind != OBJECT_ROUTINE || object->namespace_oid != path[i] || strcmp(object->name, name) != 0)
                 continue;

@@ -249,6 +249,7 @@ bool ddl_find_column(struct ddl *ddl, const struct relation *table, const char *
 bool ddl_already_there(struct ddl *ddl, uint32_t namespace_oid, const char *name)
 {
     const struct relation *holder = schema_view_find(ddl->txn->names.view, namespace_oid, name);
+    if (holder != NULL && namespace_oid != 0 && !object_is_relation(holder)) return false; /* a type or a collation */
     if (holder == NULL || !extension_may_reuse(ddl, holder)) return false;
     sql_txn_notice(ddl->txn, "NOTICE", namespace_oid == 0 ? "42P06" : "42P07", "%s \"%s\" already exists, skipping",
                    namespace_oid == 0 ? "schema" : "relation", name);

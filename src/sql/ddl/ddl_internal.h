@@ -109,6 +109,9 @@ bool views_check_routines(struct ddl *ddl, const struct relation *table, size_t 
 /* Rewrites every stored text that names this object. NULL names: any object of the schema. */
 bool texts_rename_object(struct ddl *ddl, const char *from_schema, const char *from_name, const char *to_schema,
                          const char *to_name);
+/* The same for a text search configuration, whose name a table or a type may have too. */
+bool texts_rename_configuration(struct ddl *ddl, const char *from_schema, const char *from_name, const char *to_schema,
+                                const char *to_name);
 
 /* ---- stored_old.c ---- */
 

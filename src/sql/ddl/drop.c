@@ -12,6 +12,7 @@
 #include "sql/ddl/extension.h"
 #include "sql/ddl/index_method.h"
 #include "sql/ddl/inheritance_ddl.h"
+#include "sql/ddl/operator_ddl.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/partition_ddl.h"
 #include "sql/ddl/policy.h"
@@ -447,6 +448,7 @@ bool drop_object(struct ddl *ddl, uint32_t oid)
     buf_put(&ddl->dropping, &oid, sizeof oid);
     return lock_for_drop(ddl, object) && policies_before_drop(ddl, object) && partitions_before_drop(ddl, object) &&
            inheritance_before_drop(ddl, object) && drop_dependents(ddl, object) &&
+           search_configuration_before_drop(ddl, object) &&
            (object->kind != OBJECT_EXTENSION || drop_members(ddl, object)) &&
            catalog_remove(ddl->txn, object, ddl->err) &&
            (object->kind != OBJECT_TABLE || drop_owned_sequences(ddl, oid, 0));

@@ -3,6 +3,7 @@
 #include "sql/ddl/collation.h"
 #include "sql/ddl/extension.h"
 #include "sql/ddl/inheritance_ddl.h"
+#include "sql/ddl/operator_ddl.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/partition_ddl.h"
 #include "sql/ddl/publication_ddl.h"
@@ -13,13 +14,15 @@ bool move_object(struct ddl *ddl, const struct relation *found, uint32_t namespa
     if (!found->temporary && !ddl_check_privilege(ddl, ddl_object(ddl, namespace_oid), MAY_CREATE)) return false;
     struct relation *object = ddl_edit(ddl, found->oid);
     if (object == NULL || !catalog_refresh(ddl->txn, ddl->err)) return false; /* to see every view that names it */
+    bool is_configuration = found->kind == OBJECT_SEARCH_CONFIGURATION;
+    if (is_configuration && !search_configuration_check_name(ddl, namespace_oid, name, "42710")) return false;
     if (namespace_oid == found->namespace_oid && strcmp(name, found->name) == 0)
         return sql_fail(ddl->err, "42P07", "\"%s\" already exists", name);
     object->namespace_oid = namespace_oid;
     object->name = object_text(object, name);
-    return ddl_store(ddl, object) &&
-           texts_rename_object(ddl, schema_namespace_name(&ddl->txn->names, found->namespace_oid), found->name,
-                               schema_namespace_name(&ddl->txn->names, namespace_oid), name);
+    return ddl_store(ddl, object) && (is_configuration ? texts_rename_configuration : texts_rename_object)(
+                                         ddl, schema_namespace_name(&ddl->txn->names, found->namespace_oid),
+                                         found->name, schema_namespace_name(&ddl->txn->names, namespace_oid), name);
 }
 
 /* Its members are stored again unchanged, so that the guards of plans that found them by the old name fail. */

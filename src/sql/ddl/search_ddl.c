@@ -5,7 +5,9 @@
 #include "sql/ddl/extension.h"
 #include "sql/ddl/operator_ddl.h"
 #include "sql/ddl/owners.h"
+#include "sql/ddl/partition_ddl.h"
 #include "sql/ddl/routine.h"
+#include "sql/storage/rules.h"
 
 #define KIND(name) PG_QUERY__ALTER_TSCONFIG_TYPE__ALTER_TSCONFIG_##name
 
@@ -71,6 +73,13 @@ static bool read_source(struct ddl *ddl, const PgQuery__DefElem *option, struct 
     return source != NULL;
 }
 
+bool search_configuration_check_name(struct ddl *ddl, uint32_t namespace_oid, const char *name, const char *sqlstate)
+{
+    struct sql_names *names = &ddl->txn->names;
+    return schema_find_configuration(names, schema_namespace_name(names, namespace_oid), name) == NULL ||
+           sql_fail(ddl->err, sqlstate, "text search configuration \"%s\" already exists", name);
+}
+
 bool create_search_configuration(struct ddl *ddl, const PgQuery__DefineStmt *node)
 {
     PgQuery__RangeVar name = ddl_name_of(node->defnames, node->n_defnames);
@@ -80,15 +89,89 @@ bool create_search_configuration(struct ddl *ddl, const PgQuery__DefineStmt *nod
     if (!ddl_creation_namespace(ddl, &name, &namespace_oid) ||
         !read_source(ddl, node->definition[0]->def_elem, &mapping))
         return false;
-    const struct relation *holder = schema_view_find(ddl->txn->names.view, namespace_oid, name.relname);
-    if (holder != NULL &&
-        holder->kind == OBJECT_SEARCH_CONFIGURATION) /* PostgreSQL leaves this to its catalog's index */
-        return sql_fail(ddl->err, "23505", "text search configuration \"%s\" already exists", name.relname);
-    if (holder != NULL)
-        return sql_unsupported(ddl->err, "a text search configuration with the name of a table, an index or a type");
+    /* PostgreSQL leaves this to its catalog's index. */
+    if (!search_configuration_check_name(ddl, namespace_oid, name.relname, "23505")) return false;
     struct relation *object = ddl_new(ddl, OBJECT_SEARCH_CONFIGURATION, namespace_oid, name.relname);
     if (object != NULL) object->mapping = arena_copy(object_arena(object), &mapping, sizeof mapping);
     return object != NULL && store(ddl, object);
+}
+
+/* ---- indexes that take their configuration from a column ----
+ *
+ * A writer finds a row's entries by computing them again. So a configuration must stay as it is while a row names it in a column
+ * that an index computes with, as in to_tsvector(language, body). */
+
+static bool computes_with(struct ddl *ddl, const struct relation *table, const struct index *index, int column,
+                          bool *out)
+{
+    bool ok = expression_uses_column(ddl, table, index->predicate_sql, column, out);
+    for (size_t k = 0; ok && !*out && k < index->key_count; k++)
+        ok = expression_uses_column(ddl, table, index->keys[k].expression_sql, column, out);
+    return ok;
+}
+
+/* The table is stored again first. That waits for its writers, and keeps later ones from using the old configuration. */
+static bool list_indexes_of_table(struct ddl *ddl, uint32_t table_oid, const struct relation *configuration,
+                                  struct oid_list *out)
+{
+    const struct relation *table = ddl_object(ddl, table_oid);
+    for (size_t c = 0; c < table->column_count; c++) {
+        uint32_t type = table->columns[c].type;
+        bool has_read = false, is_named = false, uses;
+        if (type != TYPE_REGCONFIG && type != type_array_of(TYPE_REGCONFIG)) continue;
+        for (size_t i = 0; i < table->index_count; i++) {
+            if (!computes_with(ddl, table, &table->indexes[i], (int)c, &uses)) return false;
+            if (!uses) continue;
+            if (!has_read && (!ddl_touch(ddl, table_oid) || !rules_find_oid(ddl->txn, ddl_object(ddl, table_oid), c,
+                                                                            configuration->oid, &is_named, ddl->err)))
+                return false;
+            has_read = true;
+            if (!is_named) break;
+            out->items = arena_grow(ddl->arena, out->items, out->count, sizeof *out->items);
+            out->items[out->count++] = table->indexes[i].oid;
+        }
+    }
+    return true;
+}
+
+static bool is_being_dropped(const struct ddl *ddl, uint32_t oid)
+{
+    for (size_t i = 0; i < BUF_COUNT(ddl->dropping, uint32_t); i++)
+        if (BUF_ITEMS(ddl->dropping, uint32_t)[i] == oid) return true;
+    return false;
+}
+
+static bool list_indexes_of_rows(struct ddl *ddl, const struct relation *configuration, struct oid_list *out)
+{
+    size_t count;
+    const struct relation *const *tables = schema_linked(&ddl->txn->names, ddl->arena,
+                                                         link_of_id(LINK_USES, TYPE_REGCONFIG), &count);
+    *out = (struct oid_list){0};
+    for (size_t i = 0; i < count; i++)
+        if (tables[i]->kind == OBJECT_TABLE && !is_being_dropped(ddl, tables[i]->oid) &&
+            !list_indexes_of_table(ddl, tables[i]->oid, configuration, out))
+            return false;
+    return true;
+}
+
+bool search_configuration_before_drop(struct ddl *ddl, const struct relation *object)
+{
+    struct sql_names *names = &ddl->txn->names;
+    struct oid_list indexes;
+    if (object->kind != OBJECT_SEARCH_CONFIGURATION) return true;
+    if (!list_indexes_of_rows(ddl, object, &indexes)) return false;
+    for (size_t i = 0; i < indexes.count; i++) {
+        const struct relation *table;
+        const struct index *index = schema_index(names, indexes.items[i], &table);
+        if (index == NULL) continue; /* it has gone with an earlier one */
+        for (const struct index *above; (above = partition_parent_index(names, table, index)) != NULL; index = above)
+            table = partition_parent(names, table);
+        const char *dependent = arena_printf(ddl->arena, "index %s", index->name);
+        if (!may_cascade(ddl, ddl_describe(ddl, object), dependent, table->oid) ||
+            !partitions_drop_index(ddl, index->oid))
+            return false;
+    }
+    return true;
 }
 
 /* ---- mappings ---- */
@@ -144,6 +227,12 @@ static bool index_names(struct ddl *ddl, const struct index *index, const struct
  * goes on writing them with the old mapping. */
 static bool tell_users(struct ddl *ddl, const struct relation *configuration)
 {
+    struct oid_list indexes;
+    if (!list_indexes_of_rows(ddl, configuration, &indexes)) return false;
+    if (indexes.count != 0)
+        return sql_fail(ddl->err, "0A000",
+                        "changing a text search configuration is not supported while rows name it for the index \"%s\"",
+                        schema_index(&ddl->txn->names, indexes.items[0], NULL)->name);
     size_t count;
     const struct relation *const *users = schema_dependents(&ddl->txn->names, ddl->arena, configuration, &count);
     for (size_t i = 0; i < count; i++) {

@@ -35,6 +35,7 @@ struct rewrite {
     size_t position;
     const struct relation *enum_before, *enum_after; /* of rename_label */
     bool name_is_free;                               /* see check_item_name */
+    bool of_configuration;                           /* from_name is that of a text search configuration */
     bool joins_by_name, lists_join_columns;          /* see inspect_join */
 };
 
@@ -497,6 +498,7 @@ static const char *renamed_constant(struct rewrite *rewrite, uint32_t type, cons
 {
     struct ddl *ddl = rewrite->ddl;
     if (name == NULL || (type == TYPE_REGNAMESPACE && rewrite->from_name != NULL)) return NULL;
+    if (rewrite->from_name != NULL && (type == TYPE_REGCONFIG) != rewrite->of_configuration) return NULL;
     const char *from = ddl_qualified(ddl, rewrite->from_schema, rewrite->from_name);
     const char *to = ddl_qualified(ddl, rewrite->to_schema, rewrite->to_name);
     size_t dot = type == TYPE_REGNAMESPACE, length = strlen(from) - dot; /* a schema alone ends with a dot */
@@ -522,6 +524,19 @@ static void rename_call(struct rewrite *rewrite, ProtobufCMessage *message)
     if (call == NULL || !is_renamed(rewrite, string_of(call->funcname[0]), string_of(call->funcname[1]))) return;
     call->funcname[0] = string_node(rewrite->ddl->arena, rewrite->to_schema);
     if (rewrite->to_name != NULL) call->funcname[1] = string_node(rewrite->ddl->arena, rewrite->to_name);
+}
+
+static void rename_in_constant(struct rewrite *rewrite, ProtobufCMessage *message)
+{
+    struct object_names names = object_names_in(rewrite->ddl, message);
+    bool changed = false;
+    for (size_t i = 0; i < names.count; i++) {
+        const char *name = renamed_constant(rewrite, names.type, names.items[i]);
+        if (name != NULL) names.items[i] = name;
+        changed = changed || name != NULL;
+    }
+    if (changed) object_names_store(rewrite->ddl, &names);
+    rewrite->changed = rewrite->changed || changed;
 }
 
 static void rename_reference(struct rewrite *rewrite, ProtobufCMessage *message)
@@ -551,15 +566,7 @@ static void rename_reference(struct rewrite *rewrite, ProtobufCMessage *message)
             set_type_name(ddl->arena, type, rewrite->to_schema,
                           rewrite->to_name != NULL ? rewrite->to_name : string_of(type->names[1]));
     }
-    struct object_names names = object_names_in(ddl, message);
-    bool changed = false;
-    for (size_t i = 0; i < names.count; i++) {
-        const char *name = renamed_constant(rewrite, names.type, names.items[i]);
-        if (name != NULL) names.items[i] = name;
-        changed = changed || name != NULL;
-    }
-    if (changed) object_names_store(ddl, &names);
-    rewrite->changed = rewrite->changed || changed;
+    rename_in_constant(rewrite, message);
 }
 
 static bool may_spell(struct ddl *ddl, const char *text, const char *name)
@@ -597,6 +604,8 @@ bool text_names_object(struct ddl *ddl, const char *text, const struct relation 
                                                is_extension ? extension_schema_oid(object) : object->namespace_oid);
     struct rewrite rewrite = {ddl,         is_extension ? move_member : rename_reference, schema, object->name, schema,
                               object->name};
+    rewrite.of_configuration = object->kind == OBJECT_SEARCH_CONFIGURATION;
+    if (rewrite.of_configuration) rewrite.visit = rename_in_constant;
     PgQuery__ParseResult *parsed;
     struct sql_error ignored;
     if (!sql_parse(bytes_str(arena_printf(ddl->arena, "SELECT (%s)", text)), ddl->arena, &parsed, &ignored) &&
@@ -654,6 +663,18 @@ bool texts_rename_object(struct ddl *ddl, const char *from_schema, const char *f
         rewrite.visit = rename_reference;
         if (!rewrite_and_store(rewrite, object)) return false;
     }
+    return true;
+}
+
+bool texts_rename_configuration(struct ddl *ddl, const char *from_schema, const char *from_name, const char *to_schema,
+                                const char *to_name)
+{
+    size_t count;
+    const struct relation *const *objects = schema_spelling(&ddl->txn->names, ddl->arena, from_name, &count);
+    struct rewrite rewrite = {ddl,     rename_in_constant,      from_schema, from_name, to_schema,
+                              to_name, .of_configuration = true};
+    for (size_t i = 0; i < count; i++)
+        if (may_name(ddl, objects[i], from_name) && !rewrite_and_store(rewrite, objects[i])) return false;
     return true;
 }
 

@@ -415,6 +415,35 @@ static bool prove_rows(const struct rules *rules, struct sql_error *err)
     return ok;
 }
 
+static bool holds_oid(struct value value, bool is_array, uint32_t oid)
+{
+    if (value.null || !is_array) return !value.null && value.i == oid;
+    for (size_t i = 0; i < array_count(value); i++)
+        if (!array_at(value, i).null && array_at(value, i).i == oid) return true;
+    return false;
+}
+
+bool rules_find_oid(struct sql_txn *txn, const struct relation *table, size_t column, uint32_t oid, bool *out,
+                    struct sql_error *err)
+{
+    struct table_scan *scan;
+    bool *wanted = ARENA_ARRAY(&txn->arena, bool, table->column_count + 1);
+    ASSERT(table->version == DATA_OWN_VERSION);
+    wanted[column] = true;
+    *out = false;
+    if (relation_is_partitioned(table)) return true; /* its partitions have the rows */
+    if (!scan_open_to_prove(txn, table, wanted, &scan, err)) return false;
+    bool ok = true;
+    for (size_t count = 1; ok && count > 0 && !*out;) {
+        const struct table_row *rows;
+        ok = sql_txn_poll(txn, err) && table_scan_next(scan, &rows, &count, err);
+        for (size_t r = 0; ok && r < count && !*out; r++)
+            *out = holds_oid(rows[r].values[column], type_is_array(table->columns[column].type), oid);
+    }
+    table_scan_close(scan);
+    return ok;
+}
+
 /* As in PostgreSQL, a duplicate is found first, and a missing parent last. */
 bool rules_prove(const struct rules *rules, struct sql_error *err)
 {

@@ -53,6 +53,10 @@ void rules_add_constraint(struct rules *rules, size_t constraint); /* nothing fo
 /* For a table that the transaction has stored. Reads its newest rows, and fails at the first that breaks a rule. */
 bool rules_prove(const struct rules *rules, struct sql_error *err);
 
+/* Likewise: whether a row has this oid in a column of oids, or of arrays of them. */
+bool rules_find_oid(struct sql_txn *txn, const struct relation *table, size_t column, uint32_t oid, bool *out,
+                    struct sql_error *err);
+
 /* For a writer: tests the values that differ from `old`, which may be NULL, against the domains in their columns' types. It leaves
  * out checks that are NOT VALID or not immutable, which hold only when a value is cast; and NULLs, unless `with_nulls`. */
 bool rules_check_domains(struct sql_txn *txn, const struct relation *table, const struct value *old,

@@ -50,7 +50,49 @@ DROP TEXT SEARCH CONFIGURATION IF EXISTS plain;
 SELECT to_tsvector('plain', 'gone');
 SELECT body FROM docs ORDER BY 1;
 DROP EXTENSION unaccent;
+
+-- A configuration's name is apart from those of tables and types.
+CREATE TEXT SEARCH CONFIGURATION twin (COPY = english);
+CREATE TABLE IF NOT EXISTS twin (body text);
+CREATE TEXT SEARCH CONFIGURATION docs (COPY = english);
+CREATE VIEW both_twins AS SELECT to_tsvector('twin', twin.body), 'twin'::regclass::text FROM twin;
+INSERT INTO twin VALUES ('cats');
+ALTER TEXT SEARCH CONFIGURATION twin RENAME TO docs;
+ALTER TEXT SEARCH CONFIGURATION twin RENAME TO sibling;
+SELECT * FROM both_twins;
+ALTER TABLE twin RENAME TO sibling;
+ALTER TABLE sibling RENAME TO cousin;
+SELECT * FROM both_twins;
+CREATE TEXT SEARCH CONFIGURATION cousin (COPY = english);
+DROP TEXT SEARCH CONFIGURATION cousin;
+CREATE TABLE sibling ();
+DROP TABLE sibling;
+SELECT * FROM both_twins;
+CREATE TYPE taken AS ENUM ();
+CREATE TABLE IF NOT EXISTS taken ();
+
+-- An index may take the configuration from its rows. One that no row names is free to change.
+CREATE TABLE letters (id int, language regconfig, body text) PARTITION BY HASH (id);
+CREATE TABLE all_letters PARTITION OF letters FOR VALUES WITH (MODULUS 1, REMAINDER 0);
+CREATE INDEX ON letters USING gin (to_tsvector(language, body));
+CREATE TABLE notes (language regconfig, body text);
+CREATE INDEX by_language ON notes USING gin (to_tsvector(language, body));
+CREATE TEXT SEARCH CONFIGURATION unused (COPY = english);
+INSERT INTO letters VALUES (1, 'docs', 'cats'), (2, 'english', 'dogs'), (3, 'sibling', 'hens');
+INSERT INTO notes SELECT language, body FROM letters;
+ALTER TEXT SEARCH CONFIGURATION unused DROP MAPPING FOR uint;
+DROP TEXT SEARCH CONFIGURATION unused;
+SELECT count(*) FROM pg_indexes WHERE tablename IN ('letters', 'all_letters', 'notes');
+DROP TEXT SEARCH CONFIGURATION docs CASCADE;
+DELETE FROM letters WHERE id = 1;
+DELETE FROM notes WHERE body = 'cats';
+-- accepted
+CREATE INDEX by_language ON notes USING gin (to_tsvector(language, body));
+DROP VIEW both_twins;
+DO $$ BEGIN DROP TEXT SEARCH CONFIGURATION sibling; RAISE division_by_zero;
+    EXCEPTION WHEN dependent_objects_still_exist THEN END $$;
+DO $$ BEGIN ASSERT NOT EXISTS (SELECT FROM pg_indexes WHERE tablename LIKE '%letters'); END $$;
 -- refused
+ALTER TEXT SEARCH CONFIGURATION sibling DROP MAPPING FOR asciiword;
 ALTER TEXT SEARCH CONFIGURATION renamed DROP MAPPING FOR word;
 ALTER TEXT SEARCH CONFIGURATION single ADD MAPPING FOR word WITH russian_stem;
-CREATE TEXT SEARCH CONFIGURATION docs (COPY = english);
