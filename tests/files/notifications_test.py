@@ -223,6 +223,12 @@ def check_grants():
     assert "topic 'guarded'" in run("sql", both, login=("writer", "a password"), code=1)
     run("sql", "SELECT cairn.put_file('/guarded/b', 'x')", login=("writer", "a password"))
     assert events("guarded", login)[2:] == [("ObjectCreated:Put", "b")]
+    for key, change, is_heard in (("revoked", ["revoke", "owner", "write", "--topic", "guarded"], False),
+                                  ("granted", ["grant", "owner", "write", "--topic", "guarded"], True),
+                                  ("dropped", ["drop", "owner"], False)):
+        run("user", *change, login=login)
+        writer.put_object(**bucket, Key=key)
+        assert (("ObjectCreated:Put", key) in events("guarded", login)) == is_heard, key
 
 
 with Cluster(sys.argv[1], nodes=3, options=["--lifecycle-day", "1s", "--free-deleted-after", "1s"]) as cluster:

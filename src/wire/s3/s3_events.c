@@ -77,6 +77,7 @@ bool s3_events_next(const char **rules, struct event_rule *rule)
     rule->topic = topic_of(rule->arn);
     rule->prefix = stored_text(rule, "prefix");
     rule->suffix = stored_text(rule, "suffix");
+    rule->author = stored_text(rule, "author");
     rule->events = 0;
     struct bytes fields = buf_view(&rule->row);
     for (struct pair field; pairs_next(&fields, &field);)
@@ -161,7 +162,8 @@ static enum status parse_filter(const struct s3_element *filter, struct buf *out
     return st;
 }
 
-static enum status parse_rule(const struct s3_element *rule, size_t number, struct buf *out, struct error *err)
+static enum status parse_rule(const struct s3_element *rule, size_t number, const char *author, struct buf *out,
+                              struct error *err)
 {
     bool is_queue = strcmp(rule->name, "QueueConfiguration") == 0;
     const char *kind = is_queue ? "Queue" : "Topic", *arn = s3_xml_child_text(rule, kind),
@@ -179,6 +181,7 @@ static enum status parse_rule(const struct s3_element *rule, size_t number, stru
     buf_printf(out, "kind=%s", kind);
     st = put_field("arn", arn, out, err);
     if (st == ST_OK) st = put_field("id", id != NULL && id[0] != 0 ? id : default_id, out, err);
+    if (st == ST_OK && author != NULL) st = put_field("author", author, out, err);
     for (const struct s3_element *e = rule->first_child; st == ST_OK && e != NULL; e = e->next) {
         if (strcmp(e->name, "Filter") == 0) st = parse_filter(e, out, err);
         if (strcmp(e->name, "Event") != 0) continue;
@@ -216,7 +219,7 @@ static enum status check_distinct(const char *text, struct error *err)
     return st;
 }
 
-enum status s3_events_parse(const struct s3_element *root, struct buf *out, struct error *err)
+enum status s3_events_parse(const struct s3_element *root, const char *author, struct buf *out, struct error *err)
 {
     size_t count = 0;
     ASSERT(out->n == 0);
@@ -227,7 +230,7 @@ enum status s3_events_parse(const struct s3_element *root, struct buf *out, stru
     enum status st = s3_xml_check(root, "", "TopicConfiguration QueueConfiguration", err);
     for (const struct s3_element *rule = root->first_child; st == ST_OK && rule != NULL; rule = rule->next)
         st = ++count <= RULES_MAX
-                 ? parse_rule(rule, count, out, err)
+                 ? parse_rule(rule, count, author, out, err)
                  : error_set(err, ST_INVALID, "A bucket has %d notification rules at most.", RULES_MAX);
     buf_put_u8(out, 0);
     return st == ST_OK ? check_distinct((const char *)out->p, err) : st;

@@ -3,7 +3,7 @@
  *
  * Purpose:    no two rules match the same event of the same key, so a change makes at most one record. Rules are stored as text.
  *             Each line is a query string with the parameters `kind` (Topic or Queue), `arn`, `id`, `prefix`, `suffix`, and an
- *             `event` for each name, all as the client gave them.
+ *             `event` for each name, all as the client gave them. `author` names the user who has set the rule, if there was one.
  * Threading:  pure. */
 #ifndef CAIRN_WIRE_S3_S3_EVENTS_H
 #define CAIRN_WIRE_S3_S3_EVENTS_H
@@ -16,12 +16,13 @@ struct event_rule {
     const char *kind, *arn, *id;
     const char *topic; /* the last part of the ARN */
     const char *prefix, *suffix;
-    unsigned events; /* a bit for each */
+    const char *author; /* or "" */
+    unsigned events;    /* a bit for each */
     struct buf row;
 };
 
-/* Appends the rules of a NotificationConfiguration, and a zero. ST_INVALID or ST_UNSUPPORTED, with a text. */
-enum status s3_events_parse(const struct s3_element *root, struct buf *out, struct error *err);
+/* Appends the rules of a NotificationConfiguration, and a zero. `author` may be NULL. ST_INVALID or ST_UNSUPPORTED, with a text. */
+enum status s3_events_parse(const struct s3_element *root, const char *author, struct buf *out, struct error *err);
 void s3_events_put_xml(const char *rules, struct buf *xml); /* the children of that element */
 /* Takes the first rule off *rules. False at the end. */
 bool s3_events_next(const char **rules, struct event_rule *rule);

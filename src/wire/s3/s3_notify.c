@@ -1,11 +1,12 @@
 /* s3_notify.c - a bucket's notifications: the operations that configure them, and their records.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Whoever sets the rules must be allowed to write their topics. The records are then written with the node's rights, because those
- * who upload, such as a stranger with a form, need no grant on the topic.
+ * Whoever sets the rules must be allowed to write their topics, then and at each event. The records are written with the node's
+ * rights, because those who upload, such as a stranger with a form, need no grant on the topic. A rule has its author's name and not
+ * the role's id, so that it means the same after a restore into a cluster that numbers its users differently.
  *
  * An event for a topic that no longer exists is dropped. The topic's deletion would have taken the record with it a moment later, and
- * failing the change would let whoever may delete a topic stop all writes to the bucket. */
+ * failing the change would let whoever may delete a topic stop all writes to the bucket. The same goes for a revoked grant. */
 #include "wire/s3/s3_notify.h"
 
 #include "base/cluster_version.h"
@@ -57,7 +58,7 @@ enum status s3_put_notifications(struct s3_request *r)
     struct s3_element *root = NULL;
     struct buf text = {0};
     enum status st = s3_receive_xml(r, ROOT, false, &root);
-    if (st == ST_OK) st = s3_events_parse(root, &text, &r->client.err);
+    if (st == ST_OK) st = s3_events_parse(root, access_name(r->access, r->principal), &text, &r->client.err);
     s3_xml_free(root);
     const char *rules = text.n > 1 ? (const char *)text.p : NULL;
     if (st == ST_OK && rules != NULL) st = check_rules(r, rules);
@@ -163,13 +164,24 @@ static enum status send_record(struct data_session *s, void *ctx, struct error *
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
+/* A rule without an author was set by a node's certificate, or while the cluster had no users. */
+static bool author_may_write(struct blob_client *c, const struct event_rule *rule)
+{
+    const struct access *access = data_access(data_of(c->session));
+    if (rule->author[0] == 0 || !access_is_locked(access)) return true;
+    const struct policy *policy = access_policy(access);
+    const struct role *author = policy_role_named(policy, bytes_str(rule->author));
+    struct access_object topic = {ON_TOPIC, rule->topic};
+    return author != NULL && (policy_privileges(policy, author->id, topic) & MAY_WRITE) == MAY_WRITE;
+}
+
 enum status s3_notify(struct blob_client *c, const char *rules, const struct file_event *event)
 {
     const char *name = s3_event_name(event->effect, c->cause);
     struct event_rule rule = {0};
     struct buf key = {0}, message = {0};
     enum status st = ST_OK;
-    if (name != NULL && s3_events_find(rules, name, event->name.path, &rule)) {
+    if (name != NULL && s3_events_find(rules, name, event->name.path, &rule) && author_may_write(c, &rule)) {
         buf_printf(&key, "%s/%s", event->name.bucket, event->name.path); /* so an object's events stay in order */
         put_message(c, event, name, rule.id, &message);
         struct sending sending = {{bytes_str(rule.topic), {.key = buf_view(&key), .value = buf_view(&message)}},

@@ -75,7 +75,7 @@ static bool rewrite_events(struct bytes document, struct buf *xml)
     struct buf rules = {0};
     struct event_rule rule = {0};
     enum status st = s3_xml_parse(document, "NotificationConfiguration", 1, &root, NULL);
-    if (st == ST_OK) st = s3_events_parse(root, &rules, NULL);
+    if (st == ST_OK) st = s3_events_parse(root, "author", &rules, NULL);
     s3_xml_begin(xml, "NotificationConfiguration");
     if (st == ST_OK) s3_events_put_xml((const char *)rules.p, xml);
     if (st == ST_OK) s3_events_find((const char *)rules.p, "ObjectCreated:Put", "in/a.jpg", &rule);
