@@ -1,5 +1,7 @@
 /* expression_text.c - the operators on strings, and those that convert.
  * SPDX-License-Identifier: Apache-2.0 */
+#include <math.h>
+
 #include "document/convert.h"
 #include "document/expression_internal.h"
 #include "scalar/value/scalar.h"
@@ -44,13 +46,24 @@ struct bson operator_length(const struct operator_call *call)
     return doc_integer(call->context, (int64_t)length);
 }
 
+/* Positions in bytes may have a fraction. MongoDB cuts off that of a double, and rounds a decimal to the even neighbour. */
+static bool read_position(struct bson value, bool by_characters, int64_t *out)
+{
+    if (by_characters || !bson_is_number(value)) return bson_whole(value, out);
+    long double whole = value.type == BSON_DECIMAL ? rintl(bson_number(value)) : bson_truncated(value);
+    bool fits = whole >= -0x1p63L && whole < 0x1p63L;
+    if (fits) *out = (int64_t)whole;
+    return fits;
+}
+
 struct bson operator_substring(const struct operator_call *call)
 {
     struct doc_context *context = call->context;
     struct bytes text = convert_coerce_text(context, argument(call, 0));
     bool by_characters = is(call, "$substrCP");
     int64_t first = 0, count = 0;
-    if (!bson_whole(argument(call, 1), &first) || !bson_whole(argument(call, 2), &count) || first < 0 ||
+    if (!read_position(argument(call, 1), by_characters, &first) ||
+        !read_position(argument(call, 2), by_characters, &count) || first < 0 ||
         (by_characters && (count < 0 || MAX(first, count) > INT32_MAX))) {
         doc_fail(context, DOC_BAD_VALUE, "%s needs a start and a length from 0 to 2147483647", call->name);
         return BSON_NULL_VALUE;

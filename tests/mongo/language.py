@@ -193,6 +193,15 @@ def check_aggregation(db: Any) -> None:
     }}])), [{"count": [{"n": 3}], "page": [{"x": [20]}]}])
 
 
+def check_substrings(db: Any) -> None:
+    db.c.insert_one({"_id": 1})
+    for start, length, expected in [(1.9, 2.9, "bc"), (-0.5, 1, "a"), (4, -1.5, "ef"), (2, 1e15, "cdef"), (1, 0.9, ""),
+                                    (Decimal128("1.5"), Decimal128("2.5"), "cd")]:
+        for name in "$substrBytes", "$substr":
+            part = {"$project": {"_id": 0, "part": {name: ["abcdef", start, length]}}}
+            same(list(db.c.aggregate([part])), [{"part": expected}], part)
+
+
 def check_positional_projection(db: Any) -> None:
     db.c.insert_one({"_id": 1, "a": [{"b": 1, "c": 2}, {"b": 3, "c": 4}], "d": {"e": [5, 6, 7]}})
     same(db.c.find_one({"a.b": 3}, {"a.$": 1}), {"_id": 1, "a": [{"b": 3, "c": 4}]})
@@ -307,5 +316,5 @@ def check_decimal_order(db: Any) -> None:
 
 CHECKS = [check_filters, check_order_and_cursors, check_projections, check_updates, check_unique_indexes,
           check_indexes_change_no_result, check_aggregation, check_positional_projection, check_array_updates,
-          check_positional_updates, check_sums_and_joins, check_decimals, check_neutral_options]
+          check_positional_updates, check_sums_and_joins, check_decimals, check_neutral_options, check_substrings]
 CHECKS_WITHOUT_MONGOD = [check_decimal_order, check_positions_in_two_arrays]
