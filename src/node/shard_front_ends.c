@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "job/standing/stream_guard.h"
+#include "node/client_table_change.h"
 #include "node/project/served.h"
 #include "node/shard_internal.h"
 #include "wire/cql/cql_server.h"
@@ -73,7 +73,7 @@ void shard_open_doors(struct shard *s)
     resp.client_id_step = n->shard_count;
     resp.left = resp_left;
     resp.go_round = go_round;
-    resp.guard_change = stream_guard_submit;
+    resp.guard_change = client_table_change_submit;
     resp.count_users = users_count;
     resp.count_keys = shard_count_keys;
     resp.ctx = s;

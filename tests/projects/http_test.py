@@ -206,6 +206,19 @@ def a_drop_ends_streams_and_transfers():
         assert shop.ask(*route.split())[0] == 401, route
 
 
+def the_default_table_needs_no_first_write():
+    for name, words in (("altered", ["table", "alter", "default", "--retention", "2h"]),
+                        ("by_redis", ["query", "TABLE", "ALTER", "default", "RETENTION", "2h"]),
+                        ("shown", ["table", "show", "default"])):
+        project = create_project(node, name)
+        login = os.environ | {"CAIRN_USER": project.user, "CAIRN_PASSWORD": project.password}
+        for command in words, ["table", "show", "default"]:
+            done = subprocess.run([node.binary, command[0], "--address", node.address, *command[1:]],
+                                  capture_output=True, text=True, env=login)
+            assert done.returncode == 0, done
+        assert bool(re.search(r"retention +2h", done.stdout)) == (name != "shown"), done
+
+
 def users_of_the_cluster_change_nothing():
     before = blog.state()
     assert default.ask("POST", "/api/users/create",
@@ -222,5 +235,6 @@ with Cluster(sys.argv[1], options=["--job-programs"], aged=False) as cluster:
     requests_are_counted_in_their_project()
     the_cluster_tells_tables_apart()
     a_drop_ends_streams_and_transfers()
+    the_default_table_needs_no_first_write()
     users_of_the_cluster_change_nothing()
     node.stop()

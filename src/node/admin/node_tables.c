@@ -24,10 +24,10 @@
 #include "base/units.h"
 #include "cluster/control/move.h"
 #include "data/project_tables.h"
-#include "job/standing/stream_guard.h"
 #include "node/admin/node_login.h"
 #include "node/admin/node_pages.h"
 #include "node/admin/table_names.h"
+#include "node/client_table_change.h"
 #include "router/admin/table_change.h"
 
 #define BODY_MAX (256u << 10)
@@ -235,7 +235,7 @@ static void submit(struct shard *s, struct http_exchange *x, const struct table_
     memcpy(c->name, change->definition.name, sizeof c->name);
     c->change.status = change->verb == TABLE_CREATE ? data_check_room_for_table(http_data(x), &c->change.err) : ST_OK;
     if (c->change.status == ST_OK) {
-        stream_guard_submit(s->gate, http_data(x), &c->change);
+        client_table_change_submit(s->gate, http_data(x), &c->change);
         return;
     }
     borders_deinit(&c->change.borders);
