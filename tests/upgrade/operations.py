@@ -263,6 +263,8 @@ def undo_database(trial: Trial, cluster: Cluster) -> None:
     trial.take_dump(first)
     with sql_session(first) as query:
         (before,), = query("SELECT now()::text")
+    with sql_session(first, "office") as query:
+        visits = rows_of(query, "TABLE visits")
     for name in names_of(trial, "database"):
         other = "postgres" if name == "cairn" else "cairn"
         drop = f'cairn sql --address $address --database {other} "DROP DATABASE {name}"'
@@ -278,9 +280,10 @@ def undo_database(trial: Trial, cluster: Cluster) -> None:
     trial.compare(third)
     trial.use(first)
     trial.check_indexes(first)
-    outcome = run_step(first, f"cairn branch create earlier --database office --at '{before}' --address $address")
-    if outcome.failed:
-        trial.note_failure(None, "a branch of the time before the drop", outcome)
+    must_run(first, f"cairn branch create earlier --database office --at '{before}' --address $address")
+    with sql_session(second, "office_earlier") as query:
+        if rows_of(query, "TABLE visits") != visits:
+            trial.note(None, "a branch of the time before the drop has other rows")
     for name, drop in (("tills", "cairn table drop tills --yes --force --address $address"),
                        ("bells", "kafka delete bells"), ("homed-empty", "http DELETE /homed-empty")):
         must_run(first, drop)
