@@ -225,13 +225,26 @@ static bool storage_of_guards(const struct relation *old, struct buf *ids)
     return true;
 }
 
-/* Nobody guards a new object. */
+/* A new operator or cast may change what any statement means, and none guards it. */
+static bool adds_operation(const struct catalog_session *catalog)
+{
+    for (size_t i = 0; i < BUF_COUNT(catalog->changes, struct catalog_change); i++) {
+        const struct catalog_change *change = &BUF_ITEMS(catalog->changes, struct catalog_change)[i];
+        if (change->object != NULL && object_is_operation(change->object) &&
+            schema_view_object(catalog->base, change->oid) == NULL)
+            return true;
+    }
+    return false;
+}
+
+/* Nobody guards a new object. All partitions hear of a new operator or cast, so that a node which has missed the news gets it from
+ * its next request. */
 static void declare_guarded_changes(struct sql_txn *txn)
 {
     const struct catalog_session *catalog = &txn->catalog;
     struct map seen = {0};
     struct buf ids = {0};
-    bool in_ranges = true;
+    bool in_ranges = !adds_operation(catalog);
     for (size_t i = 0; in_ranges && i < BUF_COUNT(catalog->changes, struct catalog_change); i++) {
         uint32_t oid = BUF_ITEMS(catalog->changes, struct catalog_change)[i].oid;
         const struct relation *old = schema_view_object(catalog->base, oid);
@@ -362,7 +375,7 @@ struct data_range catalog_rows_range(struct catalog_key *key, const struct relat
 /* An object's names are its own and those of its indexes; so are its storage ids. */
 static size_t part_count(const struct relation *object)
 {
-    return object != NULL && object->routine == NULL && !object_is_operation(object) ? object->index_count + 1 : 0;
+    return object != NULL && !object_has_signature(object) ? object->index_count + 1 : 0;
 }
 
 static const char *name_of_part(const struct relation *object, size_t part)
@@ -428,21 +441,24 @@ static bool claim_names(struct sql_txn *txn, const struct relation *old, const s
     return sql_txn_ok(txn, st, err);
 }
 
-/* Routines and operators share names, so their key also has the types of their inputs. No name is so, as it begins with a zero byte. */
+/* Routines and operators share names, so their key also has the types of their inputs. No name is so, as it begins with a zero byte.
+ * The length of the rest tells routines, operators and text search configurations apart. */
 static struct bytes signature_key(struct arena *arena, const struct relation *object)
 {
     uint32_t types[FUNCTION_ARGUMENTS_MAX];
     struct buf key = {0};
-    if (object == NULL || (object->routine == NULL && !object_is_operation(object))) return BYTES_LIT("");
+    if (object == NULL || !object_has_signature(object)) return BYTES_LIT("");
     buf_put_be32(&key, PREFIX_NAME);
     buf_put_be32(&key, object->namespace_oid);
     buf_put_u8(&key, 0);
     buf_put(&key, object->name, strlen(object->name) + 1);
-    size_t count = object->routine != NULL ? routine_input_types(object->routine, types)
-                                           : operator_operands(object->operation, types);
+    size_t count = object->routine != NULL       ? routine_input_types(object->routine, types)
+                   : object_is_operation(object) ? operator_operands(object->operation, types)
+                                                 : 0;
     if (object->kind == OBJECT_CAST) types[count++] = object->operation->result;
     for (size_t i = 0; i < count; i++) buf_put_be32(&key, types[i]);
     if (object->routine == NULL) buf_put_u8(&key, 0); /* a function may have an operator's name */
+    if (object->kind == OBJECT_SEARCH_CONFIGURATION) buf_put_u8(&key, 0);
     struct bytes copy = bytes_of(arena_copy(arena, key.p, key.n), key.n);
     buf_deinit(&key);
     return copy;
@@ -680,7 +696,7 @@ bool catalog_store_beside_writers(struct sql_txn *txn, struct relation *object, 
 
 void catalog_announce_grants(struct sql_txn *txn)
 {
-    bool any = false;
+    bool any = adds_operation(&txn->catalog);
     for (size_t i = 0; !any && i < BUF_COUNT(txn->catalog.changes, struct catalog_change); i++)
         any = compatible_since(buf_view(&BUF_ITEMS(txn->catalog.changes, struct catalog_change)[i].stored)) != 0;
     if (any) data_announce_compatible(txn->data, txn->database->table);
