@@ -47,7 +47,8 @@ struct bytes edited_text_peek(struct edited_text *edited)
     return bytes_of(edited->text.p, edited->text.n - 1);
 }
 
-size_t edited_text_origin(const struct edited_text *edited, size_t position)
+/* The last edit that starts at or before a position of the edited text. */
+static struct edit edit_before(const struct edited_text *edited, size_t position)
 {
     size_t low = 0, high = edit_count(edited);
     while (low < high) {
@@ -55,6 +56,26 @@ size_t edited_text_origin(const struct edited_text *edited, size_t position)
         if (edit_at(edited, middle).new_start <= position) low = middle;
         else high = middle - 1;
     }
-    struct edit edit = edit_at(edited, low);
+    return edit_at(edited, low);
+}
+
+size_t edited_text_origin(const struct edited_text *edited, size_t position)
+{
+    struct edit edit = edit_before(edited, position);
     return position < edit.new_end ? edit.old_start : edit.old_end + (position - edit.new_end);
+}
+
+size_t edited_text_first_origin(const struct edited_text *edited, size_t position)
+{
+    for (; edited != NULL; edited = edited->earlier) position = edited_text_origin(edited, position);
+    return position;
+}
+
+bool edited_text_is_replacement(const struct edited_text *edited, size_t position)
+{
+    for (; edited != NULL; edited = edited->earlier) {
+        if (position < edit_before(edited, position).new_end) return true;
+        position = edited_text_origin(edited, position);
+    }
+    return false;
 }

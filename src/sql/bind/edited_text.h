@@ -11,6 +11,7 @@
 struct edited_text {
     struct bytes original;
     struct buf text, edits;
+    struct edited_text *earlier; /* whose edits made `original`, or NULL; borrowed */
 };
 
 void edited_text_deinit(struct edited_text *edited);
@@ -24,5 +25,9 @@ struct bytes edited_text_peek(struct edited_text *edited);
 
 /* A position within a replacement gives the start of what it replaced. */
 size_t edited_text_origin(const struct edited_text *edited, size_t position);
+
+/* These go back through the earlier texts too. NULL stands for a text without edits. */
+size_t edited_text_first_origin(const struct edited_text *edited, size_t position);
+bool edited_text_is_replacement(const struct edited_text *edited, size_t position);
 
 #endif

@@ -1,8 +1,8 @@
 /* grammar.h - all that differs between the grammars of libpg_query 15, 16 and 17.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   Cairn's SQL is that of PostgreSQL 15, and a subquery in FROM needs no alias. That must hold with every
- *            version of the library, since nodes parse what other nodes have stored. No other file asks for the version.
+ * Purpose:   makes each version accept what version 15 accepts, and no more. Newer syntax is lowered (lower.h) with every
+ *            version alike, since nodes parse what other nodes have stored. No other file asks for the version.
  * Threading: pure. */
 #ifndef CAIRN_SQL_BIND_GRAMMAR_H
 #define CAIRN_SQL_BIND_GRAMMAR_H

@@ -1,4 +1,4 @@
-/* grammar_test.c - whichever libpg_query is linked, the SQL is that of version 15 and subqueries without aliases.
+/* grammar_test.c - whichever libpg_query is linked, the plain SQL is that of version 15 and subqueries without aliases.
  * SPDX-License-Identifier: Apache-2.0
  *
  * testdata/grammar_15.txt has a line for each message and enum of version 15, with its members. */
@@ -81,7 +81,7 @@ static struct sql_error err;
 static PgQuery__ParseResult *parse(const char *text)
 {
     PgQuery__ParseResult *tree;
-    return sql_parse(bytes_str(text), &arena, &tree, &err) ? tree : NULL;
+    return sql_parse_plain(bytes_str(text), &arena, &tree, &err) ? tree : NULL;
 }
 
 static bool is_in_version_15(const char *type, const char *member)
@@ -108,9 +108,8 @@ static bool check_member(const char *type, const char *member)
     bool is_known = strstr(harmless, arena_printf(&arena, " %s ", name)) != NULL;
     for (size_t i = 0; i < ARRAY_COUNT(refused); i++) {
         if (refused[i].member == NULL || strcmp(refused[i].member, name) != 0) continue;
-        if (parse(refused[i].sql) != NULL || strcmp(err.sqlstate, "0A000") != 0 ||
-            strstr(err.message, refused[i].name) == NULL)
-            fail_msg("%s is not refused by name: %s", name, err.message);
+        if (parse(refused[i].sql) != NULL || strcmp(err.sqlstate, "42601") != 0)
+            fail_msg("%s is not left to the passes that lower it: %s", refused[i].name, err.message);
         is_known = true;
     }
     if (!is_known && strcmp(type, "Token") == 0) check_keyword_is_a_name(member);

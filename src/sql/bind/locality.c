@@ -2,8 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/bind/locality.h"
 
-#include <strings.h>
-
 #include "base/arena.h"
 #include "sql/bind/tokens.h"
 
@@ -22,21 +20,7 @@ struct clauses {
     size_t count;
 };
 
-/* Moves past these words, which have a space between them, if they come next. */
-static bool take(struct clauses *c, const char *words)
-{
-    struct sql_token token;
-    size_t at = c->at;
-    while (*words != 0) {
-        size_t length = strcspn(words, " ");
-        if (!sql_next_token(c->text, &at, &token) || token.text.n != length ||
-            strncasecmp(words, (const char *)token.text.p, length) != 0)
-            return false;
-        words += length + (words[length] != 0);
-    }
-    c->at = at;
-    return true;
-}
+static bool take(struct clauses *c, const char *words) { return sql_take_words(c->text, &c->at, words); }
 
 static bool add(struct clauses *c, const char *name, struct bytes value)
 {

@@ -8,6 +8,7 @@
 #include "env/fiber.h"
 #include "sql/bind/grammar.h"
 #include "sql/bind/locality.h"
+#include "sql/bind/lower.h"
 #include "sql/bind/nesting.h"
 #include "sql/bind/tokens.h"
 #include "sql/bind/unpack.h"
@@ -21,10 +22,13 @@
 #define HEAP_BYTES_PER_BYTE   4
 #define HEAP_BYTES_UNCOUNTED  ((size_t)8 << 20)
 
-/* Version 15 stops at a subquery without an alias. The text then gets this one, which is no UTF-8 and so nobody's name,
+/* Version 15 stops at a subquery without an alias. The text then gets this one,
  * and is parsed again. That is why their number is limited, with every version alike. */
-#define STAND_IN_ALIAS        "\xff"
+#define STAND_IN_ALIAS        SQL_RESERVED("")
 enum { UNNAMED_MAX = 100, UNNAMED_IN_LONG_TEXT_MAX = 10, LONG_TEXT_BYTES = 1 << 20 };
+
+/* What a tree's `version` says, whichever library made it. */
+enum { VERSION_PLAIN = 150000, VERSION_LOWERED = 170000 };
 
 static bool stack_holds(size_t bytes) { return bytes + LIBRARY_BYTES <= MIN(fiber_stack_left(), FIBER_STACK_BYTES); }
 
@@ -34,7 +38,7 @@ static bool too_deep(struct sql_error *err)
     return sql_hint(err, "The statement is nested too deeply.");
 }
 
-/* The library counts characters from 1. */
+/* In the edited text. The library counts characters from 1. */
 static size_t error_offset(struct edited_text *edited, const PgQueryError *error)
 {
     struct bytes text = edited_text_peek(edited);
@@ -43,7 +47,7 @@ static size_t error_offset(struct edited_text *edited, const PgQueryError *error
         at++;
         while (at < text.n && (text.p[at] & 0xc0) == 0x80) at++;
     }
-    return edited_text_origin(edited, at);
+    return at;
 }
 
 /* The library gives none. */
@@ -54,17 +58,22 @@ static const char *sqlstate_of(const char *message)
     return strstr(message, "frame ") == message ? "42P20" : "42601";
 }
 
+/* The token that a message quotes may be one that an edit wrote. It then gets the user's token instead. */
 static bool syntax_error(struct edited_text *edited, const PgQueryError *error, struct sql_error *err)
 {
     sql_error_set(err, sqlstate_of(error->message), "%s", error->message);
     if (error->cursorpos <= 0) return false;
-    size_t at = error_offset(edited, error), end = at;
-    const char *near = strstr(error->message, " at or near \"\"");
-    struct sql_token token;
-    if (near != NULL && sql_next_token(edited->original, &end, &token) && token.kind == SQL_WORD) /* our quotes */
-        sql_error_set(err, "42601", "%.*s at or near \"%.*s\"", (int)(near - error->message), error->message,
-                      (int)token.text.n, (const char *)token.text.p);
-    return sql_at(err, (int)at);
+    size_t position = error_offset(edited, error), at = edited_text_first_origin(edited, position);
+    const char *near = strstr(error->message, " at or near \"");
+    if (near == NULL || !edited_text_is_replacement(edited, position)) return sql_at(err, (int)at);
+    while (edited->earlier != NULL) edited = edited->earlier;
+    int length = (int)(near - error->message);
+    struct sql_token token = {0};
+    if (sql_next_token(edited->original, &at, &token))
+        sql_error_set(err, "42601", "%.*s at or near \"%.*s\"", length, error->message, (int)token.text.n,
+                      (const char *)token.text.p);
+    else sql_error_set(err, "42601", "%.*s at end of input", length, error->message);
+    return sql_at(err, (int)(at - token.text.n));
 }
 
 static bool check_unnamed_count(struct bytes text, size_t count, struct sql_error *err)
@@ -83,7 +92,8 @@ static bool add_stand_in_alias(struct edited_text *edited, const PgQueryError *e
         return false;
     struct sql_token token;
     int depth = 0;
-    for (size_t at = error_offset(edited, error); sql_next_token(edited->original, &at, &token);) {
+    for (size_t at = edited_text_origin(edited, error_offset(edited, error));
+         sql_next_token(edited->original, &at, &token);) {
         depth += (token.text.p[0] == '(') - (token.text.p[0] == ')');
         /* It has a list of columns, so that none can follow. */
         if (depth <= 0) return edited_text_replace(edited, at, 0, " \"" STAND_IN_ALIAS "\"(a) ");
@@ -117,12 +127,14 @@ static bool finish_tree(const struct edited_text *edited, ProtobufCMessage **mes
         if (messages[i]->descriptor != &pg_query__node__descriptor) continue;
         const PgQuery__Node *node = (const PgQuery__Node *)messages[i];
         const char *newer = grammar_newer_syntax(node, edited->original);
-        if (newer != NULL) return sql_unsupported(err, newer);
+        if (newer != NULL) return sql_fail(err, "42601", "syntax error in %s", newer);
         if (node->node_case != PG_QUERY__NODE__NODE_RANGE_SUBSELECT) continue;
         PgQuery__RangeSubselect *subquery = node->range_subselect;
         if (subquery->alias != NULL && strcmp(subquery->alias->aliasname, STAND_IN_ALIAS) == 0) subquery->alias = NULL;
         unnamed += subquery->alias == NULL;
     }
+    for (const struct edited_text *pass = edited->earlier; pass != NULL; pass = pass->earlier)
+        for (size_t i = 0; i < count; i++) restore_locations(pass, messages[i]);
     return check_unnamed_count(edited->original, unnamed, err);
 }
 
@@ -133,8 +145,9 @@ static bool parse_edited(struct edited_text *edited, struct arena *arena, PgQuer
     struct buf messages = {0};
     void *tree = NULL;
     for (size_t unnamed = 1;; unnamed++) {
+        bool is_final = !grammar_is_newer() && !edited_text_differs(edited) && edited->earlier == NULL;
         result = sql_parse_to_arena((const char *)edited_text_peek(edited).p, arena, &tree,
-                                    grammar_is_newer() || edited_text_differs(edited) ? &messages : NULL);
+                                    is_final ? NULL : &messages);
         if (result.error == NULL || !add_stand_in_alias(edited, result.error)) break;
         pg_query_free_protobuf_parse_result(result);
         if (check_unnamed_count(edited->original, unnamed, err)) continue;
@@ -144,21 +157,12 @@ static bool parse_edited(struct edited_text *edited, struct arena *arena, PgQuer
     bool ok = result.error == NULL || syntax_error(edited, result.error, err);
     if (ok) {
         *out = tree;
+        (*out)->version = edited->earlier != NULL ? VERSION_LOWERED : VERSION_PLAIN;
         ok = finish_tree(edited, (ProtobufCMessage **)messages.p, messages.n / sizeof(void *), err);
     }
     buf_deinit(&messages);
     pg_query_free_protobuf_parse_result(result);
     return ok;
-}
-
-/* After a syntax error. With its own keywords, a newer grammar may be able to name what was meant. */
-static void name_newer_syntax(struct bytes text, struct arena *arena, struct sql_error *err)
-{
-    struct edited_text unedited = {text};
-    struct sql_error named = {0};
-    PgQuery__ParseResult *ignored;
-    if (!parse_edited(&unedited, arena, &ignored, &named) && strcmp(named.sqlstate, "0A000") == 0) *err = named;
-    edited_text_deinit(&unedited);
 }
 
 static void unreserve(struct arena *arena, size_t bytes)
@@ -178,22 +182,45 @@ static bool reserve(struct arena *arena, size_t bytes, size_t *out_reserved, str
     return arena_budget_fail(budget, err);
 }
 
-static bool parse_plain(struct bytes text, struct arena *arena, PgQuery__ParseResult **out, struct sql_error *err)
+/* `lowered` is what made the text, or NULL. */
+static bool parse_text(struct bytes text, struct edited_text *lowered, struct arena *arena, PgQuery__ParseResult **out,
+                       struct sql_error *err)
 {
     size_t tokens, reserved, depth = sql_nesting_bound(text, &tokens);
     if (depth > SQL_NESTING_MAX || !stack_holds(depth * PARSE_BYTES_PER_TOKEN)) return too_deep(err);
     if (!reserve(arena, tokens * HEAP_BYTES_PER_TOKEN + text.n * HEAP_BYTES_PER_BYTE, &reserved, err)) return false;
-    struct edited_text edited = {text};
+    struct edited_text edited = {text, .earlier = lowered};
     bool ok = grammar_keep_old_tokens(&edited, err);
-    if (ok && !parse_edited(&edited, arena, out, err)) {
-        ok = false;
-        if (grammar_is_newer() && edited_text_differs(&edited) && strcmp(err->sqlstate, "42601") == 0)
-            name_newer_syntax(text, arena, err);
-    }
+    if (!ok) err->position = 1 + (int32_t)edited_text_first_origin(lowered, (size_t)err->position - 1);
+    ok = ok && parse_edited(&edited, arena, out, err);
     edited_text_deinit(&edited);
     unreserve(arena, reserved);
     return ok;
 }
+
+bool sql_parse_plain(struct bytes text, struct arena *arena, PgQuery__ParseResult **out, struct sql_error *err)
+{
+    if (text.n != 0 && memchr(text.p, SQL_RESERVED_BYTE, text.n) != NULL)
+        return sql_fail(err, "22021", "invalid byte sequence for encoding \"UTF8\": 0xff");
+    return parse_text(text, NULL, arena, out, err);
+}
+
+/* `err` holds the syntax error of the plain text. That one stands if nothing is lowered, or if the grammar now stops sooner. */
+static bool parse_lowered(struct bytes text, struct arena *arena, PgQuery__ParseResult **out, struct sql_error *err)
+{
+    struct edited_text *lowered = NULL;
+    struct sql_error later = {0};
+    bool ok = sql_lower(text, &lowered, &later);
+    if (ok && lowered == NULL) return false;
+    ok = ok && parse_text(edited_text_peek(lowered), lowered, arena, out, &later);
+    sql_lowered_free(lowered);
+    if (!ok && strchr(later.message, SQL_RESERVED_BYTE) != NULL) return false;
+    if (ok || strcmp(later.sqlstate, "42601") != 0 || later.position == 0 || later.position >= err->position)
+        *err = later;
+    return ok;
+}
+
+static bool is_syntax_error(const struct sql_error *err) { return strcmp(err->sqlstate, "42601") == 0; }
 
 static bool expand_show_regions(PgQuery__ParseResult *tree, struct arena *arena, struct sql_error *err)
 {
@@ -203,24 +230,26 @@ static bool expand_show_regions(PgQuery__ParseResult *tree, struct arena *arena,
         if (node->node_case != PG_QUERY__NODE__NODE_VARIABLE_SHOW_STMT ||
             strcmp(node->variable_show_stmt->name, "regions") != 0)
             continue;
-        if (!parse_plain(BYTES_LIT("TABLE cairn.regions"), arena, &query, err)) return false;
+        if (!sql_parse_plain(BYTES_LIT("TABLE cairn.regions"), arena, &query, err)) return false;
         tree->stmts[i]->stmt = query->stmts[0]->stmt;
     }
     return true;
 }
 
-/* Only a text that PostgreSQL's grammar refuses can have clauses about regions. */
+/* Only a text that PostgreSQL's grammar refuses can have clauses about regions, or newer syntax. */
 bool sql_parse(struct bytes text, struct arena *arena, PgQuery__ParseResult **out, struct sql_error *err)
 {
     struct locality *localities;
     PgQuery__ParseResult *tree, *options;
-    if (parse_plain(text, arena, out, err)) return expand_show_regions(*out, arena, err);
-    size_t count = strcmp(err->sqlstate, "42601") == 0 ? locality_take(text, arena, &text, &localities) : 0;
-    if (count == 0 || !parse_plain(text, arena, &tree, err)) return false;
+    if (sql_parse_plain(text, arena, out, err)) return expand_show_regions(*out, arena, err);
+    if (!is_syntax_error(err)) return false;
+    size_t count = locality_take(text, arena, &text, &localities);
+    bool ok = count != 0 && sql_parse_plain(text, arena, &tree, err);
+    if (!ok && (!is_syntax_error(err) || !parse_lowered(text, arena, &tree, err))) return false;
     for (size_t i = 0, at = 0; i < count; i++) {
         while (at + 1 < tree->n_stmts && (size_t)tree->stmts[at + 1]->stmt_location <= localities[i].at) at++;
         struct sql_error ignored;
-        if (at >= tree->n_stmts || !parse_plain(bytes_str(localities[i].options), arena, &options, &ignored) ||
+        if (at >= tree->n_stmts || !sql_parse_plain(bytes_str(localities[i].options), arena, &options, &ignored) ||
             !locality_add(tree->stmts[at], options, arena))
             return false;
     }
@@ -228,6 +257,8 @@ bool sql_parse(struct bytes text, struct arena *arena, PgQuery__ParseResult **ou
     *out = tree;
     return expand_show_regions(tree, arena, err);
 }
+
+bool sql_has_newer_syntax(const PgQuery__ParseResult *tree) { return tree->version == VERSION_LOWERED; }
 
 bool sql_parse_expression(const char *text, struct arena *arena, PgQuery__Node **out, struct sql_error *err)
 {

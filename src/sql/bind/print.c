@@ -1,6 +1,7 @@
 /* print.c - the printer's entry points, and its smallest parts: names, types and constants.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "env/fiber.h"
+#include "sql/bind/lower.h"
 #include "sql/bind/print_internal.h"
 #include "sql/catalog/user_types.h"
 
@@ -34,7 +35,11 @@ const struct note *printer_note(const struct printer *printer, const void *synta
     return printer->notes != NULL ? map_get(&printer->notes->of_syntax, (uintptr_t)syntax) : NULL;
 }
 
-void print_name(struct printer *printer, const char *name) { sql_quote_identifier(bytes_str(name), &printer->out); }
+void print_name(struct printer *printer, const char *name)
+{
+    if (sql_is_reserved(name)) print_unsupported(printer); /* it could not be read back */
+    else sql_quote_identifier(bytes_str(name), &printer->out);
+}
 
 void print_names(struct printer *printer, PgQuery__Node *const *names, size_t count, const char *separator)
 {

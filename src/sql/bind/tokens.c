@@ -107,6 +107,21 @@ bool sql_next_token(struct bytes text, size_t *at, struct sql_token *out)
     return true;
 }
 
+bool sql_take_words(struct bytes text, size_t *at, const char *words)
+{
+    struct sql_token token;
+    size_t end = *at;
+    while (*words != 0) {
+        size_t length = strcspn(words, " ");
+        if (!sql_next_token(text, &end, &token) || token.text.n != length ||
+            strncasecmp(words, (const char *)token.text.p, length) != 0)
+            return false;
+        words += length + (words[length] != 0);
+    }
+    *at = end;
+    return true;
+}
+
 static uint32_t highest_parameter(struct bytes text)
 {
     uint32_t highest = 0;

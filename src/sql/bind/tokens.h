@@ -19,6 +19,9 @@ struct sql_token {
 /* Gives the first token from `*at` on, and moves past it. False at the end. */
 bool sql_next_token(struct bytes text, size_t *at, struct sql_token *out);
 
+/* Moves past these tokens, if they come next. `words` has a space between them, and case does not matter. */
+bool sql_take_words(struct bytes text, size_t *at, const char *words);
+
 /* Appends the text without its comments, and with a parameter in place of each constant. Stops once it has appended bytes_max;
  * the last token may go beyond that. */
 void sql_normalize(struct bytes text, size_t bytes_max, struct buf *out);

@@ -11,6 +11,7 @@
 #include "sql/bind/tokens.h"
 #include "sql/bind/variables.h"
 #include "sql/catalog/effective_role.h"
+#include "sql/catalog/newer_sql.h"
 #include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/row_security.h"
 #include "sql/catalog/schema_lease.h"
@@ -55,7 +56,9 @@ static bool parse(struct sql_session *session, struct source *source, struct sql
     enum status st = ST_OK;
     if (source->text.n <= LOOP_PARSE_BYTES_MAX) run_parser(&job);
     else st = data_offload(session->txn->data, run_parser, &job, &session->txn->data_error);
-    return sql_txn_ok(session->txn, st, err) && job.ok;
+    return sql_txn_ok(session->txn, st, err) && job.ok &&
+           (!sql_has_newer_syntax(source->tree) ||
+            newer_sql_require(session->txn, "the syntax of PostgreSQL 16 and 17", err));
 }
 
 enum { SEARCHED_BYTES_MAX = 8192 }; /* of a text; far less of it is ever shown */
