@@ -521,6 +521,8 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
     struct plan_call *call = &pending->call;
     pending->location = syntax->location;
     if (!bind_routine_call(binder, syntax, false, call)) return NULL;
+    struct expr *action = call->resolved.function == NULL ? bind_merge_action(binder, syntax) : NULL;
+    if (action != NULL || binder->builder->failed) return action;
     struct expr *cast = call->resolved.function == NULL ? bind_built_in(binder, syntax, call) : NULL;
     if (cast != NULL || binder->builder->failed || call->resolved.function == NULL) return cast;
     call->distinct = syntax->agg_distinct != 0;

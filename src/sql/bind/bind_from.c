@@ -569,6 +569,14 @@ static struct plan *bind_side(struct binder *binder, const PgQuery__Node *node, 
     return plan;
 }
 
+struct plan *bind_nullable_item(struct binder *binder, const PgQuery__Node *item, struct expr **out_presence)
+{
+    struct from_item *ignored;
+    struct plan *plan = bind_side(binder, item, true, &ignored);
+    if (plan != NULL) *out_presence = never_null_column(binder->builder, &plan);
+    return plan;
+}
+
 static struct plan *bind_join(struct binder *binder, const PgQuery__JoinExpr *syntax, struct from_item **out)
 {
     struct scope *scope = binder->scope;

@@ -14,6 +14,20 @@
 #include "sql/catalog/txn.h"
 #include "sql/catalog/view_triggers.h"
 
+/* A MERGE changes either the view or what is below it, for all its actions. */
+static bool check_merge_triggers(struct binder *binder, const struct relation *view)
+{
+    for (unsigned event = 1; event <= binder->merge_events; event *= 2) {
+        if ((binder->merge_events & event) == 0 ||
+            view_has_trigger_for(view, event) == view_has_trigger_for(view, binder->merge_events))
+            continue;
+        bind_error(binder, -1, "0A000", "cannot merge into view \"%s\"", view->name);
+        return sql_detail(binder->builder->error,
+                          "MERGE is not supported for views with INSTEAD OF triggers for some actions but not all.");
+    }
+    return true;
+}
+
 struct from_item *bind_written_table(struct binder *binder, const PgQuery__RangeVar *name, const char *action)
 {
     const struct relation *relation = bind_find_relation(binder, name);
@@ -27,7 +41,9 @@ struct from_item *bind_written_table(struct binder *binder, const PgQuery__Range
     unsigned event = strcmp(action, "insert into") == 0   ? TRIGGER_INSERT
                      : strcmp(action, "update") == 0      ? TRIGGER_UPDATE
                      : strcmp(action, "delete from") == 0 ? TRIGGER_DELETE
+                     : strcmp(action, "merge into") == 0  ? TRIGGER_INSERT | TRIGGER_UPDATE | TRIGGER_DELETE
                                                           : 0;
+    if (relation->kind == OBJECT_VIEW && !check_merge_triggers(binder, relation)) return NULL;
     if (relation->kind == OBJECT_VIEW && !view_has_trigger_for(relation, event))
         return bind_written_view(binder, relation, name->alias != NULL ? name->alias->aliasname : relation->name,
                                  action);
@@ -57,9 +73,8 @@ static int find_written_column(struct binder *binder, const struct relation *rel
     return position;
 }
 
-/* Gives the targets of a statement on a view the names of the table's columns. NULL: failed. */
-static PgQuery__Node **targets_of_table(struct binder *binder, const struct from_item *table, PgQuery__Node **targets,
-                                        size_t count)
+PgQuery__Node **bind_targets_of_table(struct binder *binder, const struct from_item *table, PgQuery__Node **targets,
+                                      size_t count)
 {
     PgQuery__Node **renamed = ARENA_ARRAY(binder->arena, PgQuery__Node *, count + 1);
     for (size_t i = 0; i < count; i++) {
@@ -94,8 +109,8 @@ static struct expr *bind_default(struct binder *binder, const struct relation *h
     return bind_assign(binder, value, column->type, column->typmod, column->name);
 }
 
-static bool bind_returning(struct binder *binder, struct plan *plan, PgQuery__Node **targets, size_t count,
-                           struct bound_query *out)
+bool bind_returning(struct binder *binder, struct plan *plan, PgQuery__Node **targets, size_t count,
+                    struct bound_query *out)
 {
     struct plan_mapper mapper = {binder->builder, plan};
     binder->scope->clause = (struct clause){"RETURNING"};
@@ -242,7 +257,7 @@ static bool bind_view_insert_columns(struct binder *binder, const struct from_it
         insertion->relation = with_defaults;
     }
     insertion->syntax = syntax;
-    syntax->cols = targets_of_table(binder, table, syntax->cols, syntax->n_cols);
+    syntax->cols = bind_targets_of_table(binder, table, syntax->cols, syntax->n_cols);
     if (syntax->cols == NULL || syntax->n_cols > 0)
         return syntax->cols != NULL && bind_insert_columns(binder, insertion);
     for (size_t i = 0; i < table->view->columns.count && table->view->columns.items[i].value->kind == EXPR_COLUMN;
@@ -407,22 +422,26 @@ static struct plan *bind_inserted_rows(struct binder *binder, struct insertion *
     return query.plan;
 }
 
-bool bind_merged_row(struct binder *binder, const struct relation *relation, const PgQuery__MergeWhenClause *syntax,
+bool bind_merged_row(struct binder *binder, const struct from_item *table, const PgQuery__MergeWhenClause *syntax,
                      struct expr_list *out)
 {
+    const struct relation *relation = table->relation;
     PgQuery__InsertStmt insert = {
         .n_cols = syntax->n_target_list, .cols = syntax->target_list, .override = syntax->override};
     struct insertion insertion = {&insert, relation, .holder = relation,
                                   .row = ARENA_ARRAY(binder->arena, struct expr *, relation->column_count)};
     struct value_row row = {0};
     binder->scope->clause = (struct clause){"VALUES"};
-    if (!bind_insert_columns(binder, &insertion) || !expand_row(binder, syntax->values, syntax->n_values, &row) ||
+    bool listed = table->view != NULL ? bind_view_insert_columns(binder, table, &insertion)
+                                      : bind_insert_columns(binder, &insertion);
+    if (!listed || !expand_row(binder, syntax->values, syntax->n_values, &row) ||
         !check_value_count(binder, &insertion, row.count) || !place_values(binder, &insertion, row))
         return false;
     for (size_t i = 0; i < relation->column_count; i++)
         expr_list_add(binder->builder, out,
-                      insertion.row[i] != NULL ? insertion.row[i]
-                                               : bind_default(binder, insertion.holder, &relation->columns[i]));
+                      insertion.row[i] != NULL
+                          ? insertion.row[i]
+                          : bind_default(binder, insertion.holder, &insertion.relation->columns[i]));
     return !binder->builder->failed;
 }
 
@@ -554,7 +573,7 @@ static bool bind_on_conflict(struct binder *binder, const PgQuery__OnConflictCla
     bind_depend_on(binder, table->relation)->updated = true;
     bind_note_view_write(binder, table, PLAN_UPDATE);
     PgQuery__Node **targets = table->view != NULL
-                                  ? targets_of_table(binder, table, syntax->target_list, syntax->n_target_list)
+                                  ? bind_targets_of_table(binder, table, syntax->target_list, syntax->n_target_list)
                                   : syntax->target_list;
     if (targets == NULL) return false;
     insert->targets[0].assigned = assigned_columns(binder, table->relation, targets, syntax->n_target_list);
@@ -660,16 +679,26 @@ bool bind_insert(struct binder *binder, const PgQuery__InsertStmt *syntax, struc
 
 /* ---- UPDATE and DELETE ---- */
 
+struct plan *bind_written_rows(struct binder *binder, struct from_item *table)
+{
+    return table->relation->kind == OBJECT_VIEW ? bind_view_scan(binder, table) : bind_scan(binder, table);
+}
+
+void bind_hide_behind_views(struct binder *binder, const struct from_item *table)
+{
+    for (size_t i = 0; i < table->view_barriers.count; i++) {
+        bind_add_barrier(binder, table, table->view_barriers.items[i]);
+        bind_pass_barrier_on(binder, table, table->view_barriers.items[i]);
+    }
+}
+
 /* Hides the rows that the change may not touch, and sets what its new rows must satisfy. */
 static void secure_change(struct binder *binder, const PgQuery__UpdateStmt *syntax, const struct from_item *table,
                           struct plan *change, bool reads)
 {
     if (table->scan != NULL) { /* it is no view with triggers */
         reads = reads || returning_reads(binder, table, syntax->returning_list, syntax->n_returning_list);
-        for (size_t i = 0; i < table->view_barriers.count; i++) {
-            bind_add_barrier(binder, table, table->view_barriers.items[i]);
-            bind_pass_barrier_on(binder, table, table->view_barriers.items[i]);
-        }
+        bind_hide_behind_views(binder, table);
         bind_note_heirs_written(binder, table);
         bind_hide_rows(binder, table, change->kind == PLAN_UPDATE ? POLICY_UPDATE : POLICY_DELETE);
         if (reads) bind_hide_rows(binder, table, POLICY_SELECT);
@@ -688,15 +717,13 @@ static bool bind_change_in_scope(struct binder *binder, enum plan_kind kind, con
                                   ? bind_written_table(binder, syntax->relation,
                                                        kind == PLAN_UPDATE ? "update" : "delete from")
                                   : NULL;
-    struct plan *input = table == NULL                          ? NULL
-                         : table->relation->kind == OBJECT_VIEW ? bind_view_scan(binder, table)
-                                                                : bind_scan(binder, table);
+    struct plan *input = table != NULL ? bind_written_rows(binder, table) : NULL;
     if (input == NULL) return false;
     struct query_dependency *changed = bind_depend_on(binder, table->relation);
     PgQuery__UpdateStmt of_table = *syntax;
     syntax = &of_table;
-    if (table->view != NULL &&
-        (of_table.target_list = targets_of_table(binder, table, of_table.target_list, of_table.n_target_list)) == NULL)
+    if (table->view != NULL && (of_table.target_list = bind_targets_of_table(binder, table, of_table.target_list,
+                                                                             of_table.n_target_list)) == NULL)
         return false;
     *(kind == PLAN_UPDATE ? &changed->updated : &changed->deleted) = true;
     struct plan_target target = {table->relation, input->produces,

@@ -218,7 +218,10 @@ static struct expr *system_column(struct binder *binder, const struct from_item 
             if (!of_heirs && (item->scan == NULL || strcmp(binder->scope->clause.name, "RETURNING") == 0))
                 return bind_unsupported(binder, location, "tableoid of a changed row of a table with PARTITION BY");
             struct expr *key = expr_column(binder->builder, item->scan->produces.ids[item->scan->produces.count - 1]);
-            return bind_plain_call(binder, "pg_table_of_key", &key, 1, location);
+            struct expr *table = bind_plain_call(binder, "pg_table_of_key", &key, 1, location);
+            if (table == NULL || binder->scope->merge_action == NULL || item->nullable) return table;
+            struct expr *either[] = {table, expr_constant(binder->builder, TYPE_OID, value_int(item->relation->oid))};
+            return expr_node(binder->builder, EXPR_COALESCE, TYPE_OID, either, 2); /* an inserted row has no key */
         }
         if (strcmp(name, "tableoid") == 0)
             return expr_constant(binder->builder, TYPE_OID, value_int(item->relation->oid));
@@ -334,6 +337,7 @@ static struct named_column resolve(struct binder *binder, const PgQuery__Node *n
     if (find_variable(binder, node, &variable)) return (struct named_column){.value = variable};
     struct named_column column = find_reference(binder, ref);
     if (column.value == NULL && ref->n_fields > 1) return (struct named_column){.value = call_on_row(binder, node)};
+    if (column.value == NULL) return (struct named_column){.value = bind_column_as_system_user(binder, node)};
     if (column.name != NULL) bind_note_columns(binder, ref, &column, 1);
     return column;
 }

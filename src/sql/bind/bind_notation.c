@@ -1,4 +1,4 @@
-/* bind_notation.c - `row.function` and `field(row)`, which are other ways to write a call and a field.
+/* bind_notation.c - `row.function`, SYSTEM_USER and `field(row)`, which are other ways to write a call and a field.
  * SPDX-License-Identifier: Apache-2.0
  *
  * The usual meaning is tried first. The other one is bound as a piece of syntax of its own, which stored SQL then holds. */
@@ -34,21 +34,37 @@ static PgQuery__Node **list_of(struct binder *binder, const PgQuery__Node *node)
     return arena_copy(binder->arena, &node, sizeof node);
 }
 
+static PgQuery__Node call_of(struct binder *binder, PgQuery__Node **name, size_t name_count,
+                             const PgQuery__Node *argument)
+{
+    PgQuery__FuncCall call = PG_QUERY__FUNC_CALL__INIT;
+    call.funcname = name;
+    call.n_funcname = name_count;
+    call.args = list_of(binder, argument);
+    call.n_args = argument != NULL;
+    call.funcformat = PG_QUERY__COERCION_FORM__COERCE_EXPLICIT_CALL;
+    call.location = -1;
+    return (PgQuery__Node){.node_case = PG_QUERY__NODE__NODE_FUNC_CALL,
+                           .func_call = arena_copy(binder->arena, &call, sizeof call)};
+}
+
+struct expr *bind_column_as_system_user(struct binder *binder, const PgQuery__Node *column)
+{
+    static const PgQuery__String text = {.sval = "pg_catalog"};
+    static const PgQuery__Node schema = {.node_case = PG_QUERY__NODE__NODE_STRING, .string = (PgQuery__String *)&text};
+    const PgQuery__Node *name[] = {&schema, column->column_ref->fields[0]};
+    if (!NODE_IS(name[1], STRING) || strcmp(node_string(name[1]), "system_user") != 0 || !failed_with(binder, "42703"))
+        return NULL;
+    return bind_instead(binder, column, call_of(binder, arena_copy(binder->arena, name, sizeof name), 2, NULL));
+}
+
 struct expr *bind_field_as_call(struct binder *binder, const PgQuery__Node *whole, const PgQuery__Node *row,
                                 PgQuery__Node *name)
 {
     if (!NODE_IS(name, STRING) || !(failed_with(binder, "42703") || failed_with(binder, "42809"))) return NULL;
     uint32_t type = type_by_name(node_string(name));
     if (type != TYPE_NONE && !type_is_addition(type)) return NULL; /* t.name is no cast */
-    PgQuery__FuncCall call = PG_QUERY__FUNC_CALL__INIT;
-    call.funcname = list_of(binder, name);
-    call.args = list_of(binder, row);
-    call.n_funcname = call.n_args = 1;
-    call.funcformat = PG_QUERY__COERCION_FORM__COERCE_EXPLICIT_CALL;
-    call.location = -1;
-    return bind_instead(binder, whole,
-                        (PgQuery__Node){.node_case = PG_QUERY__NODE__NODE_FUNC_CALL,
-                                        .func_call = arena_copy(binder->arena, &call, sizeof call)});
+    return bind_instead(binder, whole, call_of(binder, list_of(binder, name), 1, row));
 }
 
 struct expr *bind_call_as_field(struct binder *binder, const PgQuery__Node *call)

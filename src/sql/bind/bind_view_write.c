@@ -1,4 +1,4 @@
-/* bind_view_write.c - INSERT, UPDATE and DELETE on a view that selects rows and columns of one table.
+/* bind_view_write.c - INSERT, UPDATE, DELETE and MERGE on a view that selects rows and columns of one table.
  * SPDX-License-Identifier: Apache-2.0
  *
  * The statement changes the table. The names in it are the view's, and stand for expressions over the table's columns. */

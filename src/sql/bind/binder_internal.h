@@ -113,6 +113,7 @@ struct scope {
     const PgQuery__LockingClause *lock_all; /* of the query in whose FROM this one is */
     struct expr_list join_conditions;       /* of inner joins that every row of the result satisfies */
     struct pending_calls aggregates, windows, sets;
+    struct expr *merge_action;  /* while the RETURNING list of a MERGE is bound: what merge_action() gives */
     uint32_t function_row_type; /* the result type of the function in FROM that was bound last */
 };
 
@@ -194,6 +195,7 @@ struct binder {
     bool without_recipes;                /* it binds a part of an index that lacks uses_recipes */
     const struct record_shape **records; /* see COLLATION_FIRST_RECORD */
     size_t record_count;
+    unsigned merge_events;                   /* enum trigger_type: what a MERGE does, while its target is bound */
     struct inlining *inlining;               /* NULL: all calls stay calls */
     const struct inlined_call *inlined_call; /* whose body it binds, or NULL */
 };
@@ -305,6 +307,8 @@ struct expr *bind_plain_call(struct binder *binder, const char *name, struct exp
 /* `row.name` calls name(row) if the row has no such field. Call it after that has failed: the error stays if no function fits. */
 struct expr *bind_field_as_call(struct binder *binder, const PgQuery__Node *whole, const PgQuery__Node *row,
                                 PgQuery__Node *name);
+/* Likewise a bare system_user is a call if there is no such column. */
+struct expr *bind_column_as_system_user(struct binder *binder, const PgQuery__Node *column);
 /* Likewise name(row) selects a field if there is no such function. */
 struct expr *bind_call_as_field(struct binder *binder, const PgQuery__Node *call);
 struct expr *bind_grouping(struct binder *binder, const PgQuery__GroupingFunc *syntax);
@@ -388,6 +392,8 @@ struct plan *bind_view_scan(struct binder *binder, const struct from_item *item)
 const struct index_exprs *bind_index_exprs(struct binder *binder, struct from_item *item);
 /* Joins the items to `plan`, which may be NULL. */
 struct plan *bind_from(struct binder *binder, struct plan *plan, PgQuery__Node **items, size_t count);
+/* One item, for the side of an outer join that may be missing. *out_presence is NULL just where it is. */
+struct plan *bind_nullable_item(struct binder *binder, const PgQuery__Node *item, struct expr **out_presence);
 bool bind_rename(struct binder *binder, struct named_columns *columns, PgQuery__Node **names, size_t count,
                  const char *what);
 const PgQuery__LockingClause *bind_lock_of(const struct scope *scope, const char *item_name);
@@ -412,12 +418,22 @@ struct column_list bind_result_ids(struct binder *binder, struct named_columns r
 bool bind_values_row(struct binder *binder, const PgQuery__List *row, struct expr_list *out);
 
 struct from_item *bind_written_table(struct binder *binder, const PgQuery__RangeVar *name, const char *action);
+/* The rows that a change of it may touch; their key is last. */
+struct plan *bind_written_rows(struct binder *binder, struct from_item *table);
+void bind_hide_behind_views(struct binder *binder, const struct from_item *table); /* those with security_barrier */
+/* Gives the targets of a statement on a view the names of the table's columns. NULL: failed. */
+PgQuery__Node **bind_targets_of_table(struct binder *binder, const struct from_item *table, PgQuery__Node **targets,
+                                      size_t count);
 /* These two append a whole new row. */
 bool bind_assignments(struct binder *binder, const struct from_item *table, PgQuery__Node **targets, size_t count,
                       struct expr_list *out);
-bool bind_merged_row(struct binder *binder, const struct relation *relation, const PgQuery__MergeWhenClause *syntax,
+bool bind_merged_row(struct binder *binder, const struct from_item *table, const PgQuery__MergeWhenClause *syntax,
                      struct expr_list *out);
+bool bind_returning(struct binder *binder, struct plan *plan, PgQuery__Node **targets, size_t count,
+                    struct bound_query *out);
 bool bind_merge(struct binder *binder, const PgQuery__MergeStmt *syntax, struct bound_query *out);
+/* NULL without an error unless the call is merge_action(). */
+struct expr *bind_merge_action(struct binder *binder, const PgQuery__FuncCall *syntax);
 /* bind_view_write.c. Gives the table behind a view, with `view` set. */
 struct from_item *bind_written_view(struct binder *binder, const struct relation *view, const char *alias,
                                     const char *action);

@@ -3,10 +3,18 @@
 #include "sql/bind/lower.h"
 
 #include "base/mem.h"
+#include "sql/bind/lower_merge.h"
 
 static bool (*const passes[])(struct edited_text *edited, struct sql_error *err) = {
+    lower_merge,
     NULL,
 };
+
+PgQuery__Node *sql_marked(const PgQuery__Node *node, const char *reserved_name)
+{
+    if (node == NULL || node->node_case != PG_QUERY__NODE__NODE_TYPE_CAST) return NULL;
+    return strcmp(node->type_cast->type_name->names[0]->string->sval, reserved_name) == 0 ? node->type_cast->arg : NULL;
+}
 
 void sql_lowered_free(struct edited_text *lowered)
 {

@@ -13,8 +13,8 @@
 #ifndef CAIRN_SQL_BIND_LOWER_H
 #define CAIRN_SQL_BIND_LOWER_H
 
-#include "scalar/value/error.h"
 #include "sql/bind/edited_text.h"
+#include "sql/bind/parse.h"
 
 /* A reserved name begins with a byte that no UTF-8 has. sql_parse refuses a text with that byte, and the scanner refuses an escape
  * for it, so only a pass can write one. It must not reach a client or stored text. */
@@ -23,6 +23,9 @@
 #define SQL_RESERVED_QUOTED(name) " \"" SQL_RESERVED(name) "\" " /* as a pass writes it */
 
 static inline bool sql_is_reserved(const char *name) { return (uint8_t)name[0] == SQL_RESERVED_BYTE; }
+
+/* A pass marks an expression as CAST(expression AS reserved name). Gives that expression; NULL if the node is no such mark. */
+PgQuery__Node *sql_marked(const PgQuery__Node *node, const char *reserved_name);
 
 /* Gives the output of the last pass that made an edit, or NULL if none did. The error's position is one in `text`. */
 bool sql_lower(struct bytes text, struct edited_text **out, struct sql_error *err);

@@ -39,21 +39,26 @@ static void keep_locked(struct exec_operator *op, struct locked_rows *locked, si
     locked->batch->count = count;
 }
 
+bool lock_check_read_below(struct exec_operator *op, const struct plan_target *target, const struct table_row *row)
+{
+    struct sql_txn *txn = exec_evaluator(op)->txn;
+    bool outdated = false;
+    if (target->read_below != NULL &&
+        !table_row_differs(txn, target->relation, row, target->read_below, &op->scratch, &outdated, exec_error(op)))
+        return false;
+    return !outdated || locking_start_again(txn, exec_error(op));
+}
+
 /* Decides whether a row stays in the batch. */
 static bool judge_row(struct exec_operator *op, const struct plan_target *target, const struct table_row *row,
                       enum row_lock_outcome outcome, bool *out_kept)
 {
     struct sql_txn *txn = exec_evaluator(op)->txn;
-    bool outdated = false;
     *out_kept = row->values != NULL;
     switch (outcome) {
     case ROW_UNCHANGED:
     case ROW_NOT_LOCKED: return true;
-    case ROW_UPDATED:
-        if (target->read_below != NULL &&
-            !table_row_differs(txn, target->relation, row, target->read_below, &op->scratch, &outdated, exec_error(op)))
-            return false;
-        return !outdated || locking_start_again(txn, exec_error(op));
+    case ROW_UPDATED: return lock_check_read_below(op, target, row);
     case ROW_LOST: return locking_start_again(txn, exec_error(op));
     case ROW_DELETED: return true;
     case ROW_CHANGED_HERE:
@@ -80,6 +85,10 @@ bool lock_and_follow(struct exec_operator *op, const struct plan_target *target,
 {
     struct sql_txn *txn = exec_evaluator(op)->txn;
     const struct plan *input = op->plan->inputs[0];
+    if (target->relation->kind == OBJECT_VIEW) {
+        take_view_rows(op, target_width(target), rows, count, outcomes);
+        return true;
+    }
     bool scans_for_one = count == 1 && input->kind == PLAN_SCAN && input->rows < 2 &&
                          op->execution->plan->subquery_count == 0;
     struct row_following how = {mode, target->wait, .reads_versions = !scans_for_one};
@@ -119,8 +128,7 @@ static bool lock_target(struct exec_operator *op, size_t target_index, struct lo
     uint32_t *kept = ARENA_ARRAY(&op->scratch, uint32_t, count);
     for (size_t r = 0; r < count; r++)
         locked->rows[r] = (struct table_row){value_view(batch->columns[target->key_slot][r])};
-    if (target->relation->kind == OBJECT_VIEW) take_view_rows(op, column_count, locked->rows, count, outcomes);
-    else if (!lock_rows(op, target, locked, outcomes)) return false;
+    if (!lock_rows(op, target, locked, outcomes)) return false;
     struct value *keys = batch_allocate(&op->scratch, batch->columns + target->key_slot, 1, count);
     for (size_t r = 0; r < count; r++) keys[r] = value_bytes(locked->rows[r].key);
     for (uint32_t r = 0; r < batch->count; r++) {

@@ -17,5 +17,7 @@ bool lock_and_follow(struct exec_operator *op, const struct plan_target *target,
                      struct table_row *rows, size_t count, enum row_lock_outcome *outcomes);
 /* The ctid with which the conditions are checked on a row that another transaction has updated. */
 const struct value *lock_ctid_after_update(struct arena *arena, struct value key);
+/* For a row that another transaction has updated: starts the statement again if the target's read_below have changed. */
+bool lock_check_read_below(struct exec_operator *op, const struct plan_target *target, const struct table_row *row);
 
 #endif

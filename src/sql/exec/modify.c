@@ -195,6 +195,7 @@ static bool settle_merged_row(struct exec_operator *op, struct merged_rows *merg
     switch (merged->outcomes[r]) {
     case ROW_UNCHANGED: break;
     case ROW_UPDATED:
+        return lock_check_read_below(op, op->plan->targets, &merged->rows[r]) && choose_again(op, merged, r);
     case ROW_DELETED: return choose_again(op, merged, r);
     case ROW_LOST: return locking_start_again(exec_evaluator(op)->txn, exec_error(op));
     case ROW_CHANGED_HERE: return fail_merged_twice(op, merged->rows[r].key);
@@ -228,45 +229,64 @@ static bool lock_merged_batch(struct exec_operator *op, const struct batch *in, 
     return true;
 }
 
-/* Changes the rows in the order of the join, whatever is done to each. */
-static bool merge_batch(struct modify_state *state, const struct merged_rows *merged)
+static bool check_merged_once(struct exec_operator *op, const struct table_row *old)
+{
+    bool was_changed;
+    if (op->plan->targets[0].relation->kind == OBJECT_VIEW) return true; /* equal rows of a view are different rows */
+    return table_row_was_changed(exec_evaluator(op)->txn, old->key, &was_changed, exec_error(op)) &&
+           (!was_changed || fail_merged_twice(op, old->key));
+}
+
+/* RETURNING sees the new row, or else the deleted one. */
+static void show_new_row(struct modify_state *state, const struct merged_rows *merged, size_t r,
+                         const struct value *row)
+{
+    size_t width = state->base.plan->targets[0].relation->column_count;
+    for (size_t c = 0; c < width; c++) merged->own[c * merged->batch.count + r] = row[c];
+    if (state->stamp_slot >= 0) merged->own[width * merged->batch.count + r] = state->stamp;
+}
+
+/* Changes the rows in the order of the join, whatever is done to each. Gives those that were written. */
+static bool merge_batch(struct modify_state *state, const struct merged_rows *merged, struct batch *out)
 {
     struct exec_operator *op = &state->base;
     const struct plan *plan = op->plan;
     size_t width = plan->targets[0].relation->column_count;
     const struct value **computed = ARENA_ARRAY(&op->scratch, const struct value *, width), *events;
     struct value *row = ARENA_ARRAY(&op->scratch, struct value, width + 1);
+    uint32_t *kept = ARENA_ARRAY(&op->scratch, uint32_t, merged->batch.count);
     if (!expr_eval(exec_evaluator(op), merge_expr(plan, MERGE_EVENT), &merged->batch, &op->scratch, &events) ||
         !expr_eval_all(exec_evaluator(op), plan->exprs.items, width, &merged->batch, &op->scratch, computed))
         return false;
-    for (size_t r = 0; r < merged->batch.count; r++) {
+    for (uint32_t r = 0; r < merged->batch.count; r++) {
         unsigned event = event_in(events[r]);
         const struct table_row *old = event != TRIGGER_INSERT ? &merged->rows[r] : NULL;
-        bool was_changed = false;
         if (event == 0) continue;
-        if (old != NULL && !table_row_was_changed(exec_evaluator(op)->txn, old->key, &was_changed, exec_error(op)))
-            return false;
-        if (was_changed) return fail_merged_twice(op, old->key);
+        if (old != NULL && !check_merged_once(op, old)) return false;
         batch_read_row(computed, width, r, row);
         state->judged.columns[plan->targets[0].key_slot] = &merged->keys[r];
         struct row_change change = change_of(state, old, event != TRIGGER_DELETE ? row : NULL);
         if (!table_change_row(state->writer, &change, exec_error(op)) || !evaluator_work(exec_evaluator(op), 16))
             return false;
-        count_changes(op, row_was_written(&change));
+        if (!row_was_written(&change)) continue;
+        if (event != TRIGGER_DELETE) show_new_row(state, merged, r, row);
+        kept[out->count++] = r;
     }
+    batch_gather(&op->scratch, merged->batch.columns, plan->width, kept, out->count, out->columns);
+    count_changes(op, out->count);
     return true;
 }
 
-/* It gives no rows, as MERGE has no RETURNING. */
-static bool run_merge(struct modify_state *state)
+static bool merge_next(struct modify_state *state, struct batch *out)
 {
     struct exec_operator *op = &state->base;
-    for (;; arena_reset(&op->scratch)) {
+    for (out->count = 0;; arena_reset(&op->scratch)) {
         struct batch in;
         struct merged_rows merged;
         if (!exec_input(op, 0, op->execution->row_by_row ? 1 : BATCH_ROWS, &in)) return false;
         if (in.count == 0) return table_writer_finish(state->writer, exec_error(op));
-        if (!lock_merged_batch(op, &in, &merged) || !merge_batch(state, &merged)) return false;
+        if (!lock_merged_batch(op, &in, &merged) || !merge_batch(state, &merged, out)) return false;
+        if (out->count != 0) return true;
     }
 }
 
@@ -309,7 +329,7 @@ static bool change_batch(struct modify_state *state, struct batch *batch, const 
 static bool change_next(struct exec_operator *op, size_t wanted, struct batch *out)
 {
     struct modify_state *state = (struct modify_state *)op;
-    if (op->plan->targets[0].of_merge) return run_merge(state);
+    if (op->plan->targets[0].of_merge) return merge_next(state, out);
     /* A volatile routine in WHERE or RETURNING sees the changes of the rows before its own, and of no later ones. */
     if (!op->execution->row_by_row) wanted = BATCH_ROWS;
     else if (op->plan->inputs[0]->is_volatile) wanted = 1;
