@@ -79,6 +79,11 @@ static uint8_t unescape(struct bytes line, size_t *at)
     return letter != NULL ? (uint8_t)controls[letter - letters] : c;
 }
 
+static bool is_default(const struct copy_format *format, struct bytes written)
+{
+    return format->default_text.p != NULL && bytes_equal(written, format->default_text);
+}
+
 static enum copy_step split_text(struct copy_reader *reader, struct bytes line, struct sql_error *err)
 {
     uint8_t *out = reader->unescaped.p;
@@ -92,8 +97,10 @@ static enum copy_step split_text(struct copy_reader *reader, struct bytes line, 
             else if (at < line.n && line.p[at] == '.') return malformed(err, "end-of-copy marker corrupt");
             else if (at < line.n) *out++ = unescape(line, &at);
         }
-        bool null = bytes_equal(bytes_of(line.p + start, at - start), reader->format.null_text);
-        if (!add_field(reader, (struct copy_field){bytes_of(begin, (size_t)(out - begin)), null, false}))
+        struct bytes written = bytes_of(line.p + start, at - start);
+        if (!add_field(reader, (struct copy_field){bytes_of(begin, (size_t)(out - begin)),
+                                                   bytes_equal(written, reader->format.null_text),
+                                                   .is_default = is_default(&reader->format, written)}))
             return malformed(err, "extra data after last expected column");
     }
     return COPY_ROW;
@@ -123,6 +130,7 @@ static enum copy_step split_csv(struct copy_reader *reader, struct bytes line, s
         if (in_quotes) return malformed(err, "unterminated CSV quoted field");
         field.text.n = (size_t)(out - field.text.p);
         field.null = !field.quoted && bytes_equal(field.text, format->null_text);
+        field.is_default = !field.quoted && is_default(format, field.text);
         if (!add_field(reader, field)) return malformed(err, "extra data after last expected column");
     }
     return COPY_ROW;

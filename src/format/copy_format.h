@@ -18,12 +18,14 @@ struct copy_format {
     enum copy_encoding encoding;
     uint8_t delimiter, quote, escape;
     struct bytes null_text;
+    struct bytes default_text; /* p == NULL: none */
 };
 
 struct copy_field {
     struct bytes text;
-    bool null;   /* `text` is then what stood for NULL */
-    bool quoted; /* CSV */
+    bool null;       /* `text` is then what stood for NULL */
+    bool quoted;     /* CSV */
+    bool is_default; /* it was written as default_text */
 };
 
 /* Zero it and set `format` to begin. */

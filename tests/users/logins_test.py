@@ -61,6 +61,7 @@ def sql_logins(root, app):
     clerk = Client(root.node, "clerk", AUTHORITY)
     assert clerk.psql("INSERT INTO orders (total) VALUES (5)", "TABLE orders", "TABLE payroll",
                       "SELECT current_user") == "INSERT 0 1\n1|5\n0\nclerk\n"
+    assert clerk.psql("SELECT SYSTEM_USER") == "scram-sha-256:clerk\n"
     for statement in ("DELETE FROM orders", "TABLE salaries", "SELECT (SELECT max(amount) FROM salaries)",
                       "INSERT INTO orders VALUES (1, 0) ON CONFLICT (id) DO UPDATE SET total = 0",
                       "ALTER ROLE clerk SUPERUSER", "ALTER ROLE root PASSWORD 'x'"):

@@ -6,6 +6,7 @@
 #include "scalar/value/composite.h"
 #include "scalar/value/datetime.h"
 #include "scalar/value/jsonb.h"
+#include "scalar/value/number_forms.h"
 #include "scalar/value/numeric.h"
 #include "scalar/value/text_style.h"
 #include "scalar/value/type_io.h"
@@ -76,6 +77,28 @@ static bool char_parse(struct sql_context *context, struct bytes text, struct va
     return true;
 }
 
+static bool plain_number_parse(struct sql_context *context, uint32_t type, struct bytes text, struct value *out)
+{
+    return type == TYPE_NUMERIC ? numeric_parse(context, text, out) : integer_parse(context, type, text, out);
+}
+
+static bool number_parse(struct sql_context *context, uint32_t type, struct bytes text, struct value *out)
+{
+    if (plain_number_parse(context, type, text, out)) return true;
+    struct bytes number = text_trim(text);
+    struct buf plain = {0};
+    bool has_sign = number.n != 0 && (number.p[0] == '-' || number.p[0] == '+');
+    if (has_sign) buf_put_u8(&plain, number.p[0]);
+    enum number_form form = number_rewrite(text_from(number, has_sign), &plain);
+    bool ok = form == NUMBER_REWRITTEN && plain_number_parse(context, type, buf_view(&plain), out);
+    buf_deinit(&plain);
+    if (ok || form == NUMBER_OTHER) return ok;
+    if (form == NUMBER_REWRITTEN && strcmp(context->error->sqlstate, "22003") != 0)
+        return fail_input_syntax(context, type, text);
+    return sql_fail(context->error, "22003", "value \"%.*s\" is out of range for type %s", SHOWN(text),
+                    type_format(context, type, -1));
+}
+
 static bool parse(struct sql_context *context, uint32_t type, int32_t modifier, struct bytes text, struct value *out)
 {
     *out = value_bytes(text);
@@ -84,12 +107,12 @@ static bool parse(struct sql_context *context, uint32_t type, int32_t modifier, 
     case TYPE_INT2:
     case TYPE_INT4:
     case TYPE_INT8:
+    case TYPE_NUMERIC: return number_parse(context, type, text, out);
     case TYPE_OID:
     case TYPE_XID:
     case TYPE_CID: return integer_parse(context, type, text, out);
     case TYPE_FLOAT4:
     case TYPE_FLOAT8: return float_parse(context, type, text, out);
-    case TYPE_NUMERIC: return numeric_parse(context, text, out);
     case TYPE_NAME: *out = value_bytes(utf8_clip(text, SQL_NAME_MAX)); return true;
     case TYPE_VOID: *out = value_string(""); return true;
     case TYPE_CHAR: return char_parse(context, text, out);

@@ -8,7 +8,7 @@
 #include "env/fiber.h"
 #include "sql/bind/grammar.h"
 #include "sql/bind/locality.h"
-#include "sql/bind/lower.h"
+#include "sql/bind/lower_expressions.h"
 #include "sql/bind/nesting.h"
 #include "sql/bind/tokens.h"
 #include "sql/bind/unpack.h"
@@ -135,6 +135,8 @@ static bool finish_tree(const struct edited_text *edited, ProtobufCMessage **mes
     }
     for (const struct edited_text *pass = edited->earlier; pass != NULL; pass = pass->earlier)
         for (size_t i = 0; i < count; i++) restore_locations(pass, messages[i]);
+    for (size_t i = 0; edited->earlier != NULL && i < count; i++)
+        if (messages[i]->descriptor == &pg_query__node__descriptor) finish_at_local((PgQuery__Node *)messages[i]);
     return check_unnamed_count(edited->original, unnamed, err);
 }
 

@@ -694,6 +694,7 @@ static const struct {
     const char *form;
 } call_forms[] = {
     {"timezone", 2, "(@1 AT TIME ZONE @0)"},
+    {"timezone", 1, "(@0 AT LOCAL)"},
     {"overlaps", 4, "((0, 1) OVERLAPS (2, 3))"},
     {"position", 2, "POSITION((1) IN (0))"},
     {"substring", 2, "SUBSTRING(0 FROM 1)"},
@@ -744,7 +745,7 @@ static size_t print_call_schema(struct printer *printer, const PgQuery__FuncCall
     }
     if (call->n_funcname != 2) return 0;
     const char *schema = node_string(call->funcname[0]), *name = node_string(call->funcname[1]);
-    if (strcmp(schema, "pg_catalog") == 0) return 1;
+    if (strcmp(schema, "pg_catalog") == 0) return strcmp(name, "system_user") != 0; /* which alone is a keyword in 17 */
     if (!printer->options.for_reader || older_function_named(name) != NULL) return 0;
     size_t on_path, in_schema;
     struct sql_names *names = &printer->context->txn->names;

@@ -144,24 +144,28 @@ static void put_parameter(uint32_t number, struct buf *out)
     buf_put(out, first, (size_t)(text + sizeof text - first));
 }
 
-/* Whether a minus after this token is a sign, and no subtraction. */
-static bool precedes_operand(struct sql_token token)
+bool sql_token_among(struct sql_token token, const char *words)
 {
-    static const char *const words[] = {
-        "select", "where",  "and",    "or", "not", "case",    "when",      "then",     "else", "between", "symmetric",
-        "limit",  "offset", "having", "on", "by",  "default", "returning", "distinct", "from", "for",     "to"};
-    if (token.kind == SQL_SYMBOL) return token.text.n == 0 || (token.text.p[0] != ')' && token.text.p[0] != ']');
-    for (size_t i = 0; token.kind == SQL_WORD && i < ARRAY_COUNT(words); i++)
-        if (strlen(words[i]) == token.text.n && strncasecmp(words[i], (const char *)token.text.p, token.text.n) == 0)
-            return true;
+    for (size_t length; *words != 0; words += length + (words[length] != 0)) {
+        length = strcspn(words, " ");
+        if (token.text.n == length && strncasecmp(words, (const char *)token.text.p, length) == 0) return true;
+    }
     return false;
+}
+
+bool sql_precedes_operand(struct sql_token token)
+{
+    if (token.kind == SQL_SYMBOL) return token.text.n == 0 || (token.text.p[0] != ')' && token.text.p[0] != ']');
+    return sql_token_among(token,
+                           "select where and or not case when then else between symmetric limit offset having on by "
+                           "default returning distinct from for to");
 }
 
 /* Extends a token that begins a number to all of it, with its sign and its exponent. */
 static void complete_number(struct bytes text, size_t *at, struct sql_token last, struct sql_token *token)
 {
     size_t start = *at - token->text.n, end = start;
-    if (text.p[end] == '-' && precedes_operand(last))
+    if (text.p[end] == '-' && sql_precedes_operand(last))
         for (end++; end < text.n && is_space(text.p[end]);) end++;
     if (end < text.n && text.p[end] == '.') end++;
     if (end == text.n || !is_digit(text.p[end])) return;

@@ -22,6 +22,11 @@ bool sql_next_token(struct bytes text, size_t *at, struct sql_token *out);
 /* Moves past these tokens, if they come next. `words` has a space between them, and case does not matter. */
 bool sql_take_words(struct bytes text, size_t *at, const char *words);
 
+bool sql_token_among(struct sql_token token, const char *words); /* whether it is one of them */
+
+/* Whether an operand, and no operator, must follow. So a minus after it is a sign. It knows only the common keywords. */
+bool sql_precedes_operand(struct sql_token token);
+
 /* Appends the text without its comments, and with a parameter in place of each constant. Stops once it has appended bytes_max;
  * the last token may go beyond that. */
 void sql_normalize(struct bytes text, size_t bytes_max, struct buf *out);

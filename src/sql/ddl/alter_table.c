@@ -1,5 +1,6 @@
 /* alter_table.c - ALTER TABLE.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/bind/lower_commands.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/user_types.h"
@@ -14,6 +15,7 @@
 #include "sql/ddl/policy.h"
 #include "sql/ddl/prove.h"
 #include "sql/ddl/publication_ddl.h"
+#include "sql/ddl/retype.h"
 #include "sql/ddl/routine.h"
 #include "sql/ddl/tuning.h"
 #include "sql/ddl/types.h"
@@ -174,6 +176,8 @@ static bool alter_column(struct ddl *ddl, struct relation *table, const PgQuery_
         column->not_null = true;
         return ddl_store(ddl, table);
     case COMMAND(ColumnDefault):
+        if (sql_marked(command->def, MARK_EXPRESSION) != NULL)
+            return column_set_expression(ddl, table, position, sql_marked(command->def, MARK_EXPRESSION));
         if (column->identity != 0 || column->generated_sql != NULL)
             return sql_fail(ddl->err, "42601", "column \"%s\" of relation \"%s\" is %s column", column->name,
                             table->name, column->identity != 0 ? "an identity" : "a generated");

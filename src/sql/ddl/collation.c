@@ -153,6 +153,8 @@ static const char *either(const char *first, const char *second) { return first 
 static bool is_icu(struct ddl *ddl, const char *provider, bool *out)
 {
     *out = provider != NULL && strcasecmp(provider, "icu") == 0;
+    if (provider != NULL && strcasecmp(provider, "builtin") == 0)
+        return sql_unsupported(ddl->err, "the collation provider builtin");
     return *out || provider == NULL || strcasecmp(provider, "libc") == 0 ||
            sql_fail(ddl->err, "42P17", "unrecognized collation provider: %s", provider);
 }
@@ -175,6 +177,7 @@ static bool read_definition(struct ddl *ddl, PgQuery__Node *const *options, size
     for (size_t i = 0; i < count; i++) {
         const PgQuery__DefElem *option = options[i]->def_elem;
         if (count == 1 && strcmp(option->defname, "from") == 0) return copy_definition(ddl, option->arg, out);
+        if (strcmp(option->defname, "rules") == 0) return sql_unsupported(ddl->err, "a collation with RULES");
         if (strstr(" locale lc_collate lc_ctype provider deterministic version ",
                    arena_printf(ddl->arena, " %s ", option->defname)) == NULL)
             return sql_fail(ddl->err, "42601", "collation attribute \"%s\" not recognized", option->defname);

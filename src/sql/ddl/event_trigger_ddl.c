@@ -111,7 +111,8 @@ static bool create(struct ddl *ddl, const PgQuery__CreateEventTrigStmt *node)
     if (ddl_cluster_version(ddl) < FEATURE_EVENT_TRIGGERS)
         return sql_fail(ddl->err, "0A000", "CREATE EVENT TRIGGER: not until all nodes are upgraded");
     if (!check_superuser(ddl)) return false;
-    if (strcmp(node->eventname, "table_rewrite") == 0) return sql_unsupported(ddl->err, "the event table_rewrite");
+    if (strcmp(node->eventname, "table_rewrite") == 0 || strcmp(node->eventname, "login") == 0)
+        return sql_fail(ddl->err, "0A000", "the event %s is not supported", node->eventname);
     while (event < DDL_EVENT_COUNT && strcmp(node->eventname, ddl_event_name(event)) != 0) event++;
     if (event == DDL_EVENT_COUNT) return sql_fail(ddl->err, "42601", "unrecognized event name \"%s\"", node->eventname);
     struct relation *object = ddl_new(ddl, OBJECT_EVENT_TRIGGER, OID_NAMESPACE_EVENT_TRIGGERS, node->trigname);

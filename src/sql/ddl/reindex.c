@@ -14,6 +14,7 @@
  * catalog/zone_rules.h). If it enforces nothing, CONCURRENTLY makes it its own replacement, so that they can go on at once. If it
  * is the primary key, the table is rewritten. */
 #include "base/mutation.h"
+#include "sql/bind/lower_commands.h"
 #include "sql/catalog/editions.h"
 #include "sql/catalog/exclusions.h"
 #include "sql/catalog/key_forms.h"
@@ -340,7 +341,7 @@ bool reindex(struct ddl *ddl, const PgQuery__ReindexStmt *node)
     if (!sql_txn_check_alone(ddl->txn, of_catalogs ? "REINDEX SYSTEM" : "REINDEX DATABASE", ddl->err)) return false;
     if (of_catalogs && options.concurrently)
         return sql_fail(ddl->err, "0A000", "cannot reindex system catalogs concurrently");
-    if (strcmp(node->name, sql_txn_database(ddl->txn)) != 0)
+    if (strcmp(node->name, MARK_NO_NAME) != 0 && strcmp(node->name, sql_txn_database(ddl->txn)) != 0)
         return sql_fail(ddl->err, "0A000", "can only reindex the currently open database");
     return ddl_check_administrator(ddl) && (of_catalogs || reindex_tables(ddl, &options, 0));
 }

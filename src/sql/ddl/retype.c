@@ -1,8 +1,10 @@
-/* retype.c - ALTER COLUMN TYPE.
+/* retype.c - ALTER COLUMN TYPE and SET EXPRESSION.
  * SPDX-License-Identifier: Apache-2.0
  *
  * All columns of a statement change in one pass, so every USING sees the old row, and no constraint sees a row that is half
  * converted. */
+#include "sql/ddl/retype.h"
+
 #include "sql/catalog/exclusions.h"
 #include "sql/catalog/partitions.h"
 #include "sql/ddl/collation.h"
@@ -200,4 +202,24 @@ bool retype_columns(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCmd 
     }
     return renew_constraints(ddl, table, table, conversions) && renew_references(ddl, table, conversions) &&
            table_rewrite(ddl, table, conversions);
+}
+
+bool column_set_expression(struct ddl *ddl, struct relation *table, int position, PgQuery__Node *expression)
+{
+    struct column *column = &table->columns[position];
+    if (column->generated_sql == NULL)
+        return sql_fail(ddl->err, "55000", "column \"%s\" of relation \"%s\" is not a generated column", column->name,
+                        table->name);
+    PgQuery__Constraint generated = {.contype = PG_QUERY__CONSTR_TYPE__CONSTR_GENERATED, .raw_expr = expression};
+    PgQuery__Node node = {.node_case = PG_QUERY__NODE__NODE_CONSTRAINT, .constraint = &generated}, *nodes[] = {&node};
+    PgQuery__ColumnDef definition = {.colname = (char *)column->name, .n_constraints = 1, .constraints = nodes};
+    struct row_expression_options options = {table, "column generation expressions", column->type, column->typmod,
+                                             column->name};
+    expression_pointer *conversions = ARENA_ARRAY(ddl->arena, expression_pointer, table->column_count);
+    /* The writer computes the values. The conversion tells which constraints must be proven again. */
+    return column_set_generated(ddl, table, &definition) &&
+           row_expression_parse(ddl->txn, column->generated_sql, &options, ddl->arena, &conversions[position],
+                                ddl->err) &&
+           renew_constraints(ddl, table, table, conversions) && renew_references(ddl, table, conversions) &&
+           table_rewrite(ddl, table, NULL);
 }

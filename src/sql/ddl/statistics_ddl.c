@@ -3,6 +3,7 @@
 #include "sql/ddl/statistics_ddl.h"
 
 #include "sql/bind/grammar.h"
+#include "sql/bind/lower_commands.h"
 #include "sql/catalog/statistics_objects.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/routine.h"
@@ -104,6 +105,29 @@ static bool define(struct ddl *ddl, const struct relation *table, struct statist
     return true;
 }
 
+/* As PostgreSQL does. `keys` has an underscore before each column's name, and `expr` for an expression. */
+static const char *choose_name(struct ddl *ddl, const struct relation *table, const char *keys)
+{
+    const char *name = ddl_choose_name(ddl, table->namespace_oid, table->name, keys + 1, "stat");
+    for (unsigned n = 1; statistics_named(&ddl->txn->names, table->namespace_oid, name).object != NULL; n++)
+        name = ddl_choose_name(ddl, table->namespace_oid, table->name, keys + 1, arena_printf(ddl->arena, "stat%u", n));
+    return name;
+}
+
+static PgQuery__RangeVar default_name(struct ddl *ddl, const struct relation *table,
+                                      const PgQuery__CreateStatsStmt *node)
+{
+    PgQuery__RangeVar name = *node->relations[0]->range_var;
+    const char *keys = "";
+    for (size_t i = 0; i < MIN(node->n_exprs, (size_t)STATISTICS_KEYS_MAX); i++) {
+        const PgQuery__StatsElem *key = node->exprs[i]->stats_elem;
+        keys = arena_printf(ddl->arena, "%s_%s", keys, key->expr == NULL ? key->name : "expr");
+    }
+    name.schemaname = arena_strdup(ddl->arena, schema_namespace_name(&ddl->txn->names, table->namespace_oid));
+    name.relname = arena_strdup(ddl->arena, choose_name(ddl, table, keys));
+    return name;
+}
+
 static bool create(struct ddl *ddl, const PgQuery__CreateStatsStmt *node)
 {
     PgQuery__RangeVar name = ddl_name_of(node->defnames, node->n_defnames);
@@ -113,9 +137,9 @@ static bool create(struct ddl *ddl, const PgQuery__CreateStatsStmt *node)
         return sql_fail(ddl->err, "0A000", "CREATE STATISTICS: not until all nodes are upgraded");
     if (node->n_relations != 1 || !NODE_IS(node->relations[0], RANGE_VAR))
         return sql_fail(ddl->err, "0A000", "only a single relation is allowed in CREATE STATISTICS");
-    if (!ddl_find(ddl, node->relations[0]->range_var, 0, false, &found) ||
-        !ddl_creation_namespace(ddl, &name, &namespace_oid))
-        return false;
+    if (!ddl_find(ddl, node->relations[0]->range_var, 0, false, &found)) return false;
+    if (strcmp(name.relname, MARK_NO_NAME) == 0) name = default_name(ddl, found, node);
+    if (!ddl_creation_namespace(ddl, &name, &namespace_oid)) return false;
     if (found->kind != OBJECT_TABLE)
         return sql_fail(ddl->err, "42809", "cannot define statistics for relation \"%s\"", found->name);
     if (node->if_not_exists && statistics_named(&ddl->txn->names, namespace_oid, name.relname).object != NULL) {
@@ -151,11 +175,9 @@ bool statistics_copy(struct ddl *ddl, uint32_t table_oid, const struct relation 
             object->expressions[object->expression_count++] = object_text(table, from->expressions[k]);
             keys = arena_printf(ddl->arena, "%s_expr", keys);
         }
-        const char *name = ddl_choose_name(ddl, table->namespace_oid, table->name, keys + 1, "stat");
-        for (unsigned n = 1; statistics_named(&ddl->txn->names, table->namespace_oid, name).object != NULL; n++)
-            name = ddl_choose_name(ddl, table->namespace_oid, table->name, keys + 1,
-                                   arena_printf(ddl->arena, "stat%u", n));
-        if (!take_name(ddl, table, object, table->namespace_oid, name) || !ddl_store(ddl, table)) return false;
+        if (!take_name(ddl, table, object, table->namespace_oid, choose_name(ddl, table, keys)) ||
+            !ddl_store(ddl, table))
+            return false;
     }
     return true;
 }

@@ -69,6 +69,20 @@ static bool set_text_option(struct edit *e, enum option option, const char *text
     return sql_fail(err, "22023", "invalid value for parameter \"synchronous_commit\"");
 }
 
+/* Options of PostgreSQL 16 and 17. Only `origin = any` and `failover = false` say what Cairn does anyway. */
+static bool check_newer_option(struct edit *e, const PgQuery__DefElem *given, bool *out_is_newer)
+{
+    const char *name = given->defname, *text = option_text(given, e->ddl->arena);
+    bool is_origin = strcmp(name, "origin") == 0, is_failover = strcmp(name, "failover") == 0, on = true;
+    if (text == NULL) text = "true";
+    *out_is_newer = is_origin || is_failover || strcmp(name, "run_as_owner") == 0 ||
+                    strcmp(name, "password_required") == 0 ||
+                    (strcmp(name, "streaming") == 0 && strcasecmp(text, "parallel") == 0);
+    if (is_failover && !option_bool(given, e->ddl->arena, &on, e->ddl->err)) return false;
+    return !*out_is_newer || !on || (is_origin && strcasecmp(text, "any") == 0) ||
+           sql_fail(e->ddl->err, "0A000", "a subscription with %s = %s is not supported", name, text);
+}
+
 static bool read_options(struct edit *e, PgQuery__Node *const *options, size_t count, unsigned allowed)
 {
     static const char *const names[OPTION_COUNT] = {"connect",
@@ -90,7 +104,9 @@ static bool read_options(struct edit *e, PgQuery__Node *const *options, size_t c
     for (size_t i = 0; i < count; i++) {
         const PgQuery__DefElem *given = options[i]->def_elem;
         unsigned option = 0;
-        bool on;
+        bool on, is_newer;
+        if (!check_newer_option(e, given, &is_newer)) return false;
+        if (is_newer) continue;
         while (option < OPTION_COUNT && strcmp(names[option], given->defname) != 0) option++;
         if (option == OPTION_COUNT || !(allowed & 1u << option))
             return sql_fail(err, "42601", "unrecognized subscription parameter: \"%s\"", given->defname);

@@ -86,11 +86,8 @@ static bool read_explain_option(struct builder *builder, const PgQuery__DefElem 
     const struct {
         const char *name;
         bool *place;
-    } switches[] = {{"analyze", &out->analyze},
-                    {"costs", &out->costs},
-                    {"timing", &out->timing},
-                    {"summary", &out->summary},
-                    {"verbose", &out->verbose}};
+    } switches[] = {{"analyze", &out->analyze}, {"costs", &out->costs},     {"timing", &out->timing},
+                    {"summary", &out->summary}, {"verbose", &out->verbose}, {"generic_plan", &out->generic}};
     const char *name = option->defname;
     for (size_t i = 0; i < ARRAY_COUNT(switches); i++)
         if (strcmp(name, switches[i].name) == 0) return read_switch(builder, option, switches[i].place);
@@ -102,13 +99,16 @@ static bool read_explain_option(struct builder *builder, const PgQuery__DefElem 
         return out->json || strcmp(format, "text") == 0 ||
                sql_fail(builder->error, "0A000", "EXPLAIN format \"%s\" is not supported: use text or json", format);
     }
-    if (strcmp(name, "buffers") != 0 && strcmp(name, "wal") != 0 && strcmp(name, "settings") != 0)
+    /* PostgreSQL leaves out the counts of buffers and of its log where they are zero, and Cairn has neither. */
+    bool is_empty = strcmp(name, "buffers") == 0 || strcmp(name, "wal") == 0,
+         serializes = strcmp(name, "serialize") == 0;
+    bool wanted = true;
+    if (!is_empty && !serializes && strcmp(name, "settings") != 0 && strcmp(name, "memory") != 0)
         return sql_fail(builder->error, "42601", "unrecognized EXPLAIN option \"%s\"", name);
-    bool
-        wanted; /* PostgreSQL leaves out the counts of buffers and of its log where they are zero, and Cairn has neither */
-    return read_switch(builder, option, &wanted) &&
-           (!wanted || strcmp(name, "settings") != 0 ||
-            sql_fail(builder->error, "0A000", "EXPLAIN option \"%s\" is not supported", name));
+    if (serializes && option->arg != NULL && option->arg->node_case == PG_QUERY__NODE__NODE_STRING)
+        wanted = strcmp(option->arg->string->sval, "none") != 0 && strcmp(option->arg->string->sval, "off") != 0;
+    else if (!read_switch(builder, option, &wanted)) return false;
+    return !wanted || is_empty || sql_fail(builder->error, "0A000", "EXPLAIN option \"%s\" is not supported", name);
 }
 
 static void describe_explain(struct query *query)
@@ -154,6 +154,12 @@ static bool prepare(struct builder *builder, const PgQuery__Node *node, const st
     for (size_t i = 0; explains && i < node->explain_stmt->n_options; i++)
         if (!read_explain_option(builder, node->explain_stmt->options[i]->def_elem, &query->explain)) return false;
     if (explains) node = node->explain_stmt->query;
+    struct query_options with_parameters = *options;
+    with_parameters.no_parameters = false;
+    with_parameters.variables = NULL;
+    if (query->explain.generic) options = &with_parameters;
+    if (query->explain.generic && query->explain.analyze)
+        return sql_fail(builder->error, "22023", "EXPLAIN options ANALYZE and GENERIC_PLAN cannot be used together");
     if (explains && node->node_case == PG_QUERY__NODE__NODE_SELECT_STMT && node->select_stmt->into_clause != NULL)
         return sql_unsupported(builder->error, "EXPLAIN of SELECT INTO");
     if (!bind_statement(builder, node, options, statement) || !bind_check_xmin(statement, builder->error)) return false;
@@ -168,6 +174,10 @@ static bool prepare(struct builder *builder, const PgQuery__Node *node, const st
     query->columns = builder->columns;
     query->column_count = builder->column_count;
     if (explains) describe_explain(query);
+    if (query->explain.generic) { /* the client gives values only for the parameters that it has declared */
+        query->plan.wants_values = false;
+        query->description.parameter_count = options->parameter_count;
+    }
     return true;
 }
 
@@ -346,7 +356,8 @@ static bool explain(struct query_cursor *cursor, struct sql_error *err)
     builder.column_count = query->column_count;
     struct buf text = {0}, reach = {0};
     struct explain_options options = query->explain;
-    struct planned_run run = {&query->description, &query->plan, execution->evaluator.parameters};
+    struct planned_run run = {&query->description, &query->plan,
+                              options.generic ? NULL : execution->evaluator.parameters};
     reach_explain(txn, run, &reach);
     options.put_partitions = reach_put_partitions;
     options.run = &run;

@@ -72,6 +72,7 @@ static bool compute_early(struct walk *walk, const struct expr *expr, struct val
     struct evaluator evaluator = {.txn = walk->txn, .context = walk->txn->context, .parameters = walk->run.parameters};
     evaluator.context.error = &ignored;
     if ((expr->flags & (EXPR_VOLATILE | EXPR_HAS_SUBQUERY)) != 0 || has_column(expr, 8)) return false;
+    if ((expr->flags & EXPR_LATE) != 0 && walk->run.parameters == NULL) return false; /* EXPLAIN (GENERIC_PLAN) */
     const struct expr *bare = expr;
     while (bare->kind == EXPR_CAST) bare = bare->args[0];
     bool is_plain = bare->kind == EXPR_CONSTANT || bare->kind == EXPR_PARAMETER;

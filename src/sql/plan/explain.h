@@ -9,6 +9,7 @@ struct fiber_times;
 
 struct explain_options {
     bool analyze, costs, timing, summary, verbose, json;
+    bool generic;               /* GENERIC_PLAN: the parameters have no values */
     bool lists_output;          /* in JSON, as PostgreSQL does. Otherwise "Output" is one string, as in every release */
     struct bytes leaves_region; /* see exec/reach.h; empty: it is not shown */
     const struct fiber_times *times;                        /* of the run, for the summary; may be NULL */

@@ -232,6 +232,12 @@ static void parse_type(struct body_parser *parser, struct declaration *out, cons
     }
     body_expect(parser, "%");
     body_expect(parser, "type rowtype");
+    out->is_array = body_accept(parser, "array");
+    while (body_accept(parser, "[")) {
+        if (parser->token->kind == TOKEN_NUMBER) parser->token++;
+        body_expect(parser, "]");
+        out->is_array = true;
+    }
 }
 
 static void parse_cursor_declaration(struct body_parser *parser, const char *name)

@@ -45,6 +45,7 @@ struct declaration {
     const char *path[3], *type_field; /* of %TYPE and %ROWTYPE */
     size_t path_length;
     int type_variable;
+    bool is_array;                            /* of the type that %TYPE or %ROWTYPE gives */
     const char *collation, *collation_schema; /* of COLLATE; or NULL */
     bool constant, not_null;
     struct sql_text *initial;

@@ -4,6 +4,7 @@
 #include "sql/bind/bind.h"
 #include "sql/bind/qualified.h"
 #include "sql/catalog/collations.h"
+#include "sql/catalog/newer_sql.h"
 #include "sql/catalog/user_operators.h"
 #include "sql/catalog/user_types.h"
 #include "sql/procedure/frame_internal.h"
@@ -113,7 +114,8 @@ static bool find_copied_type(struct routine_frame *frame, const struct declarati
     const struct relation *table = schema_find_relation(&frame->txn->names,
                                                         length > 1 ? declaration->path[length - 2] : NULL, name);
     if (declaration->source == TYPE_FROM_TABLE) {
-        if (table != NULL) *out = type_of_table(table, arena);
+        if (table != NULL && declaration->is_array) *out = (struct full_type){type_of_rows(table->oid), -1};
+        else if (table != NULL) *out = type_of_table(table, arena);
         return table != NULL || sql_fail(frame->err, "42P01", "relation \"%s\" does not exist", name);
     }
     int at = table != NULL ? relation_find_column(table, declaration->path[length]) : -1;
@@ -211,10 +213,24 @@ static bool find_declared_type(struct routine_frame *frame, int number, struct f
     return sql_work(&frame->context, STEPS_PER_LOOKUP);
 }
 
+/* An array of arrays has the same type. */
+static bool make_array_type(struct routine_frame *frame, struct full_type *type)
+{
+    if (!newer_sql_require(frame->txn, "an array of %TYPE or %ROWTYPE", frame->err)) return false;
+    if (type_is_array(type->type) && !modifier_is_domain(type->typmod)) return true;
+    struct type_use array = type_use_array((struct type_use){type->type, type->typmod});
+    if (array.type == TYPE_NONE || type_is_array(type->type) || type->type == TYPE_RECORD)
+        return sql_fail(frame->err, "0A000", "a variable cannot be an array of %s",
+                        type_format(&frame->context, type->type, type->typmod));
+    *type = (struct full_type){array.type, array.modifier, .collation = type->collation};
+    return true;
+}
+
 bool variable_find_type(struct routine_frame *frame, int number, struct full_type *out)
 {
     const struct declaration *declaration = &frame->compiled->program.variables[number];
-    if (!find_declared_type(frame, number, out)) return false;
+    if (!find_declared_type(frame, number, out) || (declaration->is_array && !make_array_type(frame, out)))
+        return false;
     if (declaration->collation == NULL) return true;
     uint32_t collation = collation_find(&frame->txn->names, declaration->collation_schema, declaration->collation);
     if (collation == 0)

@@ -8,7 +8,7 @@
 #include "format/copy_format.h"
 #include "scalar/expr/heavy.h"
 #include "scalar/value/scalar.h"
-#include "sql/bind/parse.h"
+#include "sql/bind/lower_commands.h"
 #include "sql/catalog/locks/relation_locks.h"
 #include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/routine.h"
@@ -31,6 +31,7 @@ struct copy {
     struct copy_format format;
     enum header_mode header;
     const PgQuery__Node *force_quote, *force_null, *force_not_null; /* lists of names, or `*`; NULL: none */
+    bool skips_bad_rows, reports_each_skip;                         /* ON_ERROR ignore, LOG_VERBOSITY verbose */
     bool to_files;
     enum export_format export_format;
     const PgQuery__Node *partition_by;
@@ -48,7 +49,7 @@ struct copy {
 /* ---- options ---- */
 
 struct copy_texts {
-    const char *format, *delimiter, *null, *quote, *escape, *encoding;
+    const char *format, *delimiter, *null, *quote, *escape, *encoding, *default_text, *on_error, *log_verbosity;
     bool has_header, has_freeze;
 };
 
@@ -66,6 +67,9 @@ static bool read_option(struct copy *copy, const PgQuery__DefElem *option, struc
                  {"quote", &texts->quote},
                  {"escape", &texts->escape},
                  {"encoding", &texts->encoding},
+                 {"default", &texts->default_text},
+                 {"on_error", &texts->on_error},
+                 {"log_verbosity", &texts->log_verbosity},
                  {"compression", &copy->compression},
                  {"force_quote", NULL, &copy->force_quote},
                  {"force_null", NULL, &copy->force_null},
@@ -130,6 +134,40 @@ static bool choose_export_format(struct copy *copy, struct copy_texts *texts, st
            sql_fail(err, "42601", "cannot specify DELIMITER, NULL or HEADER with format %s", name);
 }
 
+static bool read_choice(const char *text, const char *option, const char *off, const char *on, bool *out,
+                        struct sql_error *err)
+{
+    *out = text != NULL && strcasecmp(text, on) == 0;
+    return *out || text == NULL || strcasecmp(text, off) == 0 ||
+           sql_fail(err, "22023", "COPY %s \"%s\" not recognized", option, text);
+}
+
+static bool read_error_options(struct copy *copy, const struct copy_texts *texts, struct sql_error *err)
+{
+    if (texts->on_error != NULL && !copy->node->is_from)
+        return sql_fail(err, "22023", "COPY ON_ERROR cannot be used with COPY TO");
+    return read_choice(texts->on_error, "ON_ERROR", "stop", "ignore", &copy->skips_bad_rows, err) &&
+           read_choice(texts->log_verbosity, "LOG_VERBOSITY", "default", "verbose", &copy->reports_each_skip, err) &&
+           (!copy->skips_bad_rows || copy->format.encoding != COPY_BINARY ||
+            sql_fail(err, "42601", "only ON_ERROR STOP is allowed in BINARY mode"));
+}
+
+static bool read_default(struct copy *copy, const char *text, struct sql_error *err)
+{
+    struct copy_format *format = &copy->format;
+    if (text == NULL) return true;
+    format->default_text = bytes_str(text);
+    if (format->encoding == COPY_BINARY) return sql_fail(err, "42601", "cannot specify DEFAULT in BINARY mode");
+    if (strpbrk(text, "\r\n") != NULL)
+        return sql_fail(err, "22023", "COPY default representation cannot use newline or carriage return");
+    if (!copy->node->is_from) return sql_fail(err, "0A000", "COPY DEFAULT cannot be used with COPY TO");
+    if (strchr(text, format->delimiter) != NULL ||
+        (format->encoding == COPY_CSV && strchr(text, format->quote) != NULL))
+        return sql_fail(err, "0A000", "COPY delimiter and quote must not appear in the DEFAULT specification");
+    return !bytes_equal(format->default_text, format->null_text) ||
+           sql_fail(err, "0A000", "NULL specification and DEFAULT specification cannot be the same");
+}
+
 static bool read_options(struct copy *copy, struct sql_error *err)
 {
     struct copy_texts texts = {0};
@@ -168,7 +206,7 @@ static bool read_options(struct copy *copy, struct sql_error *err)
         return sql_fail(err, "22023", "COPY null representation cannot use newline or carriage return");
     if (strchr((const char *)format->null_text.p, format->delimiter) != NULL)
         return sql_fail(err, "0A000", "COPY delimiter must not appear in the NULL specification");
-    return true;
+    return read_default(copy, texts.default_text, err) && read_error_options(copy, &texts, err);
 }
 
 /* For each copied column, whether an option such as FORCE_QUOTE names it. */
@@ -176,9 +214,10 @@ static bool *named_columns(const struct copy *copy, const PgQuery__Node *list, s
 {
     bool *named = ARENA_ARRAY(&copy->session->txn->arena, bool, copy->column_count + 1);
     if (list == NULL) return named;
-    if (list->node_case != PG_QUERY__NODE__NODE_LIST) memset(named, true, copy->column_count);
-    for (size_t i = 0; list->node_case == PG_QUERY__NODE__NODE_LIST && i < list->list->n_items; i++) {
+    if (list->node_case != PG_QUERY__NODE__NODE_LIST) return memset(named, true, copy->column_count);
+    for (size_t i = 0; i < list->list->n_items; i++) {
         const char *name = list->list->items[i]->string->sval;
+        if (strcmp(name, MARK_ALL_COLUMNS) == 0) return memset(named, true, copy->column_count);
         size_t column = 0;
         while (column < copy->column_count && strcmp(copy->names[column], name) != 0) column++;
         if (column == copy->column_count) {
@@ -215,11 +254,15 @@ static bool choose_columns(struct copy *copy, struct sql_error *err)
 
 /* ---- from the client ---- */
 
+enum { SHOWN_BYTES_MAX = 100 }; /* of a line or a value, in a message */
+
 struct copy_in {
     struct copy *copy;
     struct table_writer *writer;
     const struct row_expression **defaults; /* for each column of the table */
+    bool *is_given;                         /* likewise: whether the row at hand has a value for it */
     const struct row_expression *filter;
+    uint64_t skipped_rows;
     const bool *force_null, *force_not_null;
     const char *failed_column;
     const struct bytes *failed_text; /* of that column; NULL: it is null */
@@ -233,10 +276,11 @@ static bool bind_expressions(struct copy_in *in, struct sql_error *err)
     struct copy *copy = in->copy;
     struct arena *arena = &copy->session->txn->arena;
     in->defaults = ARENA_ARRAY(arena, expression_pointer, copy->table->column_count);
+    in->is_given = ARENA_ARRAY(arena, bool, copy->table->column_count);
+    for (size_t k = 0; k < copy->column_count; k++) in->is_given[copy->positions[k]] = true;
     for (size_t i = 0; i < copy->table->column_count; i++) {
         const struct column *column = &copy->table->columns[i];
-        bool copied = false;
-        for (size_t k = 0; k < copy->column_count; k++) copied = copied || copy->positions[k] == (int)i;
+        bool copied = in->is_given[i] && copy->format.default_text.p == NULL;
         struct row_expression_options options = {NULL,           "DEFAULT expressions", column->type,
                                                  column->typmod, column->name,          .holder = copy->table};
         const char *text = copied ? NULL : column_default_sql(&copy->session->txn->names, column);
@@ -266,6 +310,29 @@ static bool check_header(const struct copy *copy, const struct copy_field *field
     return true;
 }
 
+/* ON_ERROR skips a value that its type or domain refuses. It does not skip bad UTF-8, or an error of a routine that a domain calls. */
+static bool skip_bad_row(struct copy_in *in, struct sql_error *err)
+{
+    struct copy *copy = in->copy;
+    bool is_of_value = (strncmp(err->sqlstate, "22", 2) == 0 && strcmp(err->sqlstate, "22021") != 0) ||
+                       strncmp(err->sqlstate, "23", 2) == 0;
+    if (!copy->skips_bad_rows || !is_of_value || err->context[0] != 0) return false;
+    in->skipped_rows++;
+    if (copy->reports_each_skip) {
+        struct bytes shown = in->failed_text != NULL ? utf8_clip(*in->failed_text, SHOWN_BYTES_MAX) : BYTES_LIT("");
+        sql_txn_notice(copy->session->txn, "NOTICE", "00000",
+                       "skipping row due to data type incompatibility at line %" PRIu64 " for column \"%s\": %s",
+                       copy->line, in->failed_column,
+                       in->failed_text == NULL
+                           ? "null input"
+                           : arena_printf(&copy->scratch, "\"%s%s\"", arena_string(&copy->scratch, shown),
+                                          shown.n < in->failed_text->n ? "..." : ""));
+    }
+    in->failed_column = NULL;
+    *err = (struct sql_error){0};
+    return true;
+}
+
 static bool insert_row(struct copy_in *in, const struct copy_field *fields, size_t count, struct sql_error *err)
 {
     struct copy *copy = in->copy;
@@ -281,6 +348,12 @@ static bool insert_row(struct copy_in *in, const struct copy_field *fields, size
     for (size_t i = 0; i < count; i++) {
         const struct column *column = &table->columns[copy->positions[i]];
         struct value *value = &values[copy->positions[i]];
+        in->is_given[copy->positions[i]] = !fields[i].is_default;
+        if (fields[i].is_default && in->defaults[copy->positions[i]] == NULL) {
+            sql_error_set(err, "22P04", "unexpected default marker in COPY data");
+            return sql_detail(err, "Column \"%s\" has no default value.", column->name);
+        }
+        if (fields[i].is_default) continue;
         bool is_null = fields[i].null ? !in->force_not_null[i]
                                       : in->force_null[i] && bytes_equal(fields[i].text, copy->format.null_text);
         if (is_null ? value_cast(&context, column->type, column->type, column->typmod, CAST_ASSIGNMENT, *value, value)
@@ -289,10 +362,10 @@ static bool insert_row(struct copy_in *in, const struct copy_field *fields, size
             continue;
         in->failed_column = column->name;
         in->failed_text = is_null ? NULL : &fields[i].text;
-        return false;
+        return skip_bad_row(in, err);
     }
     for (size_t i = 0; i < table->column_count; i++)
-        if (in->defaults[i] != NULL &&
+        if (in->defaults[i] != NULL && !in->is_given[i] &&
             !row_expression_eval(copy->session->txn, in->defaults[i], NULL, &copy->scratch, &values[i], err))
             return false;
     if (in->filter != NULL &&
@@ -321,7 +394,6 @@ static void take_line(struct copy_in *in, const struct copy_reader *reader, size
 
 static void add_context(const struct copy_in *in, struct sql_error *err)
 {
-    enum { SHOWN_BYTES_MAX = 100 };
     struct copy *copy = in->copy;
     const struct bytes *text = in->failed_column != NULL ? in->failed_text : &in->line_text;
     struct bytes shown = text != NULL ? utf8_clip(*text, SHOWN_BYTES_MAX) : (struct bytes){0};
@@ -397,6 +469,9 @@ static bool copy_from_client(struct copy *copy, struct sql_error *err)
     bool ok = read_rows(&in, &reader, err);
     if (!ok && !in.lines->has_blamed) add_context(&in, err);
     in.lines->line = 0;
+    if (ok && in.skipped_rows != 0)
+        sql_txn_notice(session->txn, "NOTICE", "00000", "%" PRIu64 " %s skipped due to data type incompatibility",
+                       in.skipped_rows, in.skipped_rows == 1 ? "row was" : "rows were");
     ok = ok && table_writer_finish(in.writer, err);
     copy_reader_deinit(&reader);
     table_writer_close(in.writer);

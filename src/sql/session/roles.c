@@ -8,6 +8,7 @@
 #include "router/gate/gate.h"
 #include "scalar/value/datetime.h"
 #include "sql/bind/grammar.h"
+#include "sql/bind/lower_commands.h"
 #include "sql/catalog/past_grants.h"
 #include "sql/catalog/project_scope.h"
 #include "sql/catalog/role_drafts.h"
@@ -164,12 +165,31 @@ static bool drop_roles(struct role_statement *statement, const PgQuery__DropRole
     return true;
 }
 
+/* Whether a member inherits is an attribute of that role, and not of one membership. So WITH INHERIT must agree with it. */
+static bool check_inheritance(struct role_statement *statement, const char *member, bool inherits)
+{
+    struct sql_txn *txn = statement->session->txn;
+    if (member == NULL || !role_statement_catch_up(statement)) return false;
+    const struct role *role = policy_role(grants_policy(txn), privileges_role_id(txn, member));
+    if (inherits == (role == NULL || !role->inherits_nothing)) return true;
+    sql_error_set(statement->err, "0A000", "a membership WITH INHERIT %s is not supported for role \"%s\"",
+                  inherits ? "TRUE" : "FALSE", member);
+    return sql_hint(statement->err, "Use ALTER ROLE with %s, which applies to all its memberships.",
+                    inherits ? "INHERIT" : "NOINHERIT");
+}
+
 static bool grant_roles(struct role_statement *statement, const PgQuery__GrantRoleStmt *node)
 {
     statement->tag = node->is_grant ? "GRANT ROLE" : "REVOKE ROLE";
     if (grammar_admin_option(node)) return sql_unsupported(statement->err, "ADMIN OPTION");
+    const char *last = node->grantee_roles[node->n_grantee_roles - 1]->role_spec->rolename;
+    size_t members = node->n_grantee_roles - sql_is_reserved(last);
+    for (size_t k = 0; sql_is_reserved(last) && k < members; k++)
+        if (!check_inheritance(statement, role_spec_name(statement, node->grantee_roles[k]->role_spec),
+                               strcmp(last, MARK_INHERIT) == 0))
+            return false;
     for (size_t i = 0; i < node->n_granted_roles; i++)
-        for (size_t k = 0; k < node->n_grantee_roles; k++)
+        for (size_t k = 0; k < members; k++)
             if (!add_membership(
                     statement, node->is_grant, role_spec_name(statement, node->grantee_roles[k]->role_spec),
                     project_role_name(statement->session->txn, node->granted_roles[i]->access_priv->priv_name)))

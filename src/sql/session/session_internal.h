@@ -184,6 +184,7 @@ struct sql_session {
     struct buf listen_requests;      /* of the open transaction; see listen.c */
     struct listener_state *listener; /* NULL if it listens on no channel */
     int64_t started_us;
+    char system_user[160];    /* see system_user.h; empty: NULL */
     int64_t settings_read_us; /* when it last took the stored settings */
     int64_t state_changed_us;
     struct source *running_source; /* of the client's statement while that runs; else NULL */

@@ -5,6 +5,7 @@
 #include "data/access/external.h"
 #include "data/access/project.h"
 #include "env/tls.h"
+#include "sql/session/system_user.h"
 #include "wire/pg/pg_internal.h"
 
 #define MECHANISM       "SCRAM-SHA-256"
@@ -84,6 +85,7 @@ static bool check_password(struct pg_connection *connection, struct access *acce
         ok = st == ST_OK;
     }
     if (ok) put_authentication(connection, SASL_FINAL, buf_view(&reply));
+    if (ok) sql_session_set_system_user(connection->session, "scram-sha-256", user);
     scram_deinit(&scram);
     buf_deinit(&hashes);
     buf_deinit(&reply);
@@ -104,6 +106,7 @@ static bool check_token(struct pg_connection *connection, struct access *access,
     if (message.type != 'p' || !reader_done(&in)) return sql_fail(err, "08P01", "malformed password message");
     enum status st = access_login_token(access, &(struct login){"postgresql", peer, bytes_str(user)}, bytes_str(token),
                                         out, &refusal);
+    if (st == ST_OK) sql_session_set_system_user(connection->session, "oauth", user);
     return st == ST_OK || sql_fail(err, st == ST_DENIED ? "28P01" : "57P03",
                                    "token authentication failed for user \"%s\": %s", user, refusal.text);
 }
@@ -119,6 +122,7 @@ static bool authenticate(struct pg_connection *connection, struct access *access
     struct principal certified = access_identify(access, connection->base.stream, NULL);
     if (role != NULL && named.role_id == certified.role_id && named.project == certified.project) {
         *out = access_identify(access, connection->base.stream, "postgresql");
+        sql_session_set_system_user(connection->session, "cert", user);
         return true;
     }
     if (access_takes_tokens(access) && role != NULL && role->can_log_in && role->password.iterations == 0)

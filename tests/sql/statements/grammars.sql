@@ -8,8 +8,6 @@ INSERT INTO system_user VALUES (json '{"a": 1}', json_object('{b,2}'), DEFAULT, 
 TABLE json_array;
 SELECT format json, SYSTEM_USER FROM system_user;
 SELECT json_exists(1, 2);
-SELECT 1_000;
-SELECT 0x10;
 CREATE TABLE parts (a int) PARTITION BY magic (a);
 -- accepted
 -- A subquery in FROM needs no alias.
