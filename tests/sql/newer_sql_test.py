@@ -1,8 +1,9 @@
 #!/usr/bin/python3
-"""Runs the scripts of newer_sql/, which use the SQL of PostgreSQL 16 and 17, and compares the answers with recorded ones.
+"""Runs the scripts of newer_sql/, which use the SQL of PostgreSQL 16 and 17, against recorded answers.
 
-The lines that begin with `-->` are a statement's answer: its sorted notices and rows and then its tag, or its SQLSTATE. They are what
-PostgreSQL 17 answers, up to the line `-- Cairn differs`. The lines after the first of a COPY FROM are its data.
+The lines that begin with `-->` are a statement's answer: its sorted notices and rows and then its tag, or its SQLSTATE.
+They are what PostgreSQL 17 answers, up to the line `-- Cairn differs`. The lines after the first of a COPY FROM are
+its data.
 """
 # SPDX-License-Identifier: Apache-2.0
 import io

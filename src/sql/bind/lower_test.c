@@ -33,7 +33,7 @@ static void old_syntax_is_not_edited(void **state)
         "COPY (SELECT a, b default) TO STDOUT (NULL 'default'); COPY t FROM STDIN (DEFAULT 'a') WHERE force",
         "GRANT a TO b WITH ADMIN OPTION; GRANT ALL ON t TO b WITH GRANT OPTION; REINDEX DATABASE d; CLUSTER (VERBOSE) t",
         "WITH m AS (MERGE INTO t USING s ON a WHEN MATCHED THEN UPDATE SET a = s.returning) DELETE FROM t RETURNING a",
-        "WITH d AS (DELETE FROM t RETURNING a) " MERGE "WHEN MATCHED THEN DELETE; DELETE FROM t RETURNING a",
+        "WITH d AS (DELETE FROM t RETURNING a) MERGE INTO t USING d ON a WHEN MATCHED THEN DELETE; DELETE FROM t RETURNING a",
     };
     for (size_t i = 0; i < ARRAY_COUNT(texts); i++) {
         struct edited_text *lowered;

@@ -207,7 +207,8 @@ bool sql_parse_plain(struct bytes text, struct arena *arena, PgQuery__ParseResul
     return parse_text(text, NULL, arena, out, err);
 }
 
-/* `err` holds the syntax error of the plain text. That one stands if nothing is lowered, or if the grammar now stops sooner. */
+/* `err` holds the syntax error of the plain text. That one stands if nothing is lowered, or if the grammar now stops sooner.
+ * With a newer library it may not be the first of the text. */
 static bool parse_lowered(struct bytes text, struct arena *arena, PgQuery__ParseResult **out, struct sql_error *err)
 {
     struct edited_text *lowered = NULL;
@@ -217,7 +218,8 @@ static bool parse_lowered(struct bytes text, struct arena *arena, PgQuery__Parse
     ok = ok && parse_text(edited_text_peek(lowered), lowered, arena, out, &later);
     sql_lowered_free(lowered);
     if (!ok && strchr(later.message, SQL_RESERVED_BYTE) != NULL) return false;
-    if (ok || strcmp(later.sqlstate, "42601") != 0 || later.position == 0 || later.position >= err->position)
+    if (ok || strcmp(later.sqlstate, "42601") != 0 || later.position == 0 || later.position >= err->position ||
+        grammar_is_newer())
         *err = later;
     return ok;
 }

@@ -15,3 +15,11 @@ bool newer_sql_require(const struct sql_txn *txn, const char *what, struct sql_e
 {
     return newer_sql_is_allowed(txn) || sql_fail(err, "0A000", "%s: not until all nodes are upgraded", what);
 }
+
+bool newer_sql_fail_collation(const char *name, struct sql_error *err)
+{
+    if (strcmp(name, "unicode") != 0 && strcmp(name, "pg_c_utf8") != 0)
+        return sql_fail(err, "42704", "collation \"%s\" for encoding \"UTF8\" does not exist", name);
+    sql_error_set(err, "0A000", "collation \"%s\" is not supported", name);
+    return sql_hint(err, "Use \"%s\".", name[0] == 'u' ? "und-x-icu" : "C");
+}

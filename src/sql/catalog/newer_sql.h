@@ -16,4 +16,7 @@ bool newer_sql_is_allowed(const struct sql_txn *txn);
 /* Fails with 0A000, in a message that begins with `what`. */
 bool newer_sql_require(const struct sql_txn *txn, const char *what, struct sql_error *err);
 
+/* Sets the error for a collation that was not found: 0A000 for those of PostgreSQL 16 and 17, and else 42704. */
+bool newer_sql_fail_collation(const char *name, struct sql_error *err);
+
 #endif

@@ -4,6 +4,7 @@
 
 #include "sql/catalog/exclusions.h"
 #include "sql/catalog/key_forms.h"
+#include "sql/catalog/newer_sql.h"
 #include "sql/catalog/partitions.h"
 #include "sql/ddl/index_method.h"
 
@@ -63,11 +64,46 @@ static void report_limits(struct ddl *ddl, const struct index *index, const stru
     }
 }
 
+static bool compares_for_equality(const struct index *index, const struct constraint *exclusion, int column)
+{
+    for (size_t i = 0; i < exclusion->operator_count; i++) {
+        const struct index_key *key = &index->keys[exclusion_key_of(exclusion, i)];
+        if (exclusion_is_equality(exclusion, i) && key->column == column && key->sort_key_version == 0) return true;
+    }
+    return false;
+}
+
+/* Each partition checks only its own rows, so rows that conflict must lie in one. */
+bool exclusion_check_partitioning(struct ddl *ddl, const struct relation *table, const struct index *index,
+                                  const struct constraint *exclusion)
+{
+    if (!relation_is_partitioned(table)) return true;
+    if (table->partitioning->by_region || exclusion->deferrable)
+        return sql_unsupported(ddl->err, table->partitioning->by_region
+                                             ? "an exclusion constraint on a table with regions by row"
+                                             : "a deferrable exclusion constraint on a table with PARTITION BY");
+    for (size_t i = 0; i < table->partitioning->key_count; i++)
+        if (!compares_for_equality(index, exclusion, partition_key_column(table, i)))
+            return sql_fail(
+                ddl->err, "0A000",
+                "exclusion constraint on partitioned table \"%s\" must compare all partitioning columns with =",
+                table->name);
+    return true;
+}
+
+bool exclusions_alike(const struct constraint *a, const struct constraint *b)
+{
+    bool alike = a->operator_count == b->operator_count && a->deferrable == b->deferrable;
+    for (size_t i = 0; alike && i < a->operator_count; i++) alike = strcmp(a->operators[i], b->operators[i]) == 0;
+    return alike;
+}
+
 bool exclusion_add(struct ddl *ddl, struct relation *table, struct constraint *constraint,
                    const PgQuery__Constraint *node)
 {
-    if (relation_is_partitioned(table))
-        return sql_unsupported(ddl->err, "an exclusion constraint on a table with PARTITION BY");
+    if (relation_is_partitioned(table) &&
+        !newer_sql_require(ddl->txn, "an exclusion constraint on a table with PARTITION BY", ddl->err))
+        return false;
     if (table->continuous.state_id != 0)
         return sql_unsupported(ddl->err, "an exclusion constraint on a continuous view");
     struct index *index = ddl_require_version_3(ddl, "an exclusion constraint") ? index_append(ddl, table) : NULL;
@@ -85,7 +121,7 @@ bool exclusion_add(struct ddl *ddl, struct relation *table, struct constraint *c
     for (size_t i = 0; i < index->key_count; i++) index->keys[exclusion_key_of(constraint, i)] = written[i];
     index_choose_layout(ddl, index, constraint);
     report_limits(ddl, index, constraint);
-    return index_finish(ddl, table);
+    return exclusion_check_partitioning(ddl, table, index, constraint) && index_finish(ddl, table);
 }
 
 void exclusion_copy(struct relation *table, struct constraint *to, const struct constraint *from)

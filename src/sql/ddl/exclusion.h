@@ -12,5 +12,9 @@ bool exclusion_add(struct ddl *ddl, struct relation *table, struct constraint *c
 void exclusion_copy(struct relation *table, struct constraint *to, const struct constraint *from);
 /* Fills a new index from its definition, and names it (index.c). */
 bool index_define(struct ddl *ddl, struct relation *table, struct index *index, const PgQuery__IndexStmt *node);
+/* Fails if the table has PARTITION BY, and its partitions could not enforce the constraint. */
+bool exclusion_check_partitioning(struct ddl *ddl, const struct relation *table, const struct index *index,
+                                  const struct constraint *exclusion);
+bool exclusions_alike(const struct constraint *a, const struct constraint *b); /* but for their indexes */
 
 #endif

@@ -5,7 +5,10 @@
  * between the indexes or constraints of the two: see partition_index. */
 #include "sql/ddl/partition_ddl.h"
 
+#include "sql/bind/lower_commands.h"
+#include "sql/catalog/exclusions.h"
 #include "sql/catalog/partition_columns.h"
+#include "sql/ddl/exclusion.h"
 #include "sql/ddl/inheritance_ddl.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/prove.h"
@@ -49,6 +52,7 @@ struct constraint *constraint_copy_from_parent(struct ddl *ddl, struct relation 
     constraint->check_sql = object_text(table, from->check_sql);
     constraint->columns = copy_for(table, from->columns, from->column_count * sizeof *from->columns);
     for (size_t i = 0; i < from->column_count; i++) constraint->columns[i] = partition_column(table, from->columns[i]);
+    if (from->kind == CONSTRAINT_EXCLUSION) exclusion_copy(table, constraint, from);
     if (from->kind == CONSTRAINT_FOREIGN)
         constraint->parent_numbers = copy_for(table, from->parent_numbers,
                                               from->column_count * sizeof *from->parent_numbers);
@@ -78,9 +82,12 @@ static bool follow_index(struct ddl *ddl, uint32_t oid, const struct relation *p
     }
     const struct constraint *key = constraint_find(parent, from->name);
     if (key != NULL && key->index_oid != from->oid) key = NULL;
+    bool excludes = key != NULL && key->kind == CONSTRAINT_EXCLUSION;
+    if (excludes && !exclusion_check_partitioning(ddl, table, index, key)) return false;
     index->name = object_text(table, ddl_choose_name(ddl, table->namespace_oid, table->name,
                                                      index->primary ? NULL : index_key_names(ddl, table, index),
                                                      index->primary ? "pkey"
+                                                     : excludes     ? "excl"
                                                      : key != NULL  ? "key"
                                                                     : "idx"));
     struct constraint *constraint = key != NULL ? constraint_copy_from_parent(ddl, table, key, index->name) : NULL;
@@ -170,13 +177,28 @@ static bool was_left_out(struct ddl *ddl, const struct relation *parent, const s
     return false;
 }
 
+/* A partition's index is found by its keys alone. So one that has the keys of an exclusion constraint must enforce it. */
+static bool check_excludes_alike(struct ddl *ddl, const struct relation *parent, const struct index *index,
+                                 const struct relation *partition)
+{
+    const struct constraint *wanted = exclusion_of_index(parent, index);
+    const struct index *found = wanted != NULL ? partition_index(partition, index) : NULL;
+    const struct constraint *own = found != NULL ? exclusion_of_index(partition, found) : NULL;
+    return found == NULL || (own != NULL && exclusions_alike(own, wanted)) ||
+           sql_fail(ddl->err, "0A000",
+                    "index \"%s\" has the keys of the parent's exclusion constraint \"%s\": drop it first", found->name,
+                    wanted->name);
+}
+
 static bool follow_parent(struct ddl *ddl, const struct relation *parent, uint32_t oid)
 {
-    for (size_t i = 0; i < parent->index_count; i++)
-        if (partition_index(ddl_object(ddl, oid), &parent->indexes[i]) == NULL &&
-            !was_left_out(ddl, parent, &parent->indexes[i], oid) &&
-            !follow_index(ddl, oid, parent, &parent->indexes[i]))
+    for (size_t i = 0; i < parent->index_count; i++) {
+        const struct index *index = &parent->indexes[i];
+        if (!check_excludes_alike(ddl, parent, index, ddl_object(ddl, oid))) return false;
+        if (partition_index(ddl_object(ddl, oid), index) == NULL && !was_left_out(ddl, parent, index, oid) &&
+            !follow_index(ddl, oid, parent, index))
             return false;
+    }
     for (size_t i = 0; i < parent->constraint_count; i++) {
         const struct constraint *constraint = &parent->constraints[i];
         if (constraint->kind != CONSTRAINT_CHECK && constraint->kind != CONSTRAINT_FOREIGN) continue;
@@ -341,7 +363,9 @@ bool partition_attach_index(struct ddl *ddl, const PgQuery__RangeVar *of_parent,
     if (above == NULL || below == NULL)
         return sql_fail(ddl->err, "42P01", "relation \"%s\" does not exist",
                         (above == NULL ? of_parent : of_partition)->relname);
-    if (!ddl_check_owner(ddl, parent)) return false;
+    if (!ddl_check_owner(ddl, parent) ||
+        (partition_parent_oid(table) == parent->oid && !check_excludes_alike(ddl, parent, above, table)))
+        return false;
     struct index wanted = *below;
     wanted.primary = above->primary; /* a primary key also serves as a unique index */
     return (partition_parent_oid(table) == parent->oid && partition_index(table, above) != NULL &&
@@ -421,18 +445,28 @@ bool partition_check_column_free(struct ddl *ddl, const struct relation *table, 
 
 /* ---- ALTER TABLE ---- */
 
-static bool follow_new_column(struct ddl *ddl, const struct relation *parent)
+static bool drop_last_default(struct ddl *ddl, uint32_t oid)
+{
+    struct relation *table = ddl_edit(ddl, oid);
+    if (table != NULL) table->columns[table->column_count - 1].default_sql = NULL;
+    return table != NULL && ddl_store(ddl, table);
+}
+
+/* A partition has the default of an identity only while its rows are filled. */
+static bool follow_new_column(struct ddl *ddl, const struct relation *parent, bool is_identity)
 {
     const struct column *from = &parent->columns[parent->column_count - 1];
-    if (from->identity != 0 && partition_count(parent) > 0)
-        return sql_fail(ddl->err, "42P16", "cannot recursively add identity column to table that has child tables");
+    is_identity |= from->identity != 0;
     for (size_t i = 0; i < partition_count(parent); i++) {
-        struct relation *table = ddl_edit(ddl, parent->partitioning->partitions[i]);
+        uint32_t oid = parent->partitioning->partitions[i];
+        struct relation *table = ddl_edit(ddl, oid);
         struct column *column = table != NULL && views_follow_column(ddl, table, table->column_count, from->name)
                                     ? column_copy_from_parent(ddl, table, from)
                                     : NULL;
-        if (column == NULL || !fill_new_column(ddl, table, column) ||
-            !follow_new_column(ddl, ddl_object(ddl, table->oid)))
+        if (column == NULL) return false;
+        if (is_identity) column->default_sql = object_text(table, from->default_sql);
+        if (!fill_new_column(ddl, table, column) || !follow_new_column(ddl, ddl_object(ddl, oid), is_identity) ||
+            (is_identity && !drop_last_default(ddl, oid)))
             return false;
     }
     return true;
@@ -542,10 +576,26 @@ bool partitions_check_nothing_pending(struct ddl *ddl, const struct relation *ta
     return ddl_check_nothing_pending(ddl, table, verb);
 }
 
+/* A partition or an heir has its parent's generation expressions: ATTACH and INHERIT require that, and so a restore does. */
+static bool check_expression_stays_shared(struct ddl *ddl, const struct relation *table,
+                                          const PgQuery__AlterTableCmd *command, bool recurse)
+{
+    if (sql_marked(command->def, MARK_EXPRESSION) == NULL) return true;
+    bool is_inherited = partition_parent_oid(table) != 0;
+    for (size_t i = 0; i < table->inherits.count; i++) {
+        const struct relation *parent = ddl_object(ddl, table->inherits.items[i]);
+        int position = relation_find_column(parent, command->name);
+        is_inherited |= position >= 0 && parent->columns[position].generated_sql != NULL;
+    }
+    return (!is_inherited && (recurse || partition_count(table) + table->heirs.count == 0)) ||
+           sql_unsupported(ddl->err, "a generation expression that differs from the parent's");
+}
+
 bool partitions_alter(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCmd *command, bool recurse,
                       bool is_only_command)
 {
     const struct relation *table = ddl_object(ddl, oid);
+    if (!check_expression_stays_shared(ddl, table, command, recurse)) return false;
     if (locality_handles(table, command)) return locality_alter(ddl, oid, command, is_only_command);
     if (partition_parent_oid(table) != 0 && !check_not_inherited(ddl, table, command)) return false;
     if (table_has_inheritance(table)) return heirs_alter(ddl, oid, command, recurse, is_only_command);
@@ -567,10 +617,12 @@ bool partitions_alter(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCm
             return sql_fail(ddl->err, "42P16", "column must be added to child tables too");
         return alter_table_command(ddl, table, command, false) &&
                (ddl_object(ddl, oid)->column_count == table->column_count ||
-                follow_new_column(ddl, ddl_object(ddl, oid)));
+                follow_new_column(ddl, ddl_object(ddl, oid), false));
     case COMMAND(AddConstraint): {
         PgQuery__ConstrType kind = command->def->constraint->contype;
-        bool has_index = kind == PG_QUERY__CONSTR_TYPE__CONSTR_PRIMARY || kind == PG_QUERY__CONSTR_TYPE__CONSTR_UNIQUE;
+        bool has_index = kind == PG_QUERY__CONSTR_TYPE__CONSTR_PRIMARY ||
+                         kind == PG_QUERY__CONSTR_TYPE__CONSTR_UNIQUE ||
+                         kind == PG_QUERY__CONSTR_TYPE__CONSTR_EXCLUSION;
         if (kind == PG_QUERY__CONSTR_TYPE__CONSTR_FOREIGN && (!recurse || command->def->constraint->skip_validation))
             return sql_fail(ddl->err, "42809",
                             "a foreign key on partitioned table \"%s\" cannot have ONLY or NOT VALID", table->name);

@@ -233,9 +233,7 @@ bool variable_find_type(struct routine_frame *frame, int number, struct full_typ
         return false;
     if (declaration->collation == NULL) return true;
     uint32_t collation = collation_find(&frame->txn->names, declaration->collation_schema, declaration->collation);
-    if (collation == 0)
-        return sql_fail(frame->err, "42704", "collation \"%s\" for encoding \"UTF8\" does not exist",
-                        declaration->collation);
+    if (collation == 0) return newer_sql_fail_collation(declaration->collation, frame->err);
     if (!type_is_collatable(out->type))
         return sql_fail(frame->err, "42804", "collations are not supported by type %s",
                         type_format(&frame->context, out->type, -1));

@@ -188,8 +188,6 @@ EXPLAIN (ANALYZE, SERIALIZE) SELECT;
 CREATE FUNCTION greet() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN END $$;
 CREATE EVENT TRIGGER greet ON login EXECUTE FUNCTION greet();
 --> error 0A000
-CREATE TABLE rooms (k int, r int4range, EXCLUDE (k WITH =)) PARTITION BY LIST (k);
---> error 0A000
 CREATE COLLATION ruled (provider = icu, locale = 'und', rules = '&b < a');
 --> error 0A000
 CREATE COLLATION own (provider = builtin, locale = 'C');

@@ -81,6 +81,9 @@ DO $$ DECLARE names typed.name%TYPE[] = ARRAY['abc']; BEGIN END $$;
 --> error 22001
 DO $$ DECLARE numbers typed.n%TYPE[] = '{0}'; BEGIN END $$;
 --> error 23514
+CREATE FUNCTION itself() RETURNS regproc LANGUAGE plpgsql AS $$ DECLARE id oid; BEGIN GET DIAGNOSTICS id = PG_ROUTINE_OID; RETURN id; END $$;
+SELECT itself();
+--> itself
 -- Functions.
 SELECT any_value(n), to_bin(5), to_oct(8), erf(0), erfc(0), random(3, 3), random_normal(2, 0), array_sample('{7}'::int[], 1), array_shuffle('{7}'::int[]),
     pg_basetype('positive'), to_regtypemod('varchar(3)'), uuid_extract_version(gen_random_uuid()) FROM (VALUES (NULL), (1)) v (n);
@@ -96,6 +99,10 @@ SELECT system_user, "system_user" FROM audited;
 --> a column|a column
 SELECT pg_get_viewdef('logins');
 --> SELECT pg_catalog.system_user() AS system_user, audited.who FROM audited WHERE (pg_catalog.system_user() IS NULL);
+SELECT 'a' COLLATE pg_c_utf8;
+--> error 0A000
+CREATE TABLE sorted (name text COLLATE unicode);
+--> error 0A000
 SELECT 'infinity'::interval;
 --> error 0A000
 SELECT '-infinity'::interval;

@@ -31,6 +31,5 @@ INSERT INTO stock VALUES (1, 1), (12, 1) ON CONFLICT (id) DO UPDATE SET amount =
 INSERT INTO stock VALUES (13, 1) RETURNING xmax::text;
 CREATE VIEW total AS SELECT sum(amount) FROM stock;
 DELETE FROM total;
-MERGE INTO plenty USING deliveries ON true WHEN MATCHED THEN DELETE;
 -- refused
 UPDATE plenty SET remark = DEFAULT;
