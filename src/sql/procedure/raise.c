@@ -4,7 +4,6 @@
 #include <strings.h>
 
 #include "scalar/value/scalar.h"
-#include "sql/catalog/newer_sql.h"
 #include "sql/procedure/frame_internal.h"
 
 /* Cuts between characters. */
@@ -213,7 +212,6 @@ bool run_diagnostics_step(struct routine_frame *frame, const struct step *step)
         if (strcmp(item->name, "pg_context") == 0) value.value = value_string(describe_stack(frame));
         if (strcmp(item->name, "pg_routine_oid") == 0) {
             const struct relation *routine = frame->compiled->object;
-            if (!newer_sql_require(frame->txn, "PG_ROUTINE_OID", frame->err)) return false;
             value = (struct typed_value){TYPE_OID, value_int(routine != NULL ? routine->oid : 0)};
         }
         if (!target_assign(frame, item->target, value)) return false;

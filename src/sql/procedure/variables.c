@@ -216,7 +216,6 @@ static bool find_declared_type(struct routine_frame *frame, int number, struct f
 /* An array of arrays has the same type. */
 static bool make_array_type(struct routine_frame *frame, struct full_type *type)
 {
-    if (!newer_sql_require(frame->txn, "an array of %TYPE or %ROWTYPE", frame->err)) return false;
     if (type_is_array(type->type) && !modifier_is_domain(type->typmod)) return true;
     struct type_use array = type_use_array((struct type_use){type->type, type->typmod});
     if (array.type == TYPE_NONE || type_is_array(type->type) || type->type == TYPE_RECORD)
