@@ -101,6 +101,7 @@ static bool size_in_bytes(struct call *call, const struct value *args, struct va
     struct bytes number = text_trim(value_view(args[0])), whole = number;
     while (number.n != 0 && ascii_is_letter(number.p[number.n - 1])) number.n--;
     struct bytes name = text_from(whole, number.n);
+    if (bytes_equal_nocase(name, "b")) name.n = 0;
     size_t unit = 0;
     while (name.n != 0 && unit < ARRAY_COUNT(size_units) && !bytes_equal_nocase(name, lower_case[unit])) unit++;
     bool parsed = unit < ARRAY_COUNT(size_units) && numeric_parse(context, text_trim(number), out);

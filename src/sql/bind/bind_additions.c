@@ -39,7 +39,8 @@ bool bind_check_added_function(struct binder *binder, const struct function *fun
                  {"txid_status", FEATURE_TRANSACTION_IDS},
                  {"cairn.all_", FEATURE_PROJECT_OVERSIGHT},
                  {"cairn.drop_slot", FEATURE_PROJECT_OVERSIGHT},
-                 {"system_user", FEATURE_NEWER_SQL}};
+                 {"system_user", FEATURE_NEWER_SQL},
+                 {"pg_logical_emit_message", FEATURE_NEWER_SQL}};
     enum cluster_feature feature = FEATURE_CATALOG_FUNCTIONS;
     for (size_t i = 0; i < ARRAY_COUNT(later); i++)
         if (strncmp(function->name, later[i].beginning, strlen(later[i].beginning)) == 0) feature = later[i].feature;

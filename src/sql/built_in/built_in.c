@@ -40,7 +40,8 @@ extern const struct function added_system_functions[], server_functions[], absen
 extern const struct function session_functions[], privilege_functions[], partition_functions[], policy_functions[],
     default_search_functions[], trigram_functions[], model_functions[], branch_functions[], large_object_functions[],
     extension_script_functions[], key_read_functions[], topic_functions[];
-extern const struct function id_functions[], event_trigger_functions[], system_user_functions[];
+extern const struct function id_functions[], event_trigger_functions[], system_user_functions[],
+    added_session_functions[];
 extern const struct function oversight_functions[], verifier_functions[], cursor_row_functions[],
     token_type_functions[];
 extern const struct function job_functions[]; /* of sql/schedule */
@@ -141,6 +142,7 @@ static const struct function *tables[] = {
     cursor_row_functions,
     token_type_functions,
     system_user_functions,
+    added_session_functions,
 };
 
 static const struct extension extensions[] = {

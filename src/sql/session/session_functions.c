@@ -410,3 +410,12 @@ const struct function session_functions[] = {
     SQL_FUNCTION("pg_advisory_unlock_all", unlock_all, TYPE_VOID, (TYPE_NONE), .flags = VOLATILE),
     {0},
 };
+
+/* The last argument asks for a flush, and a message is durable without that. */
+const struct function added_session_functions[] = {
+    SQL_FUNCTION("pg_logical_emit_message", replication_emit_message, TYPE_PG_LSN,
+                 (TYPE_BOOL, TYPE_TEXT, TYPE_TEXT, TYPE_BOOL), .flags = VOLATILE),
+    SQL_FUNCTION("pg_logical_emit_message", replication_emit_message, TYPE_PG_LSN,
+                 (TYPE_BOOL, TYPE_TEXT, TYPE_BYTEA, TYPE_BOOL), .flags = VOLATILE),
+    {0},
+};

@@ -94,6 +94,8 @@ SELECT t, date_add(t, '1 day', 'Europe/Berlin'), date_subtract(t, '1 day', 'UTC'
 --> 2024-03-31 11:00:00+00|2024-04-01 11:00:00+00|2024-03-30 11:00:00+00
 SELECT sql_error_code FROM pg_input_error_info('0xffffffffff', 'int');
 --> 22003
+SELECT pg_size_bytes('12 B'), pg_logical_emit_message(false, 'a', 'b', true) IS NOT NULL;
+--> 12|t
 -- Cairn differs
 SELECT system_user, "system_user" FROM audited;
 --> a column|a column
