@@ -45,6 +45,7 @@ struct declaration {
     const char *path[3], *type_field; /* of %TYPE and %ROWTYPE */
     size_t path_length;
     int type_variable;
+    bool is_array;                            /* of the type that %TYPE or %ROWTYPE gives */
     const char *collation, *collation_schema; /* of COLLATE; or NULL */
     bool constant, not_null;
     struct sql_text *initial;
@@ -139,7 +140,8 @@ struct program {
     struct sql_text *texts;
     size_t text_count;
     enum variable_conflict conflict;
-    bool names_conflict; /* by #variable_conflict */
+    bool names_conflict;   /* by #variable_conflict */
+    bool has_newer_syntax; /* of PL/pgSQL 16 or 17; the SQL in it is checked when that is parsed */
 };
 
 enum special_variable {
