@@ -6,11 +6,14 @@
 
 #include "scalar/func/json_build.h"
 
+#include "base/status.h"
 #include "scalar/func/func_internal.h"
 #include "scalar/value/datetime.h"
 #include "scalar/value/hstore.h"
 #include "scalar/value/jsonb.h"
 #include "scalar/value/numeric.h"
+
+enum { SKIPS_NULLS = 1, UNIQUE_KEYS = 2, OF_SQL_JSON = 4 }; /* the variant of a function that makes arrays or objects */
 
 static bool put_array_level(struct sql_context *context, struct value array, const struct array_shape *shape, int level,
                             size_t *position, struct buf *out)
@@ -103,16 +106,22 @@ static uint32_t item_type(const struct call *call, struct items items, size_t i)
     return items.all_text ? TYPE_TEXT : call->argument_types[i % call->argument_count];
 }
 
+static bool is_skipped(const struct call *call, struct value value)
+{
+    return value.null && (call->function->variant & SKIPS_NULLS) != 0;
+}
+
 static bool make_array(struct call *call, struct items items, struct value *out)
 {
     struct buf text = {0};
     bool ok = true;
     buf_put_u8(&text, '[');
     for (size_t i = 0; i < items.count && ok; i++) {
+        if (is_skipped(call, items.values[i])) continue;
         uint32_t type = item_type(call, items, i);
         bool own_line = call->function->kind == FUNCTION_AGGREGATE && !items.values[i].null &&
                         (type_is_row(type) || type_is_array(type));
-        if (i > 0) buf_put_text(&text, own_line ? ", \n " : ", ");
+        if (text.n > 1) buf_put_text(&text, own_line ? ", \n " : ", ");
         ok = value_to_json(call->context, type, items.values[i], &text);
     }
     buf_put_u8(&text, ']');
@@ -121,8 +130,10 @@ static bool make_array(struct call *call, struct items items, struct value *out)
 
 static bool put_key(struct call *call, uint32_t type, struct value key, struct buf *out)
 {
+    bool is_newer = call->function->variant != 0 && call->result_type == TYPE_JSON; /* PostgreSQL 16 changed the code */
     if (key.null)
-        return sql_fail(call->context->error, call->argument_types[0] == TYPE_TEXT_ARRAY ? "22004" : "22023",
+        return sql_fail(call->context->error,
+                        is_newer || call->argument_types[0] == TYPE_TEXT_ARRAY ? "22004" : "22023",
                         "an object's key must not be null");
     if (type == TYPE_JSON || type == TYPE_JSONB || type_is_row(type) || type_is_array(type))
         return sql_fail(call->context->error, "22023", "key value must be scalar, not array, composite, or json");
@@ -137,8 +148,9 @@ static bool make_object(struct call *call, struct items items, struct value *out
     struct buf text = {0};
     bool ok = true, spaced = call->function->kind == FUNCTION_AGGREGATE;
     buf_put_text(&text, spaced ? "{ " : "{");
-    for (size_t i = 0; i < items.count && ok; i += 2) {
-        if (i > 0) buf_put_text(&text, ", ");
+    for (size_t i = 0, start = text.n; i < items.count && ok; i += 2) {
+        if (is_skipped(call, items.values[i + 1])) continue;
+        if (text.n > start) buf_put_text(&text, ", ");
         ok = put_key(call, item_type(call, items, i), items.values[i], &text);
         buf_put_text(&text, " : ");
         ok = ok && value_to_json(call->context, item_type(call, items, i + 1), items.values[i + 1], &text);
@@ -172,17 +184,59 @@ static bool object_of_arrays(struct call *call, const struct value *args, struct
     return make_object(call, (struct items){values, count * arrays, true}, out);
 }
 
-enum { SKIPS_NULLS = 1, UNIQUE_KEYS = 2 }; /* the variant of an aggregate */
-
-/* jsonb keeps one member for each key. */
+/* Also the keys of pairs that are skipped must be valid and unique. jsonb keeps one member for each key, so counting them finds duplicates. */
 static bool check_keys(struct call *call, struct items items)
 {
-    struct call as_jsonb = *call;
-    struct value object;
-    as_jsonb.result_type = TYPE_JSONB;
-    if (!make_object(&as_jsonb, items, &object)) return false;
-    return (call->function->variant & UNIQUE_KEYS) == 0 || jsonb_count(value_view(object)) == items.count / 2 ||
-           sql_fail(call->context->error, "22030", "duplicate JSON object key value");
+    struct buf text = {0};
+    struct value keys;
+    bool ok = true;
+    buf_put_u8(&text, '{');
+    for (size_t i = 0; ok && i < items.count; i += 2) {
+        if (i > 0) buf_put_u8(&text, ',');
+        ok = put_key(call, item_type(call, items, i), items.values[i], &text) &&
+             value_check_size(call->context, text.n);
+        buf_put_text(&text, ":null");
+    }
+    buf_put_u8(&text, '}');
+    ok = ok && jsonb_parse(call->context, buf_view(&text), &keys);
+    buf_deinit(&text);
+    return ok && ((call->function->variant & UNIQUE_KEYS) == 0 || jsonb_count(value_view(keys)) == items.count / 2 ||
+                  sql_fail(call->context->error, "22030", "duplicate JSON object key value"));
+}
+
+bool json_check_unique_keys(struct sql_context *context, struct bytes text)
+{
+    enum json_kind kind = json_text_kind(text);
+    if (kind < JSON_KIND_ARRAY) return true;
+    struct jsonb_writer writer = {0};
+    struct jsonb_container object = jsonb_open(&writer, JSON_KIND_OBJECT);
+    struct bytes key, member;
+    struct value keys;
+    size_t count = 0;
+    bool ok = sql_work(context, text.n);
+    for (size_t at = 0; ok && json_text_next(text, &at, &key, &member);) {
+        ok = json_check_unique_keys(context, member) &&
+             (kind == JSON_KIND_ARRAY || json_text_unquote(context, key, &key));
+        if (!ok || kind == JSON_KIND_ARRAY) continue;
+        jsonb_member(&writer, key);
+        jsonb_put_constant(&writer, JSON_KIND_NULL);
+        count++;
+    }
+    jsonb_close(&writer, object);
+    return jsonb_finish(context, ok, &writer, &keys) &&
+           (jsonb_count(value_view(keys)) == count ||
+            sql_fail(context->error, "22030", "duplicate JSON object key value"));
+}
+
+static bool make_checked_object(struct call *call, struct items items, struct value *out)
+{
+    return ((call->function->variant & (SKIPS_NULLS | UNIQUE_KEYS)) == 0 || check_keys(call, items)) &&
+           make_object(call, items, out);
+}
+
+static bool construct_object(struct call *call, const struct value *args, struct value *out)
+{
+    return make_checked_object(call, (struct items){args, call->argument_count, false}, out);
 }
 
 static bool aggregate_finish(struct call *call, const struct value *state, struct value *out)
@@ -192,14 +246,7 @@ static bool aggregate_finish(struct call *call, const struct value *state, struc
     if (rows == NULL) return false;
     if (count == 0) return give(out, value_null());
     struct items items = {rows, count * call->argument_count, false};
-    size_t width = call->argument_count;
-    if (call->function->variant != 0 && width == 2 && !check_keys(call, items)) return false;
-    if ((call->function->variant & SKIPS_NULLS) != 0) {
-        items.count = 0;
-        for (const struct value *row = rows; row < rows + count * width; row += width)
-            for (size_t i = 0; i < width && !row[width - 1].null; i++) rows[items.count++] = row[i];
-    }
-    return width == 1 ? make_array(call, items, out) : make_object(call, items, out);
+    return call->argument_count == 1 ? make_array(call, items, out) : make_checked_object(call, items, out);
 }
 
 static const struct aggregate gather = {COLLECTED_STATE_COUNT, collect_step, collect_combine, aggregate_finish};
@@ -466,3 +513,31 @@ const struct function added_json_build_functions[] = {
                  .flags = FUNCTION_VARIADIC | FUNCTION_TAKES_NULL),
     {0},
 };
+
+#define CONSTRUCTOR(KIND, name, implementation, types, more_flags, how)                                         \
+    KIND(name, implementation, TYPE_JSON, types, .flags = FUNCTION_HIDDEN | FUNCTION_TAKES_NULL | (more_flags), \
+         .variant = OF_SQL_JSON | (how))
+#define ARRAY_CONSTRUCTORS(KIND, name, implementation, types, more_flags) \
+    CONSTRUCTOR(KIND, name, implementation, types, more_flags, 0),        \
+        CONSTRUCTOR(KIND, name, implementation, types, more_flags, SKIPS_NULLS)
+#define OBJECT_CONSTRUCTORS(KIND, name, implementation, types, more_flags)       \
+    ARRAY_CONSTRUCTORS(KIND, name, implementation, types, more_flags),           \
+        CONSTRUCTOR(KIND, name, implementation, types, more_flags, UNIQUE_KEYS), \
+        CONSTRUCTOR(KIND, name, implementation, types, more_flags, UNIQUE_KEYS | SKIPS_NULLS)
+
+const struct function json_constructor_functions[] = {
+    SQL_FUNCTION("json_scalar", to_json, TYPE_JSON, (TYPE_ANY), .flags = FUNCTION_HIDDEN),
+    ARRAY_CONSTRUCTORS(SQL_FUNCTION, "json_array", build_array, (TYPE_ANY), FUNCTION_VARIADIC),
+    OBJECT_CONSTRUCTORS(SQL_FUNCTION, "json_object", construct_object, (TYPE_ANY), FUNCTION_VARIADIC),
+    ARRAY_CONSTRUCTORS(SQL_AGGREGATE, "json_arrayagg", gather, (TYPE_ANY), FUNCTION_STABLE),
+    OBJECT_CONSTRUCTORS(SQL_AGGREGATE, "json_objectagg", gather, (TYPE_ANY, TYPE_ANY), FUNCTION_STABLE),
+    {0},
+};
+
+const struct function *json_constructor(enum json_constructor kind, bool skips_nulls, bool unique_keys)
+{
+    static const size_t first[] = {0, 1, 3, 7, 9, 13};
+    size_t position = first[kind] + (skips_nulls ? SKIPS_NULLS : 0) + (unique_keys ? UNIQUE_KEYS : 0);
+    ASSERT(position < first[kind + 1]);
+    return &json_constructor_functions[position];
+}

@@ -53,6 +53,18 @@ enum path_kind {
     PATH_DOUBLE,
     PATH_KEYVALUE,
     PATH_DATETIME,
+    /* the methods of PostgreSQL 17. `left` and `right` are the literals of a precision and a scale, or NULL */
+    PATH_BIGINT,
+    PATH_BOOLEAN,
+    PATH_DECIMAL,
+    PATH_INTEGER,
+    PATH_NUMBER,
+    PATH_STRING,
+    PATH_DATE,
+    PATH_TIME,
+    PATH_TIME_TZ,
+    PATH_TIMESTAMP,
+    PATH_TIMESTAMP_TZ,
     PATH_SUBSCRIPT, /* `left`, or `left` to `right`. PATH_ELEMENTS has a list of them, joined by `next` */
 };
 
@@ -70,13 +82,47 @@ struct path_node {
 struct json_path {
     struct path_node *root;
     bool strict;
+    bool has_newer_methods; /* those from PATH_BIGINT on */
 };
 
 bool json_path_parse(struct sql_context *context, struct bytes text, struct json_path *out);
 static inline bool path_is_predicate(const struct path_node *node) { return node->kind <= PATH_EXISTS; }
+const char *path_method_name(enum path_kind kind);
 struct regex *path_regex(struct sql_context *context, struct path_node *node); /* NULL on error */
 struct bytes json_of_number(struct arena *arena, struct value number);
 struct bytes json_of_string(struct arena *arena, struct bytes text);
 struct bytes json_of_constant(enum json_kind kind); /* null, false or true */
+
+/* ---- json_path_run.c ---- */
+
+struct path_items {
+    struct bytes *items; /* jsonb, or moments (json_path_moment.h) */
+    size_t count;
+    bool first_only; /* set by the caller: one item is enough */
+};
+
+enum path_outcome { PATH_SUCCEEDED, PATH_BAD_DATA, PATH_FAILED }; /* the last two fill the error */
+
+/* Runs a path as JSON_VALUE and its kin do, with the session's time zone. `variables` is an object, or empty. */
+enum path_outcome json_path_apply(struct call *call, struct bytes target, struct bytes path, struct bytes variables,
+                                  struct path_items *out);
+bool path_items_to_array(struct sql_context *context, const struct bytes *items, size_t count, struct value *out);
+
+/* ---- json_path_convert.c ---- */
+
+/* Applies a method from PATH_BIGINT on. */
+bool path_convert(struct sql_context *context, const struct path_node *method, struct bytes item, bool uses_zone,
+                  struct bytes *out);
+
+/* ---- json_path_stability.c ---- */
+
+struct path_variable {
+    const char *name;
+    uint32_t type;
+};
+
+/* Whether the result may depend on the session's time zone. *out_gives_moment: an item may be a date or a time. */
+bool json_path_needs_zone(const struct json_path *path, const struct path_variable *variables, size_t count,
+                          bool *out_gives_moment);
 
 #endif

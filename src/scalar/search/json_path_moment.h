@@ -14,8 +14,16 @@ static inline bool item_is_moment(struct bytes item)
     return jsonb_kind(item) == JSON_KIND_STRING && item.n > 1 && item.p[1] == MOMENT_MARK;
 }
 
-/* Without a template (a NULL pointer) it takes the forms of ISO 8601. */
-bool moment_read(struct sql_context *context, struct bytes text, struct bytes template, struct bytes *out);
+/* Without a template (a NULL pointer) it takes the forms of ISO 8601. With `takes_zone_names`, such a form may end in Z or in
+ * an abbreviation such as EST, as it may since PostgreSQL 17. */
+bool moment_read(struct sql_context *context, struct bytes text, struct bytes template, bool takes_zone_names,
+                 struct bytes *out);
+struct bytes moment_make(struct arena *arena, uint32_t type, struct value value); /* a timestamptz is shown in UTC */
+/* Casts to another type of moment, and rounds unless the precision is -1. Errors are 22031 if the moment lacks the date or the
+ * time that the type needs, and 0A000 if the cast needs the session's zone but `uses_zone` is false. */
+bool moment_cast(struct sql_context *context, struct bytes item, uint32_t type, int32_t precision, bool uses_zone,
+                 struct bytes *out);
+struct value moment_value(struct bytes item);
 uint32_t moment_type(struct bytes item);
 struct bytes moment_to_string(struct sql_context *context, struct bytes item);
 /* *out is NULL if one has a date and the other has none. Comparing a moment with a zone and one without is error 0A000

@@ -8,7 +8,7 @@
 #include "scalar/value/numeric.h"
 #include "scalar/value/type_io.h"
 
-enum { NESTING_MAX = 50, HEIGHT_MAX = 200, WIRE_VERSION = 1 };
+enum { NESTING_MAX = 50, HEIGHT_MAX = 200, PREFIXED_DIGITS_MAX = 1000, WIRE_VERSION = 1 };
 enum { LEVEL_OR, LEVEL_AND, LEVEL_COMPARISON, LEVEL_SUM, LEVEL_PRODUCT, LEVEL_SIGN, LEVEL_PRIMARY };
 static const char flag_letters[] = "ismxq";
 
@@ -33,7 +33,11 @@ static const struct {
     [PATH_PLUS] = {"+", LEVEL_SIGN},
     [PATH_MINUS] = {"-", LEVEL_SIGN},
 };
-static const char *const methods[] = {"type", "size", "abs", "floor", "ceiling", "double", "keyvalue", "datetime"};
+static const char *const methods[] = {"type",     "size",   "abs",     "floor",     "ceiling",     "double", "keyvalue",
+                                      "datetime", "bigint", "boolean", "decimal",   "integer",     "number", "string",
+                                      "date",     "time",   "time_tz", "timestamp", "timestamp_tz"};
+
+const char *path_method_name(enum path_kind kind) { return methods[kind - PATH_TYPE]; }
 
 static int level_of(enum path_kind kind)
 {
@@ -84,6 +88,7 @@ struct parser {
     struct sql_context *context;
     const char *start, *at;
     unsigned nesting, filters, subscripts;
+    bool has_newer_methods;
 };
 
 static void *fail_syntax(struct parser *p)
@@ -198,19 +203,66 @@ static struct path_node *make_literal(struct parser *p, struct bytes json)
     return node;
 }
 
+static bool is_digit_in(int base, char c) { return hex_digit_value(c) >= 0 && hex_digit_value(c) < base; }
+
+/* An underscore may stand between two digits. It is left out. */
+static void take_digits(struct parser *p, int base, struct buf *out)
+{
+    while (is_digit_in(base, *p->at)) {
+        buf_put_u8(out, (uint8_t)*p->at++);
+        p->at += *p->at == '_' && is_digit_in(base, p->at[1]);
+    }
+}
+
+static void take_decimal(struct parser *p, bool whole_only, struct buf *out)
+{
+    if (*p->at == '0') buf_put_u8(out, (uint8_t)*p->at++);
+    else take_digits(p, 10, out);
+    if (whole_only) return;
+    if (*p->at == '.') {
+        buf_put_u8(out, (uint8_t)*p->at++);
+        take_digits(p, 10, out);
+    }
+    if (ascii_lower((uint8_t)*p->at) != 'e') return;
+    size_t length = 1 + (p->at[1] == '+' || p->at[1] == '-');
+    if (!ascii_is_digit(p->at[length])) return;
+    buf_put(out, p->at, length);
+    p->at += length;
+    take_digits(p, 10, out);
+}
+
+static bool number_of_digits(struct sql_context *context, struct bytes digits, int base, struct value *out)
+{
+    if (base == 10) return numeric_parse(context, digits, out);
+    if (digits.n > PREFIXED_DIGITS_MAX)
+        return sql_fail(context->error, "22003", "a number in base %d can have at most %d digits in a JSON path", base,
+                        PREFIXED_DIGITS_MAX);
+    *out = value_int(0);
+    for (size_t i = 0; i < digits.n; i++)
+        if (!numeric_multiply(context, *out, value_int(base), out) ||
+            !numeric_add(context, *out, value_int(hex_digit_value((char)digits.p[i])), out))
+            return false;
+    return sql_work(context, digits.n * digits.n);
+}
+
+static bool take_number(struct parser *p, bool whole_only, struct value *out)
+{
+    int letter = peek(p) == '0' ? ascii_lower((uint8_t)p->at[1]) : 0;
+    int base = letter == 'x' ? 16 : letter == 'o' ? 8 : letter == 'b' ? 2 : 10;
+    struct buf digits = {0};
+    p->at += base != 10 ? 2 : 0;
+    if (base != 10) take_digits(p, base, &digits);
+    else take_decimal(p, whole_only, &digits);
+    bool ok = digits.n != 0 && !is_name_byte(*p->at) ? number_of_digits(p->context, buf_view(&digits), base, out)
+                                                     : fail_syntax(p) != NULL;
+    buf_deinit(&digits);
+    return ok;
+}
+
 static struct path_node *parse_number(struct parser *p)
 {
-    static const char digits[] = "0123456789";
-    const char *start = p->at;
-    struct value number;
-    p->at += *p->at == '0' ? 1 : strspn(p->at, digits);
-    if (*p->at == '.') p->at += 1 + strspn(p->at + 1, digits);
-    size_t sign = ascii_lower((uint8_t)*p->at) == 'e' && (p->at[1] == '+' || p->at[1] == '-');
-    if (ascii_lower((uint8_t)*p->at) == 'e' && ascii_is_digit(p->at[1 + sign]))
-        p->at += 1 + sign + strspn(p->at + 1 + sign, digits);
-    if (is_name_byte(*p->at)) return fail_syntax(p);
-    if (!numeric_parse(p->context, bytes_of(start, (size_t)(p->at - start)), &number)) return NULL;
-    return make_literal(p, json_of_number(p->context->arena, number));
+    struct value number = {0};
+    return take_number(p, false, &number) ? make_literal(p, json_of_number(p->context->arena, number)) : NULL;
 }
 
 /* ---- the grammar ---- */
@@ -265,8 +317,11 @@ static bool take_depth(struct parser *p, uint32_t *out)
 {
     *out = UINT32_MAX;
     if (!ascii_is_digit(peek(p))) return takes(p, "last");
-    for (*out = 0; ascii_is_digit(*p->at) && *out < INT32_MAX / 10; p->at++)
-        *out = *out * 10 + (uint32_t)(*p->at - '0');
+    while (p->at[0] == '0' && ascii_is_digit(p->at[1])) p->at++;
+    struct value number = {0};
+    int64_t depth;
+    if (!take_number(p, true, &number) || !numeric_as_int64(number, &depth) || depth > INT32_MAX) return false;
+    *out = (uint32_t)depth;
     return true;
 }
 
@@ -283,6 +338,30 @@ static struct path_node *parse_descendants(struct parser *p)
     return node;
 }
 
+/* A precision or a scale. */
+static struct path_node *parse_method_argument(struct parser *p, bool has_sign)
+{
+    bool minus = has_sign && takes(p, "-");
+    struct value number = {0};
+    if (has_sign && !minus) takes(p, "+");
+    if (!take_number(p, true, &number)) return NULL;
+    return make_literal(p,
+                        json_of_number(p->context->arena, minus ? numeric_negate(p->context->arena, number) : number));
+}
+
+/* After the opening parenthesis. */
+static struct path_node *parse_method(struct parser *p, struct path_node *node)
+{
+    bool is_decimal = node->kind == PATH_DECIMAL;
+    p->has_newer_methods |= node->kind >= PATH_BIGINT;
+    if (node->kind == PATH_DATETIME && peek(p) == '"' && !take_text(p, true, &node->text)) return NULL;
+    if ((is_decimal || node->kind >= PATH_TIME) && peek(p) != ')') {
+        if ((node->left = parse_method_argument(p, is_decimal)) == NULL) return NULL;
+        if (is_decimal && takes(p, ",") && (node->right = parse_method_argument(p, true)) == NULL) return NULL;
+    }
+    return takes(p, ")") ? node : fail_syntax(p);
+}
+
 static struct path_node *parse_after_dot(struct parser *p)
 {
     if (takes(p, "**")) return parse_descendants(p);
@@ -293,8 +372,7 @@ static struct path_node *parse_after_dot(struct parser *p)
     for (size_t i = 0; !quoted && i < ARRAY_COUNT(methods); i++) {
         if (!bytes_equal_nocase(node->text, methods[i]) || !takes(p, "(")) continue;
         *node = (struct path_node){PATH_TYPE + i};
-        if (node->kind == PATH_DATETIME && peek(p) == '"' && !take_text(p, true, &node->text)) return NULL;
-        return takes(p, ")") ? node : fail_syntax(p);
+        return parse_method(p, node);
     }
     return node;
 }
@@ -416,6 +494,7 @@ bool json_path_parse(struct sql_context *context, struct bytes text, struct json
     out->strict = takes(&p, "strict");
     if (!out->strict) takes(&p, "lax");
     out->root = parse_level(&p, LEVEL_OR);
+    out->has_newer_methods = p.has_newer_methods;
     return out->root != NULL && (peek(&p) == '\0' || fail_syntax(&p) != NULL);
 }
 
@@ -496,7 +575,9 @@ static void print_node(struct printer *p, const struct path_node *node)
         buf_put_text(out, "}");
         break;
     default:
-        buf_printf(out, ".%s(", methods[node->kind - PATH_TYPE]);
+        buf_printf(out, ".%s(", path_method_name(node->kind));
+        if (node->left != NULL) print_between(p, "", node->left, "");
+        if (node->right != NULL) print_between(p, ",", node->right, "");
         if (node->text.p != NULL) print_quoted(p, "", node->text);
         buf_put_text(out, ")");
     }

@@ -28,7 +28,7 @@ struct run {
     bool lenient; /* what has the wrong structure gives no result, and no error */
     int64_t last; /* the last subscript of the innermost array */
     unsigned depth;
-    bool uses_zone; /* the function's name ends in _tz */
+    bool uses_zone; /* the function's name ends in _tz, or it is one of SQL/JSON */
     bool broken;    /* by an error that nothing hides */
 };
 
@@ -349,10 +349,14 @@ static enum outcome apply_step(struct run *run, struct path_node *node, struct b
     case PATH_DATETIME:
         if (!is_string(item))
             return fail(run, "22031", "jsonpath item method .datetime() can only be applied to a string");
-        if (!moment_read(run->context, jsonb_string(item), node->text, &other)) return failed(run);
+        /* Indexes may hold what the immutable functions gave when they took no names of zones. */
+        if (!moment_read(run->context, jsonb_string(item), node->text, run->uses_zone, &other)) return failed(run);
         return pass_on(run, node->next, other, out);
     default: break;
     }
+    if (node->kind >= PATH_BIGINT)
+        return path_convert(run->context, node, item, run->uses_zone, &other) ? pass_on(run, node->next, other, out)
+                                                                              : failed(run);
     if (!path_is_predicate(node)) return (node->kind < PATH_LITERAL ? calculate : convert)(run, node, item, out);
     enum truth truth = test(run, node, item);
     other = json_of_constant(truth == IS_TRUE ? JSON_KIND_TRUE : truth == IS_FALSE ? JSON_KIND_FALSE : JSON_KIND_NULL);
@@ -396,6 +400,20 @@ static const struct json_path *path_of(struct call *call, struct bytes text)
     if (!json_path_parse(&context, text, &kept->path)) return NULL;
     if (keep) call->cache = kept;
     return &kept->path;
+}
+
+enum path_outcome json_path_apply(struct call *call, struct bytes target, struct bytes path, struct bytes variables,
+                                  struct path_items *out)
+{
+    const struct json_path *parsed = path_of(call, path);
+    if (parsed == NULL) return PATH_FAILED;
+    struct run run = {call->context,    target, variables, .lax = !parsed->strict, .lenient = !parsed->strict,
+                      .uses_zone = true};
+    struct results found = {.first_only = out->first_only && run.lax};
+    if (pass_on(&run, parsed->root, target, &found) == FAILED) return run.broken ? PATH_FAILED : PATH_BAD_DATA;
+    out->items = found.items;
+    out->count = found.count;
+    return PATH_SUCCEEDED;
 }
 
 static bool is_silent(const struct call *call, const struct value *args)
@@ -446,22 +464,27 @@ static bool path_query_first(struct call *call, const struct value *args, struct
            give(out, found.count != 0 ? value_copy(call->context->arena, value_bytes(found.items[0])) : value_null());
 }
 
+bool path_items_to_array(struct sql_context *context, const struct bytes *items, size_t count, struct value *out)
+{
+    struct jsonb_writer writer = {0};
+    size_t size = 0;
+    for (size_t i = 0; i < count; i++) size += items[i].n;
+    bool ok = value_check_size(context, size);
+    struct jsonb_container array = jsonb_open(&writer, JSON_KIND_ARRAY);
+    for (size_t i = 0; ok && i < count; i++) {
+        jsonb_member(&writer, BYTES_LIT(""));
+        jsonb_put_node(&writer, item_is_moment(items[i]) ? moment_to_string(context, items[i]) : items[i]);
+        ok = value_check_size(context, writer.bytes.n) && sql_work(context, 1 + items[i].n / 8);
+    }
+    jsonb_close(&writer, array);
+    return jsonb_finish(context, ok, &writer, out);
+}
+
 static bool path_query_array(struct call *call, const struct value *args, struct value *out)
 {
     struct results found = {0};
-    struct jsonb_writer writer = {0};
-    bool hidden, ok = query(call, args, &found, &hidden);
-    size_t size = 0;
-    for (size_t i = 0; i < found.count; i++) size += found.items[i].n;
-    ok = ok && value_check_size(call->context, size);
-    struct jsonb_container array = jsonb_open(&writer, JSON_KIND_ARRAY);
-    for (size_t i = 0; ok && i < found.count; i++) {
-        jsonb_member(&writer, BYTES_LIT(""));
-        jsonb_put_node(&writer, found.items[i]);
-        ok = value_check_size(call->context, writer.bytes.n) && sql_work(call->context, 1 + found.items[i].n / 8);
-    }
-    jsonb_close(&writer, array);
-    return jsonb_finish(call->context, ok, &writer, out);
+    bool hidden;
+    return query(call, args, &found, &hidden) && path_items_to_array(call->context, found.items, found.count, out);
 }
 
 static bool path_query(struct call *call, const struct value *args, struct set_state *state, struct value *row)

@@ -8,6 +8,7 @@
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/bind_extension.h"
 #include "sql/bind/bind_hypothetical.h"
+#include "sql/bind/bind_json.h"
 #include "sql/bind/bind_rows.h"
 #include "sql/bind/bind_user_operator.h"
 #include "sql/bind/lsn_as_text.h"
@@ -376,6 +377,21 @@ static struct expr *bind_window_call(struct binder *binder, const PgQuery__FuncC
     return bind_pending(binder, &scope->windows, pending);
 }
 
+static bool bind_filter(struct binder *binder, const PgQuery__FuncCall *syntax, struct plan_call *call)
+{
+    if (syntax->agg_filter == NULL) return true;
+    call->filter = bind_require(binder, bind_expr(binder, syntax->agg_filter), TYPE_BOOL, "FILTER");
+    return call->filter != NULL;
+}
+
+struct expr *bind_aggregate_call(struct binder *binder, const PgQuery__FuncCall *syntax, const size_t *references,
+                                 struct pending_call *pending)
+{
+    if (!bind_filter(binder, syntax, &pending->call)) return NULL;
+    if (syntax->over != NULL) return bind_window_call(binder, syntax, pending);
+    return bind_aggregate_order(binder, syntax, &pending->call) ? bind_aggregate(binder, references, pending) : NULL;
+}
+
 static struct expr *bind_set_call(struct binder *binder, struct pending_call *pending)
 {
     struct scope *scope = binder->scope;
@@ -519,6 +535,7 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
 {
     const size_t *references = count_references(binder);
     if (is_hypothetical(syntax)) return bind_hypothetical(binder, syntax, references);
+    if (bind_is_json_call(binder, syntax)) return bind_json_call(binder, syntax, references);
     struct pending_call *pending = ARENA_NEW(binder->arena, struct pending_call);
     struct plan_call *call = &pending->call;
     pending->location = syntax->location;
@@ -534,10 +551,7 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
         !bind_check_added_function(binder, call->resolved.function, syntax->location) ||
         !bind_collate_addition(binder, call, syntax->location))
         return NULL;
-    if (syntax->agg_filter != NULL) {
-        call->filter = bind_require(binder, bind_expr(binder, syntax->agg_filter), TYPE_BOOL, "FILTER");
-        if (call->filter == NULL) return NULL;
-    }
+    if (!bind_filter(binder, syntax, call)) return NULL;
     bool is_routine = (call->resolved.function->flags & FUNCTION_ROUTINE) != 0;
     const char *name = is_routine ? "" : call->resolved.function->name;
     if (call->resolved.function->kind == FUNCTION_AGGREGATE && (strcmp(name, "min") == 0 || strcmp(name, "max") == 0)) {

@@ -5,6 +5,7 @@
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/bind_declared.h"
 #include "sql/bind/bind_heirs.h"
+#include "sql/bind/bind_json.h"
 #include "sql/bind/bind_policy.h"
 #include "sql/bind/bind_xmin.h"
 #include "sql/bind/binder_internal.h"
@@ -429,6 +430,10 @@ static struct plan *bind_function_item(struct binder *binder, const PgQuery__Ran
     struct scope *scope = binder->scope;
     struct from_item *item = *out = ARENA_NEW(binder->arena, struct from_item);
     ASSERT(scope->sets.count == 0);
+    if (json_table_of(syntax) != NULL) {
+        struct plan *plan = bind_json_table(binder, json_table_of(syntax), item);
+        return plan != NULL && add_item(binder, item, syntax->alias) ? plan : NULL;
+    }
     if (bind_reads_files(syntax) || bind_is_stream(syntax)) {
         struct plan *plan = (bind_is_stream(syntax) ? bind_stream : bind_files)(binder, syntax, item);
         return plan != NULL && add_item(binder, item, syntax->alias) ? plan : NULL;

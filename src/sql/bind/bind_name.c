@@ -6,6 +6,7 @@
 #include "sql/bind/bind_rows.h"
 #include "sql/bind/bind_xmin.h"
 #include "sql/bind/binder_internal.h"
+#include "sql/bind/json_syntax.h"
 #include "sql/bind/similar_columns.h"
 #include "sql/bind/variables.h"
 #include "sql/catalog/partitions.h"
@@ -456,7 +457,10 @@ static const char *own_name(const PgQuery__Node *node, const PgQuery__Node **inn
     *inner = NULL;
     switch (node->node_case) {
     case PG_QUERY__NODE__NODE_COLUMN_REF: return last_name(node->column_ref->fields, node->column_ref->n_fields);
-    case PG_QUERY__NODE__NODE_FUNC_CALL: return last_name(node->func_call->funcname, node->func_call->n_funcname);
+    case PG_QUERY__NODE__NODE_FUNC_CALL:
+        if (json_form_of(node->func_call) != FORM_NONE)
+            return json_is_predicate(node) ? NULL : json_form_names[json_form_of(node->func_call)];
+        return last_name(node->func_call->funcname, node->func_call->n_funcname);
     case PG_QUERY__NODE__NODE_A_EXPR:
         return node->a_expr->kind == PG_QUERY__A__EXPR__KIND__AEXPR_NULLIF ? "nullif" : NULL;
     case PG_QUERY__NODE__NODE_GROUPING_FUNC: return "grouping";

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "scalar/value/added_types.h"
 #include "sql/bind/bind_collation.h"
+#include "sql/bind/bind_json.h"
 #include "sql/bind/bind_user_operator.h"
 #include "sql/bind/immutable.h"
 #include "sql/bind/owned_calls.h"
@@ -228,6 +229,20 @@ static bool bind_written_arguments(struct binder *binder, const PgQuery__FuncCal
         out_types[i] = argument->type;
     }
     return true;
+}
+
+bool bind_may_call_routine(struct binder *binder, const PgQuery__FuncCall *syntax)
+{
+    struct sql_txn *txn = binder->builder->txn;
+    ASSERT(syntax->n_funcname == 1);
+    if (txn == NULL || txn->names.view == NULL || binder->view_depth > 0 || binder->is_stored) return false;
+    size_t count;
+    const struct relation *const *objects = schema_find_routines(&txn->names, binder->arena, NULL,
+                                                                 node_string(syntax->funcname[0]), &count);
+    struct match match;
+    for (size_t i = 0; i < count; i++)
+        if (match_arguments(binder, syntax, objects[i], &match)) return true;
+    return false;
 }
 
 bool bind_routine_call(struct binder *binder, const PgQuery__FuncCall *syntax, bool is_call, struct plan_call *out)

@@ -3,15 +3,13 @@
 #include "sql/bind/lower.h"
 
 #include "base/mem.h"
+#include "sql/bind/json_syntax.h"
 #include "sql/bind/lower_commands.h"
 #include "sql/bind/lower_expressions.h"
 #include "sql/bind/lower_merge.h"
 
 static bool (*const passes[])(struct edited_text *edited, struct sql_error *err) = {
-    lower_expressions,
-    lower_merge,
-    lower_commands,
-    NULL,
+    lower_expressions, lower_json, lower_merge, lower_commands, NULL,
 };
 
 PgQuery__Node *sql_marked(const PgQuery__Node *node, const char *reserved_name)

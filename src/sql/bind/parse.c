@@ -7,6 +7,7 @@
 
 #include "env/fiber.h"
 #include "sql/bind/grammar.h"
+#include "sql/bind/json_syntax.h"
 #include "sql/bind/locality.h"
 #include "sql/bind/lower_expressions.h"
 #include "sql/bind/nesting.h"
@@ -128,6 +129,7 @@ static bool finish_tree(const struct edited_text *edited, ProtobufCMessage **mes
         const PgQuery__Node *node = (const PgQuery__Node *)messages[i];
         const char *newer = grammar_newer_syntax(node, edited->original);
         if (newer != NULL) return sql_fail(err, "42601", "syntax error in %s", newer);
+        json_syntax_finish((PgQuery__Node *)messages[i]);
         if (node->node_case != PG_QUERY__NODE__NODE_RANGE_SUBSELECT) continue;
         PgQuery__RangeSubselect *subquery = node->range_subselect;
         if (subquery->alias != NULL && strcmp(subquery->alias->aliasname, STAND_IN_ALIAS) == 0) subquery->alias = NULL;

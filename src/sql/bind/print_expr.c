@@ -6,6 +6,7 @@
  * again, never changes the meaning; which of the two is done only follows PostgreSQL's text. */
 #include "scalar/func/registry.h"
 #include "sql/bind/bind_extension.h"
+#include "sql/bind/bind_json.h"
 #include "sql/bind/bind_user_operator.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/routine.h"
@@ -126,6 +127,7 @@ static bool needs_parentheses(const PgQuery__Node *node, enum place place)
     case PG_QUERY__NODE__NODE_SUB_LINK:
     case PG_QUERY__NODE__NODE_NULL_TEST:
     case PG_QUERY__NODE__NODE_BOOLEAN_TEST: return !in_connective;
+    case PG_QUERY__NODE__NODE_FUNC_CALL: return json_is_predicate(node) && !in_connective;
     case PG_QUERY__NODE__NODE_COLLATE_CLAUSE: return true;
     case PG_QUERY__NODE__NODE_A_EXPR: break;
     default: return false;
@@ -538,7 +540,7 @@ static void print_connective(struct printer *printer, const PgQuery__BoolExpr *s
     if (place != IN_NOT) end_connective(printer, place == IN_AND);
 }
 
-static void print_test(struct printer *printer, const PgQuery__Node *arg, const char *test)
+void print_test(struct printer *printer, const PgQuery__Node *arg, const char *test)
 {
     print_open(printer);
     print_operand(printer, arg, USE_COMMON, IN_OTHER);
@@ -641,6 +643,11 @@ static void print_order(struct printer *printer, PgQuery__Node *const *order, si
         print_use(printer, order[i]->sort_by->node, use);
         print_direction(printer, order[i]->sort_by);
     }
+}
+
+void print_sort_keys(struct printer *printer, PgQuery__Node *const *order, size_t count)
+{
+    print_order(printer, order, count, USE_COMMON);
 }
 
 static void print_frame_edge(struct printer *printer, int options, const PgQuery__Node *offset, bool is_end)
@@ -754,9 +761,8 @@ static size_t print_call_schema(struct printer *printer, const PgQuery__FuncCall
     return in_schema != 0 && on_path == in_schema && visible[0] == own[0];
 }
 
-static void print_call(struct printer *printer, const PgQuery__FuncCall *call)
+static void print_plain_call(struct printer *printer, const PgQuery__FuncCall *call)
 {
-    if (print_call_form(printer, node_string(call->funcname[call->n_funcname - 1]), call)) return;
     size_t skipped = print_call_schema(printer, call);
     if (!print_extension_call(printer, call))
         print_names(printer, call->funcname + skipped, call->n_funcname - skipped, ".");
@@ -768,8 +774,14 @@ static void print_call(struct printer *printer, const PgQuery__FuncCall *call)
         print_use(printer, call->args[i], call->agg_distinct && call->n_agg_order != 0 ? USE_BARE : USE_COMMON);
     }
     if (call->n_agg_order != 0) print_text(printer, call->agg_within_group ? ") WITHIN GROUP (" : " ");
-    print_order(printer, call->agg_order, call->n_agg_order, USE_COMMON);
+    print_sort_keys(printer, call->agg_order, call->n_agg_order);
     print_text(printer, ")");
+}
+
+static void print_call(struct printer *printer, const PgQuery__FuncCall *call)
+{
+    if (print_call_form(printer, node_string(call->funcname[call->n_funcname - 1]), call)) return;
+    if (!print_json_call(printer, call)) print_plain_call(printer, call);
     if (call->agg_filter != NULL) {
         print_text(printer, " FILTER (WHERE ");
         print_bare_expr(printer, call->agg_filter);

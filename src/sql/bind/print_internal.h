@@ -73,6 +73,8 @@ void print_indirection(struct printer *printer, PgQuery__Node *const *steps, siz
 /* If what was printed from `start` on is an unquoted constant of resolved text, adds a cast to its own type. */
 void print_label(struct printer *printer, size_t start);
 void print_direction(struct printer *printer, const PgQuery__SortBy *by);
+void print_sort_keys(struct printer *printer, PgQuery__Node *const *order, size_t count); /* an aggregate's ORDER BY */
+void print_test(struct printer *printer, const PgQuery__Node *arg, const char *test);     /* such as " IS NULL" */
 void print_window(struct printer *printer, const PgQuery__WindowDef *window);
 
 /* ---- print_query.c ---- */

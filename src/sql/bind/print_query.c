@@ -4,6 +4,7 @@
  * With the binder's notes, no name in the text can come to mean something else: each relation has its schema, each
  * FROM item has a name that no enclosing query uses, each column has that name before it, `*` and NATURAL are spelled
  * out, and ORDER BY and GROUP BY do not use the names of results. */
+#include "sql/bind/json_syntax.h"
 #include "sql/bind/print_internal.h"
 #include "sql/catalog/announced_version.h"
 
@@ -201,7 +202,8 @@ static void print_function_item(struct printer *printer, const PgQuery__Node *no
     const struct notes *notes = printer->notes;
     /* The arguments of these are options, and the columns of files are known only from the files. */
     bool is_source = bind_reads_files(syntax) || bind_is_stream(syntax);
-    if (note != NULL && !is_source)
+    bool is_table = json_table_of(syntax) != NULL; /* it names its columns itself */
+    if (note != NULL && !is_source && !is_table)
         note->item->listed_count = syntax->n_coldeflist != 0 ? 0 : note->item->columns.count;
     if (syntax->lateral) print_text(printer, "LATERAL ");
     if (syntax->is_rowsfrom) print_text(printer, "ROWS FROM(");
@@ -221,7 +223,7 @@ static void print_function_item(struct printer *printer, const PgQuery__Node *no
     if (syntax->is_rowsfrom) print_text(printer, ")");
     if (syntax->ordinality) print_text(printer, " WITH ORDINALITY");
     if (syntax->n_coldeflist != 0) print_text(printer, " AS");
-    print_alias(printer, node, syntax->alias, NULL);
+    print_alias(printer, node, syntax->alias, is_table ? json_form_names[FORM_TABLE] : NULL);
     print_column_definitions(printer, syntax->coldeflist, syntax->n_coldeflist);
 }
 

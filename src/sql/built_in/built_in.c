@@ -15,6 +15,7 @@
 #include "scalar/func/variadic.h"
 #include "scalar/func/vector_functions.h"
 #include "scalar/geometry/shape_functions.h"
+#include "scalar/search/sql_json.h"
 #include "scalar/search/words.h"
 #include "scalar/value/type_io.h"
 #include "sql/bind/current_of.h"
@@ -32,7 +33,7 @@ extern const struct function comparison_functions[], arithmetic_functions[], agg
     range_functions[], bit_functions[], json_path_functions[], network_functions[], operator_name_functions[],
     part_functions[], unicode_text_functions[], citext_functions[], hstore_functions[], vector_functions[],
     ltree_functions[], pgcrypto_functions[], unaccent_functions[], uuid_ossp_functions[];
-extern const struct function log_functions[];
+extern const struct function log_functions[], json_constructor_functions[];
 extern const struct function user_range_functions[], cube_functions[], earth_functions[], fuzzy_match_functions[];
 extern const char earth_script[];
 extern const struct type_io tsvector_io, tsquery_io, regconfig_io, regdictionary_io, jsonpath_io;
@@ -146,6 +147,8 @@ static const struct function *tables[] = {
     token_type_functions,
     system_user_functions,
     added_session_functions,
+    json_constructor_functions,
+    sql_json_functions,
 };
 
 static const struct extension extensions[] = {

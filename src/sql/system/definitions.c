@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Stored SQL already has PostgreSQL's casts. It is printed again here for the reader's search_path and time zone. */
+#include "sql/bind/json_syntax.h"
 #include "sql/bind/print.h"
 #include "sql/catalog/exclusions.h"
 #include "sql/catalog/extensions.h"
@@ -80,7 +81,7 @@ static bool looks_like_call(struct sql_context *context, const char *sql)
 {
     struct sql_error ignored;
     PgQuery__Node *node;
-    if (!sql_parse_expression(sql, context->arena, &node, &ignored)) return false;
+    if (!sql_parse_expression(sql, context->arena, &node, &ignored) || json_is_predicate(node)) return false;
     return node->node_case == PG_QUERY__NODE__NODE_FUNC_CALL || node->node_case == PG_QUERY__NODE__NODE_COALESCE_EXPR ||
            node->node_case == PG_QUERY__NODE__NODE_MIN_MAX_EXPR ||
            (node->node_case == PG_QUERY__NODE__NODE_A_EXPR &&

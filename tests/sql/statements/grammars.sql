@@ -7,7 +7,7 @@ CREATE VIEW json_array AS SELECT json_value(json, path), json_table(system_user)
 INSERT INTO system_user VALUES (json '{"a": 1}', json_object('{b,2}'), DEFAULT, 7);
 TABLE json_array;
 SELECT format json, SYSTEM_USER FROM system_user;
-SELECT json_exists(1, 2);
+SELECT json_exists(1, 2, 3);
 CREATE TABLE parts (a int) PARTITION BY magic (a);
 -- accepted
 -- A subquery in FROM needs no alias.
