@@ -129,6 +129,7 @@ enum cluster_feature {
 
     FEATURE_NEWER_SQL = CLUSTER_VERSION_6,         /* the syntax and functions of PostgreSQL 16 and 17 */
     FEATURE_ANNOUNCED_VERSION = CLUSTER_VERSION_6, /* a setting says which version of PostgreSQL clients are told */
+    FEATURE_MARKED_EXPIRY = CLUSTER_VERSION_6,     /* a DynamoDB stream says which deletions a time to live made */
     FEATURE_REQUIRED_KEYS = CLUSTER_VERSION_6,     /* an encrypted cluster admits no node without a key */
 };
 

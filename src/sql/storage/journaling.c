@@ -83,7 +83,7 @@ static bool add_row_entry(struct table_writer *writer, struct journal_entry entr
 
 void journaling_mark_expiry(struct table_writer *writer)
 {
-    writer->marks_expiry = gate_has_feature(data_gate(data_of(writer->txn->data)), CLUSTER_VERSION_6);
+    writer->marks_expiry = gate_has_feature(data_gate(data_of(writer->txn->data)), FEATURE_MARKED_EXPIRY);
 }
 
 bool journaling_note_row(struct table_writer *writer, const struct row_change *change, uint64_t taken_at,
