@@ -302,7 +302,9 @@ static struct plan *optimize_expansion(struct planner *planner, const struct pla
     struct plan *plan = optimize_through(planner, logical, conditions, logical->inputs[0]->outputs,
                                          goal.rows != 0 ? goal_prefix(goal, input_keys) : no_goal);
     plan->ordered = plan->inputs[0]->ordered;
-    plan->rows = estimate_clamp(plan->rows * rows_of_set(planner->builder, &logical->calls[0]));
+    /* WITH ORDINALITY of a function that returns no set has no call here, and only numbers its one row. */
+    if (logical->call_count != 0)
+        plan->rows = estimate_clamp(plan->rows * rows_of_set(planner->builder, &logical->calls[0]));
     return plan;
 }
 
