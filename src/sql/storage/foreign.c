@@ -168,8 +168,9 @@ static void note_parent(const struct reference *reference, const struct value *o
                      new_row != NULL ? new_key : NULL);
 }
 
+/* `moves_out`: an update has taken the row out of the parent, which is a partition with partitions of its own. */
 static bool note_for_children(struct sql_txn *txn, const struct relation *parent, const struct value *old_row,
-                              const struct value *new_row, struct sql_error *err)
+                              const struct value *new_row, bool moves_out, struct sql_error *err)
 {
     struct reference reference;
     uint32_t position = 0;
@@ -180,6 +181,12 @@ static bool note_for_children(struct sql_txn *txn, const struct relation *parent
                 partition_parent_constraint(&txn->names, child, &child->constraints[i]) != NULL)
                 continue;
             if (!foreign_reference_of(txn, child, &child->constraints[i], &reference)) return sql_txn_stale(txn, err);
+            enum foreign_action action = child->constraints[i].on_delete;
+            if (moves_out && action != FOREIGN_NO_ACTION && action != FOREIGN_RESTRICT) /* as in PostgreSQL */
+                return sql_fail(
+                    err, "0A000",
+                    "moving a row out of \"%s\" is not supported, as it would run the ON DELETE action of foreign key \"%s\"",
+                    parent->name, child->constraints[i].name);
             note_parent(&reference, old_row, new_row, &txn->storage->checks);
         }
     }
@@ -198,7 +205,9 @@ static bool note_at_all_levels(struct sql_txn *txn, const struct relation *table
     struct arena scratch = {0};
     bool ok = true;
     for (; ok && table != NULL; table = partition_parent(&txn->names, table)) {
-        ok = note_for_children(txn, table, old_row, is_below(txn, move.to, table) ? move.values : new_row, err);
+        bool moves_within = is_below(txn, move.to, table);
+        bool moves_out = move.to != NULL && !moves_within && relation_is_partitioned(table);
+        ok = note_for_children(txn, table, old_row, moves_within ? move.values : new_row, moves_out, err);
         old_row = row_for_parent(&scratch, table, old_row);
         new_row = row_for_parent(&scratch, table, new_row);
     }

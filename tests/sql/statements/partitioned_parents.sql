@@ -59,3 +59,14 @@ UPDATE kinds SET k = 2 WHERE k = 1;
 ALTER TABLE kinds DROP CONSTRAINT kinds_pkey;
 DELETE FROM kinds;
 SELECT tableoid::regclass::text, * FROM things ORDER BY k;
+-- An update that moves a row out of a referenced middle level must not run ON DELETE.
+CREATE TABLE top (id int PRIMARY KEY) PARTITION BY RANGE (id);
+CREATE TABLE middle PARTITION OF top FOR VALUES FROM (0) TO (10) PARTITION BY RANGE (id);
+CREATE TABLE bottom PARTITION OF middle DEFAULT;
+CREATE TABLE beside PARTITION OF top DEFAULT;
+CREATE TABLE of_middle (id int REFERENCES middle ON UPDATE CASCADE ON DELETE CASCADE);
+INSERT INTO top VALUES (1);
+INSERT INTO of_middle VALUES (1);
+UPDATE top SET id = 2;
+UPDATE top SET id = 20;
+TABLE of_middle;
