@@ -7,6 +7,7 @@
 #include "router/gate/gate.h"
 #include "sql/catalog/effective_role.h"
 #include "sql/catalog/grant_changes.h"
+#include "sql/catalog/partitions.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/database_home.h"
@@ -432,9 +433,12 @@ bool ddl_before_commit(struct sql_txn *txn, struct sql_error *err)
         &txn->names, ddl.arena, link_of_id(LINK_NAMESPACE, txn->names.temporary_namespace), &count);
     bool ok = true;
     for (size_t i = 0; ok && i < count; i++) {
-        if (objects[i]->namespace_oid != txn->names.temporary_namespace) continue;
+        if (objects[i]->namespace_oid != txn->names.temporary_namespace || objects[i]->on_commit == 0) continue;
+        if (ddl_object(&ddl, objects[i]->oid) == NULL) continue; /* it was dropped with its parent */
         if (objects[i]->on_commit == 'x') ok = drop_quietly(&ddl, objects[i]->oid);
-        if (objects[i]->on_commit != 'd' || !was_written(txn, objects[i])) continue;
+        /* As in PostgreSQL, each partition follows its own ON COMMIT. */
+        if (objects[i]->on_commit != 'd' || relation_is_partitioned(objects[i]) || !was_written(txn, objects[i]))
+            continue;
         struct relation *table = ddl_edit(&ddl, objects[i]->oid);
         ok = table != NULL && table_renew_storage(&ddl, table) && ddl_store(&ddl, table);
     }

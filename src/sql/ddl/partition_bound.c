@@ -77,7 +77,6 @@ bool partition_read_key(struct ddl *ddl, struct relation *table, const PgQuery__
         return sql_fail(ddl->err, "42P17", "cannot use \"list\" partition strategy with more than one column");
     if (spec->n_part_params > INDEX_KEYS_MAX)
         return sql_fail(ddl->err, "54011", "cannot partition using more than %d columns", INDEX_KEYS_MAX);
-    if (table->on_commit != 0) return sql_unsupported(ddl->err, "ON COMMIT with PARTITION BY");
     for (size_t i = 0; i < spec->n_part_params; i++) {
         const PgQuery__PartitionElem *element = spec->part_params[i]->partition_elem;
         const PgQuery__ColumnRef *ref = NODE_IS(element->expr, COLUMN_REF) ? element->expr->column_ref : NULL;

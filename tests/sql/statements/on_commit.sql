@@ -1,0 +1,28 @@
+-- one session
+-- ON COMMIT of temporary tables that have partitions or heirs.
+BEGIN;
+CREATE TEMP TABLE gone (n int) ON COMMIT DROP;
+CREATE TEMP TABLE gone_emptied () INHERITS (gone) ON COMMIT DELETE ROWS;
+CREATE TEMP TABLE gone_too () INHERITS (gone) ON COMMIT DROP;
+INSERT INTO gone_emptied VALUES (1);
+CREATE TEMP TABLE gone_parts (n int) PARTITION BY LIST (n) ON COMMIT DROP;
+CREATE TEMP TABLE gone_part_1 PARTITION OF gone_parts FOR VALUES IN (1) ON COMMIT DELETE ROWS;
+CREATE TEMP TABLE gone_part_2 PARTITION OF gone_parts FOR VALUES IN (2);
+INSERT INTO gone_parts VALUES (1), (2);
+COMMIT;
+SELECT relname FROM pg_class WHERE relname LIKE 'gone%' AND relpersistence = 't';
+BEGIN;
+CREATE TEMP TABLE staged (n int) PARTITION BY LIST (n) ON COMMIT DELETE ROWS;
+CREATE TEMP TABLE staged_emptied PARTITION OF staged FOR VALUES IN (1) ON COMMIT DELETE ROWS;
+CREATE TEMP TABLE staged_kept PARTITION OF staged FOR VALUES IN (2);
+CREATE TEMP TABLE staged_dropped PARTITION OF staged FOR VALUES IN (3) ON COMMIT DROP;
+INSERT INTO staged VALUES (1), (2), (3);
+SELECT n FROM staged ORDER BY n;
+COMMIT;
+TABLE staged;
+INSERT INTO staged VALUES (1), (2);
+TABLE staged;
+UPDATE staged SET n = 1;
+TABLE staged;
+INSERT INTO staged VALUES (3);
+DROP TABLE staged;
