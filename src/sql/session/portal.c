@@ -25,7 +25,7 @@
 #include "sql/session/table_locks.h"
 #include "sql/storage/routing.h"
 
-enum { PORTALS_MAX = 1000, UNSPILLED_BYTES = 1 << 20 };
+enum { PORTALS_MAX = 1000, UNSPILLED_BYTES = 1 << 20, SHORT_RESULT_BYTES = 256 << 10 };
 
 struct spilled_rows {
     struct row_spool spool;
@@ -508,6 +508,30 @@ bool portal_store(struct sql_session *session, struct portal *portal, struct sql
     return true;
 }
 
+static bool next_row_leaves_result_short(const struct portal *portal)
+{
+    uint64_t bytes = portal_stored_bytes(portal);
+    for (size_t i = 0; i < row_width(portal); i++)
+        bytes += sizeof(struct value) + portal->batch.columns[i][portal->batch_at].n;
+    return bytes <= SHORT_RESULT_BYTES;
+}
+
+/* A cursor without SCROLL must read any result in little memory, so it gives up scrolling before it would keep much. */
+static bool keep_next_rows(struct sql_session *session, struct portal *portal, struct sql_error *err)
+{
+    if (!portal->scrolls_if_short) return store_batch(session, portal, err);
+    if (portal->state != PORTAL_RUNNING) return true;
+    if (next_row_leaves_result_short(portal)) {
+        take_batch_row(portal);
+        return portal_keep_row(session, portal, portal->row_buffer, err);
+    }
+    ASSERT(portal->spilled == NULL);
+    portal->scroll = false;
+    portal->stored_count = 0;
+    buf_deinit(&portal->rows);
+    return true;
+}
+
 static bool step(struct sql_session *session, struct portal *portal, bool forward, struct sql_error *err)
 {
     static const struct value no_columns;
@@ -521,7 +545,7 @@ static bool step(struct sql_session *session, struct portal *portal, bool forwar
     bool needs_row = portal->state == PORTAL_RUNNING &&
                      (!portal->scroll || (forward && portal->position == portal->stored_count));
     if (needs_row && portal->batch_at == portal->batch.row_count && !next_batch(session, portal, err)) return false;
-    if (needs_row && portal->scroll && !store_batch(session, portal, err)) return false;
+    if (needs_row && portal->scroll && !keep_next_rows(session, portal, err)) return false;
     if (portal->state == PORTAL_RUNNING && !portal->scroll) {
         take_batch_row(portal);
         portal->row = portal->row_buffer;

@@ -129,6 +129,7 @@ struct portal {
     bool simple;          /* of the simple protocol, where a BINARY cursor chooses the format of FETCH */
     uint64_t rows_changed;
     bool binary, scroll, hold, committed; /* of a cursor */
+    bool scrolls_if_short;                /* it has `scroll` only as long as the rows that it has returned are few */
     size_t savepoint_depth;
     int64_t created_us;
     struct spilled_rows *spilled; /* the last of the stored rows, once memory has been short; else NULL */

@@ -25,7 +25,7 @@
 #include "sql/session/vacuum.h"
 
 /* As the parser numbers them. */
-enum { CURSOR_BINARY = 0x01, CURSOR_SCROLL = 0x02, CURSOR_HOLD = 0x20 };
+enum { CURSOR_BINARY = 0x01, CURSOR_SCROLL = 0x02, CURSOR_NO_SCROLL = 0x04, CURSOR_HOLD = 0x20 };
 
 static bool set_tag(struct portal *portal, const char *tag)
 {
@@ -295,11 +295,15 @@ static bool run_declare(struct sql_session *session, struct portal *portal, cons
     cursor->rows_wanted = 1;
     cursor->opens_idle = true;
     /* An owner's query must have run by the time that its caller's rights are back. */
-    if (portal_start(session, cursor, err) &&
-        (!session->txn->identity.rules.is_lent || portal_store(session, cursor, err)))
-        return set_tag(portal, "DECLARE CURSOR");
-    portal_free(session, cursor);
-    return false;
+    if (!portal_start(session, cursor, err) ||
+        (session->txn->identity.rules.is_lent && !portal_store(session, cursor, err))) {
+        portal_free(session, cursor);
+        return false;
+    }
+    /* As in PostgreSQL, a cursor that says neither may scroll, unless it locks rows. */
+    if ((node->options & (CURSOR_SCROLL | CURSOR_NO_SCROLL)) == 0 && !query_describe(cursor->plan->query)->writes)
+        cursor->scroll = cursor->scrolls_if_short = true;
+    return set_tag(portal, "DECLARE CURSOR");
 }
 
 static struct portal *find_cursor(struct sql_session *session, const char *name, struct sql_error *err)
