@@ -446,8 +446,8 @@ static unsigned needed_to_write(const struct query_description *description, con
 }
 
 /* A view that an administrator of the database has made reaches all of it. */
-static bool check_through_view(struct sql_txn *txn, const struct relation *view, const struct relation *relation,
-                               unsigned privileges, struct sql_error *err)
+bool privileges_check_through_view(struct sql_txn *txn, const struct relation *view, const struct relation *relation,
+                                   unsigned privileges, struct sql_error *err)
 {
     const struct stored_grant *owner = privileges_owner_grant(view);
     if (privileges != MAY_READ && relation_holds_cql_rows(txn, relation))
@@ -477,7 +477,7 @@ bool privileges_check_query(struct sql_txn *txn, const struct query_description 
         unsigned needed = access->writes ? needed_to_write(description, used) : MAY_READ;
         bool is_own = access->view == NULL || used->relation->oid < OID_FIRST_USER;
         if (privileges_check_grants(txn, used->relation, is_own ? needed : 0, err)) {
-            if (!is_own && !check_through_view(txn, access->view, used->relation, needed, err)) return false;
+            if (!is_own && !privileges_check_through_view(txn, access->view, used->relation, needed, err)) return false;
         } else if (!access->names_columns || used->relation->oid < OID_FIRST_USER ||
                    relation_holds_cql_rows(txn, used->relation) ||
                    !privileges_check_grants(txn, used->relation, needed & ~met_by_columns(txn, used), err)) {

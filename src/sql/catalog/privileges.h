@@ -76,6 +76,9 @@ bool privileges_check_grants(struct sql_txn *txn, const struct relation *relatio
 /* Also fails if the user is under the table's policies. */
 bool privileges_check_relation(struct sql_txn *txn, const struct relation *relation, unsigned privileges,
                                struct sql_error *err);
+/* Checks the grants of the view's owner on a relation that the view names. */
+bool privileges_check_through_view(struct sql_txn *txn, const struct relation *view, const struct relation *relation,
+                                   unsigned privileges, struct sql_error *err);
 bool privileges_check_query(struct sql_txn *txn, const struct query_description *description, struct sql_error *err);
 bool privileges_use_schema(struct sql_txn *txn, const char *user, uint32_t namespace_oid);
 /* For an object that the current user names. What stored SQL names was checked when it was stored. */

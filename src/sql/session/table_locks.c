@@ -5,6 +5,7 @@
 #include "data/txn/table_locks.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/locks/relation_locks.h"
+#include "sql/catalog/row_security.h"
 #include "sql/ddl/ddl.h"
 #include "sql/session/definitions.h"
 
@@ -52,16 +53,24 @@ bool table_locks_take(struct sql_txn *txn, struct planned_run run, struct sql_er
 
 /* ---- LOCK TABLE ---- */
 
+/* The grants are those of the view's owner; without a view, the current user's. */
+static bool holds(struct sql_txn *txn, const struct relation *view, const struct relation *table, unsigned privilege,
+                  struct sql_error *err)
+{
+    return view != NULL ? privileges_check_through_view(txn, view, table, privilege, err)
+                        : privileges_check_grants(txn, table, privilege, err);
+}
+
 /* A lock that holds up others is for those who may write. The weak modes go with any kind of write. */
-static bool may_lock(struct sql_txn *txn, const struct relation *table, enum lock_mode mode, struct sql_error *err)
+static bool may_lock(struct sql_txn *txn, const struct relation *view, const struct relation *table,
+                     enum lock_mode mode, struct sql_error *err)
 {
     struct sql_error ignored;
-    if (privileges_check_grants(txn, table, MAY_MAINTAIN, &ignored)) return true;
-    if (mode == TABLE_ACCESS_SHARE) return privileges_check_grants(txn, table, MAY_READ, err);
-    return (mode < TABLE_SHARE && privileges_check_grants(txn, table, MAY_INSERT, &ignored)) ||
-           privileges_check_grants(txn, table, MAY_DELETE, &ignored) ||
-           privileges_check_grants(txn, table, MAY_TRUNCATE, &ignored) ||
-           privileges_check_grants(txn, table, MAY_UPDATE, err);
+    if (holds(txn, view, table, MAY_MAINTAIN, &ignored)) return true;
+    if (mode == TABLE_ACCESS_SHARE) return holds(txn, view, table, MAY_READ, err);
+    return (mode < TABLE_SHARE && holds(txn, view, table, MAY_INSERT, &ignored)) ||
+           holds(txn, view, table, MAY_DELETE, &ignored) || holds(txn, view, table, MAY_TRUNCATE, &ignored) ||
+           holds(txn, view, table, MAY_UPDATE, err);
 }
 
 struct locked_table {
@@ -81,7 +90,8 @@ struct lock_statement {
 static bool lock_one(struct lock_statement *lock, const struct relation *table, struct sql_error *err)
 {
     struct sql_txn *txn = lock->txn;
-    if (lock->only_names || (table->kind != OBJECT_TABLE && !txn->settings->locks_as_postgresql)) return true;
+    bool only_reads_definition = table->kind != OBJECT_TABLE && lock->mode == TABLE_ACCESS_SHARE;
+    if (lock->only_names || (only_reads_definition && !txn->settings->locks_as_postgresql)) return true;
     buf_put(&lock->locked, &(struct locked_table){table->oid, table->version}, sizeof(struct locked_table));
     return relation_lock(txn, table, lock->mode, RELATION_EXPLICIT | (lock->waits ? 0 : RELATION_NOWAIT), err) &&
            (lock->mode != TABLE_ACCESS_EXCLUSIVE ||
@@ -104,16 +114,44 @@ static bool lock_family(struct lock_statement *lock, const struct relation *tabl
     return true;
 }
 
+/* Locks the tables and views that a view reads, at any depth. A view that is reached twice is opened once. */
+static bool lock_sources(struct lock_statement *lock, const struct relation *named, struct sql_error *err)
+{
+    struct sql_txn *txn = lock->txn;
+    struct buf views = {0};
+    bool ok = true;
+    buf_put(&views, &named->oid, sizeof named->oid);
+    for (size_t next = 0; ok && next < BUF_COUNT(views, uint32_t); next++) {
+        const struct relation *view = schema_object(&txn->names, BUF_ITEMS(views, uint32_t)[next]);
+        for (size_t i = 0; ok && view != NULL && i < view->depends_on_count; i++) {
+            const struct relation *source = schema_object(&txn->names, view->depends_on[i]);
+            if (source == NULL || (source->kind != OBJECT_VIEW && relation_shown_kind(source) != OBJECT_TABLE))
+                continue;
+            bool as_invoker = (view->view_options & VIEW_SECURITY_INVOKER) != 0;
+            ok = may_lock(txn, as_invoker ? NULL : view, source, lock->mode, err) && lock_family(lock, source, err);
+            struct oid_list reached = {BUF_ITEMS(views, uint32_t), BUF_COUNT(views, uint32_t)};
+            if (source->kind == OBJECT_VIEW && !oid_list_has(reached, source->oid))
+                buf_put(&views, &source->oid, sizeof source->oid);
+        }
+    }
+    buf_deinit(&views);
+    return ok;
+}
+
 static bool lock_named_tables(struct lock_statement *lock, const PgQuery__LockStmt *node, struct sql_error *err)
 {
     for (size_t i = 0; i < node->n_relations; i++) {
         const PgQuery__RangeVar *name = node->relations[i]->range_var;
         const struct relation *table;
-        if (!ddl_find_relation(lock->txn, name, false, &table, err) || !may_lock(lock->txn, table, lock->mode, err))
+        if (!ddl_find_relation(lock->txn, name, false, &table, err) ||
+            !may_lock(lock->txn, NULL, table, lock->mode, err))
             return false;
-        if (table->kind != OBJECT_TABLE && lock->mode != TABLE_ACCESS_SHARE)
-            return sql_fail(err, "0A000", "locking \"%s\", which is not a table, is not supported", table->name);
-        if (!(name->inh ? lock_family : lock_one)(lock, table, err)) return false;
+        bool is_view = table->kind == OBJECT_VIEW && table->oid >= OID_FIRST_USER;
+        if (table->kind != OBJECT_TABLE && !is_view && lock->mode != TABLE_ACCESS_SHARE)
+            return sql_fail(err, "0A000", "locking \"%s\", which is not a table or a user's view, is not supported",
+                            table->name);
+        if (!(name->inh ? lock_family : lock_one)(lock, table, err) || (is_view && !lock_sources(lock, table, err)))
+            return false;
     }
     return true;
 }

@@ -1,0 +1,38 @@
+-- one session
+-- LOCK of a view locks what the view reads, by the rights of its owner.
+CREATE TABLE a (n int);
+CREATE TABLE a_heir () INHERITS (a);
+CREATE TABLE b (n int);
+CREATE TABLE other (n int);
+CREATE MATERIALIZED VIEW stored AS TABLE other;
+CREATE VIEW inner_view AS SELECT n FROM a WHERE n IN (TABLE b);
+CREATE VIEW outer_view AS SELECT i.n FROM inner_view i, inner_view j, stored;
+CREATE VIEW held AS SELECT relation::regclass::text AS name, mode FROM pg_locks WHERE pid = pg_backend_pid() AND locktype = 'relation' AND mode = 'ExclusiveLock';
+BEGIN;
+LOCK outer_view IN EXCLUSIVE MODE;
+SELECT * FROM held ORDER BY name;
+COMMIT;
+TABLE held;
+CREATE ROLE view_locker;
+CREATE ROLE view_maker;
+GRANT USAGE, CREATE ON SCHEMA view_locks TO view_locker, view_maker;
+GRANT SELECT ON b TO view_maker;
+CREATE VIEW as_invoker WITH (security_invoker) AS TABLE b;
+GRANT UPDATE ON as_invoker, inner_view TO view_locker;
+SET ROLE view_maker;
+CREATE VIEW only_read AS TABLE b;
+BEGIN;
+LOCK only_read IN ACCESS SHARE MODE;
+LOCK only_read IN EXCLUSIVE MODE;
+ROLLBACK;
+SET ROLE view_locker;
+BEGIN;
+LOCK inner_view IN EXCLUSIVE MODE;
+LOCK outer_view IN EXCLUSIVE MODE;
+ROLLBACK;
+BEGIN;
+LOCK as_invoker IN EXCLUSIVE MODE;
+ROLLBACK;
+RESET ROLE;
+DROP OWNED BY view_locker, view_maker;
+DROP ROLE view_locker, view_maker;
