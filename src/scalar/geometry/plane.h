@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose: every shape but a line and a circle is taken as a chain of edges, and a box or a polygon also as the area
- *          inside. So one algorithm serves all pairs of types. Coordinates are finite.
+ *          inside. So one algorithm serves all pairs of types. Coordinates are finite, but see the README.
  * Errors:  the functions with a context take quadratic time, and fail if the statement is cancelled. */
 #ifndef CAIRN_SCALAR_GEOMETRY_PLANE_H
 #define CAIRN_SCALAR_GEOMETRY_PLANE_H

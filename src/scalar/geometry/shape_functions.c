@@ -12,15 +12,35 @@ static bool is_finite(struct shape shape)
     return isfinite(shape.radius);
 }
 
+static bool are_finite(struct shape a, struct shape b) { return is_finite(a) && is_finite(b); }
+
+static bool fail_not_finite(struct call *call)
+{
+    return sql_unsupported(call->context->error, "this operation on a shape that has NaN or an infinity");
+}
+
 /* With one argument, both shapes are that one. */
-static bool read_shapes(struct call *call, const struct value *args, struct shape *out_a, struct shape *out_b)
+static void read_any_shapes(struct call *call, const struct value *args, struct shape *out_a, struct shape *out_b)
 {
     struct arena *arena = call->context->arena;
     *out_a = shape_of(arena, call->argument_types[0], args[0]);
     *out_b = call->argument_count > 1 ? shape_of(arena, call->argument_types[1], args[1]) : *out_a;
-    return (is_finite(*out_a) && is_finite(*out_b)) ||
-           sql_unsupported(call->context->error, "computing with a shape that has NaN or an infinity");
 }
+
+static bool read_shapes(struct call *call, const struct value *args, struct shape *out_a, struct shape *out_b)
+{
+    read_any_shapes(call, args, out_a, out_b);
+    return are_finite(*out_a, *out_b) || fail_not_finite(call);
+}
+
+/* Such shapes are compared by their coordinates or the distance of their centers, which works for any numbers. A circle needs a
+ * finite center, or an index would not have its bounds. */
+static bool is_round(struct shape shape)
+{
+    return shape.type == TYPE_POINT ||
+           (shape.type == TYPE_CIRCLE && isfinite(shape.points->x) && isfinite(shape.points->y));
+}
+static bool is_round_or_box(struct shape shape) { return is_round(shape) || shape.type == TYPE_BOX; }
 
 static bool fail_overflow(struct call *call)
 {
@@ -95,8 +115,12 @@ static bool join_paths(struct call *call, const struct value *args, struct value
 static bool transform(struct call *call, const struct value *args, struct value *out)
 {
     struct shape shape, operand;
-    if (!read_shapes(call, args, &shape, &operand)) return false;
+    read_any_shapes(call, args, &shape, &operand);
     char sign = call->function->name[0];
+    bool was_finite = are_finite(shape, operand);
+    /* Infinities that cancel each other would change which corner of a box is which. */
+    bool may_lose_corner = shape.type == TYPE_BOX && !is_finite(shape) && !is_finite(operand);
+    if (!was_finite && (sign == '*' || sign == '/' || may_lose_corner)) return fail_not_finite(call);
     double x = operand.points->x, y = operand.points->y, square = x * x + y * y;
     if (sign == '/' && square == 0) return fail_division_by_zero(call->context);
     for (struct point *p = shape.points; p < shape.points + shape.count; p++) {
@@ -107,7 +131,7 @@ static bool transform(struct call *call, const struct value *args, struct value 
     }
     if (sign == '*') shape.radius *= hypot(x, y);
     if (sign == '/') shape.radius /= hypot(x, y);
-    return give_shape(call, shape, out);
+    return was_finite ? give_shape(call, shape, out) : give(out, shape_value(call->context->arena, shape));
 }
 
 static bool subscript(struct call *call, const struct value *args, struct value *out)
@@ -149,18 +173,21 @@ static bool measure(struct call *call, const struct value *args, struct value *o
 {
     struct shape shape;
     enum measure which = call->function->variant;
-    if (!read_shapes(call, args, &shape, &shape)) return false;
+    read_any_shapes(call, args, &shape, &shape);
+    if (which == POINT_COUNT) return give(out, value_int((int64_t)shape.count));
     if (which == AREA && shape.type == TYPE_PATH && !shape.closed) return give(out, value_null());
-    return which == POINT_COUNT ? give(out, value_int((int64_t)shape.count))
-                                : give_number(call, measure_of(shape, which), out);
+    if (is_finite(shape)) return give_number(call, measure_of(shape, which), out);
+    return which == AREA && shape.type == TYPE_PATH ? fail_not_finite(call)
+                                                    : give(out, value_float(measure_of(shape, which)));
 }
 
 /* The operator's sign has a character for each outcome that makes it true. */
 static bool compare_measures(struct call *call, const struct value *args, struct value *out)
 {
     struct shape a, b;
-    if (!read_shapes(call, args, &a, &b)) return false;
+    read_any_shapes(call, args, &a, &b);
     double left = measure_of(a, call->function->variant), right = measure_of(b, call->function->variant);
+    if (!are_finite(a, b) && (isnan(left) || isnan(right))) return give(out, value_bool(false));
     return give(out, value_bool(strchr(call->function->name, nearly_equal(left, right) ? '='
                                                              : left < right            ? '<'
                                                                                        : '>') != NULL));
@@ -170,7 +197,12 @@ static bool distance(struct call *call, const struct value *args, struct value *
 {
     struct shape a, b;
     double result;
-    if (!read_shapes(call, args, &a, &b)) return false;
+    read_any_shapes(call, args, &a, &b);
+    if (!are_finite(a, b)) {
+        if (!is_round(a) || !is_round(b)) return fail_not_finite(call);
+        result = point_distance(a.points[0], b.points[0]) - (a.radius + b.radius);
+        return give(out, value_float(result < 0 ? 0 : result));
+    }
     if (a.type == TYPE_BOX && b.type == TYPE_BOX)
         return give_number(call, point_distance(shape_center(a), shape_center(b)), out);
     return shapes_distance(call->context, a, b, &result) && give_number(call, result, out);
@@ -179,7 +211,8 @@ static bool distance(struct call *call, const struct value *args, struct value *
 static bool slope(struct call *call, const struct value *args, struct value *out)
 {
     struct shape a, b;
-    return read_shapes(call, args, &a, &b) && give(out, value_float(slope_between(a.points[0], b.points[0])));
+    read_any_shapes(call, args, &a, &b);
+    return give(out, value_float(slope_between(a.points[0], b.points[0])));
 }
 
 static bool nearest(struct call *call, const struct value *args, struct value *out)
@@ -223,15 +256,22 @@ static bool lies(struct shape first, enum position position, struct shape second
     }
 }
 
+static bool starts_before_end_of(struct bounds a, struct bounds b)
+{
+    return a.low.x <= b.high.x + SHAPE_TOLERANCE && a.low.y <= b.high.y + SHAPE_TOLERANCE;
+}
+
 static bool boxes_overlap(struct shape a, struct shape b)
 {
-    return !lies(a, LEFT, b) && !lies(a, RIGHT, b) && !lies(a, BELOW, b) && !lies(a, ABOVE, b);
+    return starts_before_end_of(shape_bounds(a), shape_bounds(b)) &&
+           starts_before_end_of(shape_bounds(b), shape_bounds(a));
 }
 
 static bool has_position(struct call *call, const struct value *args, struct value *out)
 {
     struct shape a, b;
-    return read_shapes(call, args, &a, &b) && give(out, value_bool(lies(a, call->function->variant, b)));
+    read_any_shapes(call, args, &a, &b);
+    return give(out, value_bool(lies(a, call->function->variant, b)));
 }
 
 enum direction { HORIZONTAL, VERTICAL, PARALLEL, PERPENDICULAR };
@@ -240,8 +280,9 @@ static bool has_direction(struct call *call, const struct value *args, struct va
 {
     struct shape a, b;
     enum direction direction = call->function->variant;
-    if (!read_shapes(call, args, &a, &b)) return false;
+    read_any_shapes(call, args, &a, &b);
     if (direction == PARALLEL || direction == PERPENDICULAR) {
+        if (!are_finite(a, b)) return fail_not_finite(call);
         double wanted = shape_slope(b);
         if (direction == PERPENDICULAR) wanted = wanted == 0 ? INFINITY : -1 / wanted;
         return give(out, value_bool(nearly_equal(shape_slope(a), wanted)));
@@ -258,10 +299,18 @@ static bool same_line(struct shape a, struct shape b)
     return same_point(p, (struct point){q.x * ratio, q.y * ratio}) && nearly_equal(a.constant, b.constant * ratio);
 }
 
+static bool same_number(double a, double b) { return a == b || (isnan(a) && isnan(b)); }
+
+/* As in PostgreSQL, a point with a NaN is the same as itself, but has no tolerance. */
+static bool points_match(struct point a, struct point b)
+{
+    return same_point(a, b) || (same_number(a.x, b.x) && same_number(a.y, b.y));
+}
+
 static size_t matching_points(struct shape a, struct shape b, size_t start, size_t step)
 {
     size_t count = 0;
-    while (count < a.count && same_point(a.points[count], b.points[(start + count * step) % a.count])) count++;
+    while (count < a.count && points_match(a.points[count], b.points[(start + count * step) % a.count])) count++;
     return count;
 }
 
@@ -269,10 +318,11 @@ static size_t matching_points(struct shape a, struct shape b, size_t start, size
 static bool same(struct call *call, const struct value *args, struct value *out)
 {
     struct shape a, b;
-    if (!read_shapes(call, args, &a, &b)) return false;
+    read_any_shapes(call, args, &a, &b);
+    if (a.type == TYPE_LINE && !are_finite(a, b)) return fail_not_finite(call);
+    bool same_radius = nearly_equal(a.radius, b.radius) || same_number(a.radius, b.radius);
     bool result = a.type == TYPE_LINE ? same_line(a, b)
-                                      : a.count == b.count && nearly_equal(a.radius, b.radius) &&
-                                            matching_points(a, b, 0, 1) == a.count;
+                                      : a.count == b.count && same_radius && matching_points(a, b, 0, 1) == a.count;
     for (size_t start = 0; a.type == TYPE_POLYGON && a.count == b.count && start < a.count && !result; start++) {
         size_t forward = matching_points(a, b, start, 1), backward = matching_points(a, b, start, a.count - 1);
         if (!sql_work(call->context, 16 * (forward + backward))) return false;
@@ -285,8 +335,9 @@ static bool same(struct call *call, const struct value *args, struct value *out)
 static bool contains(struct call *call, const struct value *args, struct value *out)
 {
     struct shape shapes[2];
-    if (!read_shapes(call, args, &shapes[0], &shapes[1])) return false;
+    read_any_shapes(call, args, &shapes[0], &shapes[1]);
     struct shape outer = shapes[call->function->variant], inner = shapes[1 - call->function->variant];
+    if (!are_finite(outer, inner) && !(is_round_or_box(outer) && is_round_or_box(inner))) return fail_not_finite(call);
     bool result;
     if (inner.type == TYPE_POLYGON)
         return polygon_contains(call->context, outer, inner, &result) && give(out, value_bool(result));
@@ -307,8 +358,12 @@ static bool intersects(struct call *call, const struct value *args, struct value
     struct point crossing;
     double gap;
     bool result;
-    if (!read_shapes(call, args, &a, &b)) return false;
+    read_any_shapes(call, args, &a, &b);
     if (a.type == TYPE_BOX) return give(out, value_bool(boxes_overlap(a, b)));
+    if (!are_finite(a, b)) {
+        if (!is_round(a) || !is_round(b)) return fail_not_finite(call);
+        return give(out, value_bool(point_distance(a.points[0], b.points[0]) <= a.radius + b.radius + SHAPE_TOLERANCE));
+    }
     if (b.type == TYPE_LINE || b.type == TYPE_LSEG) return give(out, value_bool(find_crossing(a, b, &crossing)));
     if (a.type == TYPE_PATH) return paths_cross(call->context, a, b, &result) && give(out, value_bool(result));
     return shapes_distance(call->context, a, b, &gap) && give(out, value_bool(gap <= SHAPE_TOLERANCE));

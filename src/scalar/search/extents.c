@@ -398,7 +398,7 @@ static struct extent_region region_of(enum space space, const struct meaning *me
     return region;
 }
 
-/* The operators of shapes have a tolerance, and round. They refuse a shape that is not finite, which the rows' check reports. */
+/* The operators of shapes have a tolerance, and round. With a shape that is not finite, all rows are checked. */
 static struct extent_region region_of_shape(const struct meaning *meaning, struct bounds bounds)
 {
     double size = fabs(bounds.low.x) + fabs(bounds.low.y) + fabs(bounds.high.x) + fabs(bounds.high.y);

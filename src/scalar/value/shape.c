@@ -124,7 +124,7 @@ static bool take_points(struct parser *parser)
     parser->shape.closed = !is_open;
     do {
         if (!take_point(parser)) return false;
-    } while (take(parser, ','));
+    } while (take(parser, ',') || *parser->at == '('); /* the comma between two points is optional */
     return (!enclosed || take(parser, is_open ? ']' : ')')) && (point_count(type) == 0 || parser->shape.count == 2);
 }
 

@@ -61,5 +61,5 @@ DO $$ BEGIN ASSERT (SELECT (m).currency || p FROM wallets) = 'EUR/home'; END $$;
 DROP SCHEMA added_types CASCADE;
 -- refused
 SELECT '<!DOCTYPE a [<!ENTITY b "c">]><a>&b;</a>'::xml;
-SELECT point '(NaN,0)' <-> point '(0,0)';
+SELECT point '(NaN,0)' <-> lseg '(0,0),(1,1)';
 SELECT int4recv(NULL);
