@@ -6,6 +6,7 @@
 #include "sql/bind/bind_rows.h"
 #include "sql/bind/bind_xmin.h"
 #include "sql/bind/binder_internal.h"
+#include "sql/bind/returned_partition.h"
 #include "sql/bind/similar_columns.h"
 #include "sql/bind/variables.h"
 #include "sql/catalog/partitions.h"
@@ -216,7 +217,7 @@ static struct expr *system_column(struct binder *binder, const struct from_item 
         bool of_heirs = item->scan != NULL && item->relation->heirs.count != 0;
         if (strcmp(name, "tableoid") == 0 && (relation_is_partitioned(item->relation) || of_heirs)) {
             if (!of_heirs && (item->scan == NULL || strcmp(binder->scope->clause.name, "RETURNING") == 0))
-                return bind_unsupported(binder, location, "tableoid of a changed row of a table with PARTITION BY");
+                return bind_returned_partition(binder, item, location);
             struct expr *key = expr_column(binder->builder, item->scan->produces.ids[item->scan->produces.count - 1]);
             return bind_plain_call(binder, "pg_table_of_key", &key, 1, location);
         }

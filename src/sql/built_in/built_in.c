@@ -17,6 +17,7 @@
 #include "scalar/search/words.h"
 #include "scalar/value/type_io.h"
 #include "sql/bind/current_of.h"
+#include "sql/bind/returned_partition.h"
 #include "sql/procedure/built_in_queries.h"
 #include "sql/procedure/runner.h"
 #include "sql/system/system.h"
@@ -43,7 +44,8 @@ extern const struct function session_functions[], privilege_functions[], partiti
 extern const struct function id_functions[], event_trigger_functions[];
 extern const struct function oversight_functions[], verifier_functions[], cursor_row_functions[],
     token_type_functions[];
-extern const struct function job_functions[]; /* of sql/schedule */
+extern const struct function routing_functions[];
+extern const struct function job_functions[];          /* of sql/schedule */
 
 /* The additions of those folders. */
 extern const struct function money_functions[], mac_functions[], xml_functions[], uuid_functions[], random_functions[],
@@ -140,6 +142,7 @@ static const struct function *tables[] = {
     verifier_functions,
     cursor_row_functions,
     token_type_functions,
+    routing_functions,
 };
 
 static const struct extension extensions[] = {
@@ -201,5 +204,6 @@ void sql_register_built_ins(const struct function *front_end_functions)
     functions_derive();
     system_relations_register(system_defined_relation);
     current_of_register(cursor_row_functions);
+    returned_partition_register(routing_functions);
     routine_runner_register(&procedure_runner);
 }

@@ -168,6 +168,20 @@ static bool oid_of_key(struct call *call, const struct value *args, struct value
     return give(out, table != NULL ? value_int(table->oid) : value_null());
 }
 
+/* tableoid of a row that was changed through a parent. Only the binder calls it, with a row of that table. */
+static bool oid_of_row(struct call *call, const struct value *args, struct value *out)
+{
+    struct sql_txn *txn = call->context->txn;
+    const struct relation *table = schema_object(&txn->names, (uint32_t)args[0].i), *partition;
+    if (table == NULL || table->column_count != record_count(args[1])) return sql_txn_stale(txn, call->context->error);
+    struct value *row = ARENA_ARRAY(call->context->arena, struct value, table->column_count);
+    for (size_t i = 0; i < table->column_count; i++) row[i] = record_at(args[1], i);
+    struct buf scratch = {0};
+    bool ok = partition_route(txn, table, row, &scratch, &partition, call->context->error);
+    buf_deinit(&scratch);
+    return ok && give(out, value_int(partition->oid));
+}
+
 /* xmin. It is never one of the three numbers that PostgreSQL reserves. */
 static bool row_version(struct call *call, const struct value *args, struct value *out)
 {
@@ -235,5 +249,10 @@ const struct function partition_functions[] = {
                  .flags = FUNCTION_STABLE | FUNCTION_TAKES_NULL),
     SQL_FUNCTION("pg_row_version", row_version, TYPE_XID, (TYPE_RECORD), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_table_of_key", oid_of_key, TYPE_OID, (TYPE_BYTEA), .flags = STABLE),
+    {0},
+};
+
+const struct function routing_functions[] = {
+    SQL_FUNCTION("partition_of_row", oid_of_row, TYPE_OID, (TYPE_OID, TYPE_RECORD), .flags = STABLE | FUNCTION_HIDDEN),
     {0},
 };
