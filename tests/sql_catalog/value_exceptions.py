@@ -25,12 +25,13 @@ REFUSED = {
     "input of a type that only an oid names, and the formats of types without values":
         r"^((array|record|range|multirange|enum|domain)_in|(any\w*|trigger|shell)_(in|out|send)"
         r"|unknown(in|out|send))\(",
-    "rows have no page address, and no stored image to compare": r"^(?!type|cast).*\btid\b|record_?image|^\*[<=>]",
+    "rows have no page address, and no stored image to order by":
+        r"^(?!type|cast).*\btid\b|record_?image(?!_eq|_ne)|^\*(<(?!>)|>)",
     "random() runs on several nodes, so no seed could repeat its values": r"^setseed",
     "transaction ids have no age; that of the catalogs' frozen id is 0": r"^age\(xid",
     "the steps of avg(interval) and any_value": r"^(interval_(accum|avg|combine)|any_value_transfn)",
     "XPath, and tables as XML": r"^(xpath|xmlexists|xmlvalidate|\w+_to_xml)",
-    "the insides of text search": r"^ts_(debug|parse|rewrite|stat|token_type)",
+    "the insides of text search": r"^ts_(debug|parse|token_type)",
     "they run only as triggers": r"^(tsvector_update_trigger|suppress_redundant_updates_trigger)",
     "PostgreSQL refuses it for UTF-8 too": r"^to_ascii",
 }

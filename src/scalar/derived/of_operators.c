@@ -55,6 +55,7 @@ static const struct naming {
      "<-> :similarity_dist <% :word_similarity_op %> :word_similarity_commutator_op <<-> :word_similarity_dist_op "
      "<->> :word_similarity_dist_commutator_op <<% :strict_word_similarity_op %>> :strict_word_similarity_commutator_op "
      "<<<-> :strict_word_similarity_dist_op <->>> :strict_word_similarity_dist_commutator_op"},
+    {TYPE_RECORD, TYPE_RECORD, NULL, "*= image_eq *<> image_ne"},
     {TYPE_TEXT, TYPE_NAME, "text%name"},
     {TYPE_NAME, TYPE_TEXT, "name%", "= eqtext <> netext < lttext <= letext > gttext >= getext"},
     {TYPE_BPCHAR, TYPE_TEXT, "bpchar%"},
@@ -289,7 +290,7 @@ static bool find_estimator(const struct function *operation, bool of_join, struc
     static const char usual[] =
         "= eq <> neq < scalarlt <= scalarle > scalargt >= scalarge ~<~ scalarlt ~<=~ scalarle "
         "~>~ scalargt ~>=~ scalarge ~~ like !~~ nlike ~~* iclike !~~* icnlike ~ regexeq !~ regexne ~* icregexeq "
-        "!~* icregexne ^@ prefix";
+        "!~* icregexne ^@ prefix *= eq *<> neq";
     static const char of_ranges[] = "&< scalarlt << scalarlt &> scalargt >> scalargt && area <@ cont @> cont";
     static const char of_shapes[] = "= eq ~= eq <> neq < area <= area > area >= area && area ?# area <@ cont @> cont";
     uint32_t type = operation->parameters[0], other = operation->parameters[1];
@@ -321,7 +322,7 @@ static const struct function *commutator_of(const struct function *operation)
 {
     static const char of_tests[] =
         "= = <> <> < > > < <= >= >= <= ~<~ ~>~ ~>~ ~<~ ~<=~ ~>=~ ~>=~ ~<=~ @> <@ <@ @> && && "
-        "-|- -|- << >> >> << <<= >>= >>= <<= @@ @@ @@@ @@@ ~= ~= ?# ?# ?- ?- ?| ?| ?|| ?|| ?-| ?-|";
+        "-|- -|- << >> >> << <<= >>= >>= <<= @@ @@ @@@ @@@ ~= ~= ?# ?# ?- ?- ?| ?| ?|| ?|| ?-| ?-| *= *= *<> *<>";
     uint32_t first = operation->parameters[0], second = operation->parameters[1];
     const char *signs = operation->result == TYPE_BOOL                ? of_tests
                         : is_of_shapes(operation)                     ? "+ + * * <-> <-> # #"
@@ -337,7 +338,7 @@ static const struct function *commutator_of(const struct function *operation)
 static const struct function *negator_of(const struct function *operation)
 {
     static const char signs[] = "= <> <> = < >= >= < > <= <= > ~<~ ~>=~ ~>=~ ~<~ ~>~ ~<=~ ~<=~ ~>~ ~~ !~~ !~~ ~~ "
-                                "~~* !~~* !~~* ~~* ~ !~ !~ ~ ~* !~* !~* ~*";
+                                "~~* !~~* !~~* ~~* ~ !~ !~ ~ ~* !~* !~* ~* *= *<> *<> *=";
     struct name sign;
     return find_word(signs, operation->name, &sign) ? function_with(sign.text, operation->parameters) : NULL;
 }

@@ -377,7 +377,7 @@ bool operator_resolve_with(struct sql_context *context, const char *name, struct
     if (search.candidate_count != 1) find_candidates(context, &search, sign, true);
     if (search.candidate_count == 1) return describe_call(context, &search, out);
     if (name[0] == '*' && name[1] != '\0' && type_is_row(left) && type_is_row(right))
-        return sql_fail(error, "0A000", "operator %s, which compares the stored bytes of rows, is not supported", name);
+        return sql_fail(error, "0A000", "operator %s, which orders rows by their stored bytes, is not supported", name);
 
     const char *text = arena_printf(context->arena, "%s%s%s %s", prefix ? "" : type_format(context, left, -1),
                                     prefix ? "" : " ", name, type_format(context, right, -1));

@@ -73,6 +73,9 @@ struct query *query_join(struct arena *arena, enum query_kind kind, unsigned dis
 bool tsquery_make(struct sql_context *context, struct query *query, struct value *out); /* leaves out stop words */
 struct query *tsquery_read(struct arena *arena, struct value value);
 void query_print(const struct query *query, struct buf *out);
+/* PostgreSQL orders nodes by their rank, and lexemes by their checksums, as signed numbers with the highest first. */
+uint8_t query_kind_rank(enum query_kind kind);
+uint32_t lexeme_checksum(struct bytes text);
 
 /* Turns what is written as one operand into what stands for it. */
 struct operand_reader {

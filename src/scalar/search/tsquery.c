@@ -332,8 +332,8 @@ static bool send(struct sql_context *context, uint32_t type, struct value value,
 
 /* ---- order ---- */
 
-/* PostgreSQL orders lexemes by this checksum, which uses CRC-32's table but shifts the other way. */
-static uint32_t lexeme_checksum(struct bytes text)
+/* It uses CRC-32's table, but shifts the other way. */
+uint32_t lexeme_checksum(struct bytes text)
 {
     uint32_t sum = UINT32_MAX;
     for (size_t i = 0; i < text.n; i++) {
@@ -344,6 +344,13 @@ static uint32_t lexeme_checksum(struct bytes text)
     return ~sum;
 }
 
+uint8_t query_kind_rank(enum query_kind kind)
+{
+    static const uint8_t ranks[] = {
+        [QUERY_PHRASE] = 0, [QUERY_OR] = 1, [QUERY_AND] = 2, [QUERY_NOT] = 3, [QUERY_LEXEME] = 4};
+    return ranks[kind];
+}
+
 struct query_size {
     uint32_t nodes, text_bytes;
 };
@@ -351,12 +358,10 @@ struct query_size {
 /* A chain is taken as the binary tree that it is in PostgreSQL, whose right operands are compared first. */
 static void put_node_key(const struct query *query, struct query_size *size, struct buf *out)
 {
-    static const uint8_t ranks[] = {
-        [QUERY_PHRASE] = 0, [QUERY_OR] = 1, [QUERY_AND] = 2, [QUERY_NOT] = 3, [QUERY_LEXEME] = 4};
     if (query->kind == QUERY_LEXEME) {
         size->nodes++;
         size->text_bytes += (uint32_t)query->text.n + 1;
-        buf_put_u8(out, ranks[QUERY_LEXEME]);
+        buf_put_u8(out, query_kind_rank(QUERY_LEXEME));
         buf_put_be32(out, lexeme_checksum(query->text) ^ INT32_MAX); /* as a signed number, the highest first */
         buf_put(out, query->text.p, query->text.n);
         buf_put_u8(out, 0);
@@ -364,7 +369,7 @@ static void put_node_key(const struct query *query, struct query_size *size, str
     for (size_t i = query->count; i-- > 0;) {
         if (i > 0 || query->kind == QUERY_NOT) {
             size->nodes++;
-            buf_put_u8(out, ranks[query->kind]);
+            buf_put_u8(out, query_kind_rank(query->kind));
         }
         put_node_key(query->operands[i].query, size, out);
     }

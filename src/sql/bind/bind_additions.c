@@ -31,10 +31,19 @@ bool bind_check_added_function(struct binder *binder, const struct function *fun
     static const struct {
         const char *beginning;
         enum cluster_feature feature;
-    } later[] = {{"cairn.get_key", FEATURE_ONE_SNAPSHOT},          {"pg_event_trigger_", FEATURE_EVENT_TRIGGERS},
-                 {"pg_current_snapshot", FEATURE_TRANSACTION_IDS}, {"txid_current_snapshot", FEATURE_TRANSACTION_IDS},
-                 {"pg_xact_status", FEATURE_TRANSACTION_IDS},      {"txid_status", FEATURE_TRANSACTION_IDS},
-                 {"cairn.all_", FEATURE_PROJECT_OVERSIGHT},        {"cairn.drop_slot", FEATURE_PROJECT_OVERSIGHT}};
+    } later[] = {{"cairn.get_key", FEATURE_ONE_SNAPSHOT},
+                 {"pg_event_trigger_", FEATURE_EVENT_TRIGGERS},
+                 {"pg_current_snapshot", FEATURE_TRANSACTION_IDS},
+                 {"txid_current_snapshot", FEATURE_TRANSACTION_IDS},
+                 {"pg_xact_status", FEATURE_TRANSACTION_IDS},
+                 {"txid_status", FEATURE_TRANSACTION_IDS},
+                 {"cairn.all_", FEATURE_PROJECT_OVERSIGHT},
+                 {"cairn.drop_slot", FEATURE_PROJECT_OVERSIGHT},
+                 {"*=", FEATURE_NEWER_SQL},
+                 {"*<>", FEATURE_NEWER_SQL},
+                 {"record_image_", FEATURE_NEWER_SQL},
+                 {"ts_rewrite", FEATURE_NEWER_SQL},
+                 {"ts_stat", FEATURE_NEWER_SQL}};
     enum cluster_feature feature = FEATURE_CATALOG_FUNCTIONS;
     for (size_t i = 0; i < ARRAY_COUNT(later); i++)
         if (strncmp(function->name, later[i].beginning, strlen(later[i].beginning)) == 0) feature = later[i].feature;

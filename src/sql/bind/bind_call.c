@@ -555,6 +555,7 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
     call->resolved.function = bind_owned_call(binder, call->resolved.function);
     bool writes = (call->resolved.function->flags & FUNCTION_WRITES) != 0;
     binder->statement->description.calls_volatile |= writes;
+    binder->statement->description.calls_routines |= (call->resolved.function->flags & FUNCTION_RUNS_QUERY) != 0;
     if (!is_routine && model_reads_add_call(&binder->statement->description.models, call->resolved.function))
         binder->statement->needs_snapshot = true;
     if (call->resolved.function->kind == FUNCTION_SET)

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/bind/owned_calls.h"
 
+#include "scalar/func/writers.h"
 #include "sql/catalog/effective_role.h"
 #include "sql/catalog/model_readers.h"
 
@@ -15,7 +16,7 @@ struct owned_function {
 /* Such as cairn.entries and cairn.get_key. */
 static bool is_source(const struct function *function)
 {
-    return (function->flags & FUNCTION_ROUTINE) == 0 &&
+    return (function->flags & (FUNCTION_ROUTINE | FUNCTION_RUNS_QUERY)) == 0 &&
            (function->kind == FUNCTION_SET || model_function_only_reads(function));
 }
 

@@ -31,6 +31,8 @@ extern const struct function comparison_functions[], arithmetic_functions[], agg
     part_functions[], unicode_text_functions[], citext_functions[], hstore_functions[], vector_functions[],
     ltree_functions[], pgcrypto_functions[], unaccent_functions[], uuid_ossp_functions[];
 extern const struct function log_functions[];
+extern const struct function row_image_functions[];
+extern const struct function tsquery_rewrite_functions[];
 extern const struct function user_range_functions[], cube_functions[], earth_functions[], fuzzy_match_functions[];
 extern const char earth_script[];
 extern const struct type_io tsvector_io, tsquery_io, regconfig_io, regdictionary_io, jsonpath_io;
@@ -46,6 +48,7 @@ extern const struct function oversight_functions[], verifier_functions[], cursor
     token_type_functions[];
 extern const struct function routing_functions[];
 extern const struct function job_functions[];          /* of sql/schedule */
+extern const struct function search_query_functions[]; /* of sql/procedure */
 
 /* The additions of those folders. */
 extern const struct function money_functions[], mac_functions[], xml_functions[], uuid_functions[], random_functions[],
@@ -143,6 +146,9 @@ static const struct function *tables[] = {
     cursor_row_functions,
     token_type_functions,
     routing_functions,
+    row_image_functions,
+    tsquery_rewrite_functions,
+    search_query_functions,
 };
 
 static const struct extension extensions[] = {

@@ -34,4 +34,4 @@ SELECT ts_headline('a', 'a', 'Nothing=1');
 -- refused
 SELECT to_tsvector('finnish', 'a');
 CREATE TEXT SEARCH DICTIONARY mine (TEMPLATE = simple);
-SELECT ts_rewrite('a'::tsquery, 'a'::tsquery, 'b'::tsquery);
+SELECT ts_debug('a');

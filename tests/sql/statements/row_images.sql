@@ -1,0 +1,22 @@
+-- *= and *<> tell whether rows are identical, also if their fields have no equality.
+CREATE TYPE size AS (width numeric, label text);
+CREATE TABLE item (id int PRIMARY KEY, body json, price numeric, ratio float8, tags text[], box size);
+INSERT INTO item VALUES (1, '{"a": 1}', 1.0, 0, '{x}', (1.5, 'm')), (2, NULL, NULL, 'NaN', NULL, NULL);
+CREATE TABLE changed (n serial, id int);
+CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO row_images.changed (id) VALUES (NEW.id); RETURN NULL; END $$;
+CREATE TRIGGER noted AFTER UPDATE ON item FOR EACH ROW WHEN (OLD *<> NEW) EXECUTE FUNCTION note();
+UPDATE item SET id = id, body = body::text::json, price = price * 1, tags = tags::text::text[], box = box::text::size;
+SELECT count(*) FROM changed;
+UPDATE item SET body = '{"a":1}' WHERE id = 1;
+UPDATE item SET price = 1.00 WHERE id = 1;
+UPDATE item SET ratio = '-0' WHERE id = 1;
+UPDATE item SET box.width = 1.50 WHERE id = 1;
+UPDATE item SET tags = '{}' WHERE id = 2;
+SELECT id FROM changed ORDER BY n;
+SELECT a.id, b.id, a *= b, a *<> b, record_image_eq(a, b) FROM item a, item b ORDER BY 1, 2;
+SELECT (1.0, 'a')::size = (1.00, 'a')::size, (1.0, 'a')::size *= (1.00, 'a')::size, NULL::size *= (1, 'a')::size;
+SELECT a *= b FROM (SELECT 1 AS x, 'p'::text AS y) a, (SELECT 1 AS u, 'p'::text AS v) b;
+SELECT a *= b FROM (SELECT 1, 2) a, (SELECT 1, 'x'::text) b;
+SELECT a *= b FROM (SELECT 1, 2) a, (SELECT 1) b;
+CREATE VIEW same AS SELECT a.id FROM item a JOIN item b ON a *= b;
+SELECT * FROM same ORDER BY id;
