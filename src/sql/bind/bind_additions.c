@@ -40,7 +40,12 @@ bool bind_check_added_function(struct binder *binder, const struct function *fun
                  {"cairn.all_", FEATURE_PROJECT_OVERSIGHT},
                  {"cairn.drop_slot", FEATURE_PROJECT_OVERSIGHT},
                  {"system_user", FEATURE_NEWER_SQL},
-                 {"pg_logical_emit_message", FEATURE_NEWER_SQL}};
+                 {"pg_logical_emit_message", FEATURE_NEWER_SQL},
+                 {"*=", FEATURE_NEWER_SQL},
+                 {"*<>", FEATURE_NEWER_SQL},
+                 {"record_image_", FEATURE_NEWER_SQL},
+                 {"ts_rewrite", FEATURE_NEWER_SQL},
+                 {"ts_stat", FEATURE_NEWER_SQL}};
     enum cluster_feature feature = FEATURE_CATALOG_FUNCTIONS;
     for (size_t i = 0; i < ARRAY_COUNT(later); i++)
         if (strncmp(function->name, later[i].beginning, strlen(later[i].beginning)) == 0) feature = later[i].feature;

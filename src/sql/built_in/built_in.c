@@ -19,6 +19,7 @@
 #include "scalar/search/words.h"
 #include "scalar/value/type_io.h"
 #include "sql/bind/current_of.h"
+#include "sql/bind/returned_partition.h"
 #include "sql/catalog/txn.h"
 #include "sql/procedure/built_in_queries.h"
 #include "sql/procedure/runner.h"
@@ -34,6 +35,8 @@ extern const struct function comparison_functions[], arithmetic_functions[], agg
     part_functions[], unicode_text_functions[], citext_functions[], hstore_functions[], vector_functions[],
     ltree_functions[], pgcrypto_functions[], unaccent_functions[], uuid_ossp_functions[];
 extern const struct function log_functions[], json_constructor_functions[];
+extern const struct function row_image_functions[];
+extern const struct function tsquery_rewrite_functions[];
 extern const struct function user_range_functions[], cube_functions[], earth_functions[], fuzzy_match_functions[];
 extern const char earth_script[];
 extern const struct type_io tsvector_io, tsquery_io, regconfig_io, regdictionary_io, jsonpath_io;
@@ -48,7 +51,9 @@ extern const struct function id_functions[], event_trigger_functions[], system_u
     added_session_functions[];
 extern const struct function oversight_functions[], verifier_functions[], cursor_row_functions[],
     token_type_functions[];
-extern const struct function job_functions[]; /* of sql/schedule */
+extern const struct function routing_functions[];
+extern const struct function job_functions[];          /* of sql/schedule */
+extern const struct function search_query_functions[]; /* of sql/procedure */
 
 /* The additions of those folders. */
 extern const struct function money_functions[], mac_functions[], xml_functions[], uuid_functions[], random_functions[],
@@ -149,6 +154,10 @@ static const struct function *tables[] = {
     added_session_functions,
     json_constructor_functions,
     sql_json_functions,
+    routing_functions,
+    row_image_functions,
+    tsquery_rewrite_functions,
+    search_query_functions,
 };
 
 static const struct extension extensions[] = {
@@ -217,5 +226,6 @@ void sql_register_built_ins(const struct function *front_end_functions)
     newer_catalogs_register();
     server_version_register(server_version_of);
     current_of_register(cursor_row_functions);
+    returned_partition_register(routing_functions);
     routine_runner_register(&procedure_runner);
 }
