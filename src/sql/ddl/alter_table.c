@@ -2,7 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/bind/lower_commands.h"
 #include "sql/catalog/privileges.h"
-#include "sql/catalog/publication.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/user_types.h"
 #include "sql/ddl/concurrent_detach.h"
@@ -126,11 +125,6 @@ static bool drop_not_null(struct ddl *ddl, struct relation *table, int position)
     for (size_t i = 0; primary != NULL && i < primary->column_count; i++)
         if (primary->columns[i] == position)
             return sql_fail(ddl->err, "42P16", "column \"%s\" is in a primary key", column->name);
-    /* A subscriber could not tell apart the rows that have a NULL there. */
-    const struct index *identity = table_identity_index(table);
-    for (size_t i = 0; identity != NULL && i < identity->key_count; i++)
-        if (identity->keys[i].column == position)
-            return sql_fail(ddl->err, "42P16", "column \"%s\" is in index used as replica identity", column->name);
     column->not_null = false;
     return ddl_store(ddl, table);
 }

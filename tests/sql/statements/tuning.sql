@@ -4,7 +4,6 @@ ALTER TABLE crates SET (autovacuum_enabled = false, fillfactor = 5);
 ALTER TABLE crates SET (autovacuum_enabled = false, fillfactor = 80);
 ALTER TABLE crates REPLICA IDENTITY USING INDEX crates_note_key;
 ALTER TABLE crates REPLICA IDENTITY USING INDEX crates_code_key;
-ALTER TABLE crates ALTER code DROP NOT NULL;
 CLUSTER crates;
 CLUSTER crates USING missing;
 CLUSTER crates USING crates_note_key;
