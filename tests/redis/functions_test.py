@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Functions answer as a real redis-server does, reach all nodes at once, outlive a restart, and keep no state."""
+"""Functions answer as a real redis-server does, reach all nodes at once, outlive a restart, and may keep no state."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import subprocess
@@ -29,13 +29,26 @@ BAD_LIBRARIES = [
     "#!lua name=a\nredis.register_function('peek', function() end)", "#!lua name=a\nredis.register_function('f', 1)",
     "#!lua name=a\nredis.register_function('a b', function() end)", "#!lua name=a\nredis.register_function()",
     "#!lua name=a\nredis.register_function{function_name='f', callback=function() end, flags={'x'}}",
-    "#!lua name=a\nredis.register_function{function_name='f', callback=function() end, other=1}", READER]
+    "#!lua name=a\nredis.register_function{function_name='f', callback=function() end, other=1}", READER,
+    *(f"#!lua name=a\nredis.register_function{{{named}}}" for named in (
+        "function_name='f'", "function_name='f', callback=1", "function_name={}", "callback=function() end"))]
+RATES = """#!lua name=rates
+local RATES, TAX, depth = {gold = {3, 0 / 0}, plain = {1}}, 2, 0
+RATES.all = RATES
+local function taxed(n) return n * TAX end
+local function nested(n) depth = depth + 1
+    local found = n > 1 and nested(n - 1) or depth depth = depth - 1 return found end
+redis.register_function('rate', function(keys, args) return taxed(RATES.all[args[1]][1]) + math.floor(0.5) end)
+redis.register_function('nested', function() return nested(3) end)
+redis.register_function('object', function() return setmetatable({}, {__index = RATES}).gold[1] end)"""
 CALLS = """FCALL add 1 sum 5; FCALL ADD 1 sum 2; FCALL echo 2 a b c; FCALL echo 0; FCALL_RO peek 1 sum
 FCALL peek 1 none
 FCALL_RO add 1 sum 1; FCALL cheat 1 sum 1; FCALL fail 1 text; GET text; FCALL globals 0; FCALL absent 0
 FCALL add x; FCALL add -1; FCALL add 3 a; MULTI; FCALL add 1 sum 1; FCALL peek 1 sum; EXEC
 FUNCTION LIST LIBRARYNAME rea* WITHCODE; FUNCTION LIST LIBRARYNAME none; FUNCTION LIST LIBRARYNAME; FUNCTION LIST x
 FUNCTION DELETE absent; FUNCTION KILL; FUNCTION LOAD x y; FUNCTION RESTORE nonsense_of_some_length; FLUSHALL
+FCALL rate 0 gold; FCALL rate 0 plain; FCALL nested 0; FCALL nested 0; FCALL object 0; FCALL late 0; FUNCTION STATS
+FUNCTION FLUSH SYNC now; FUNCTION RESTORE a FLUSH now; FUNCTION DELETE rates
 FCALL add 1 sum 1; FUNCTION DELETE shop; FCALL add 1 sum 1"""
 
 
@@ -48,7 +61,7 @@ def as_redis(redis, cairn):
         redis.ask("HELLO", protocol), cairn.ask("HELLO", protocol)
         for line in "FUNCTION FLUSH", "FUNCTION LIST", "FUNCTION DUMP", "FCALL add 0":
             same(*line.split())
-        for code in SHOP, READER, *BAD_LIBRARIES:
+        for code in SHOP, READER, RATES, *BAD_LIBRARIES:
             same("FUNCTION", "LOAD", code)
         for line in CALLS.replace("\n", ";").split(";"):
             same(*line.split())
@@ -58,7 +71,7 @@ def as_redis(redis, cairn):
         assert redis("FUNCTION", "RESTORE", ours, policy) == cairn("FUNCTION", "RESTORE", theirs, policy) == b"OK"
         same("FCALL", "echo", 1, "a", "b")
     same("FUNCTION", "DELETE", "shop")
-    assert "'reader' already exists" in cairn("FUNCTION", "RESTORE", ours)
+    same("FUNCTION", "RESTORE", ours)
     same("FCALL", "echo", 0)
 
 
@@ -66,13 +79,20 @@ def limits(cairn):
     def load(body):
         return cairn("FUNCTION", "LOAD", "REPLACE", "#!lua name=odd\n" + body)
 
-    assert "while it is loaded" in load(f"redis.call('set', 'loading', 1) {ONE}") and not cairn("EXISTS", "loading")
-    assert "64 KiB" in load("for i = 1, 1e6 do redis.register_function('f' .. i, type) end")
+    for code, name in ("redis.call('set', 'loading', 1)", "call"), ("local n = math.random(9)", "math"):
+        assert f"nonexistent global variable '{name}'" in load(f"{code} {ONE}")
+        assert cairn("EVAL", "return math.floor(redis.call('exists', 'loading'))", 0) == 0
+    assert "64 KiB" in load("for i = 1, 1e6 do redis.register_function('f' .. i, function() end) end")
     assert "at most 1048576 bytes" in load(ONE + " " * 2**20)
     assert "more memory" in load("local s = 'x' while true do s = s .. s end")
-    assert "only be called on FUNCTION LOAD" in cairn("EVAL", ONE, 0)
-    assert load("local n = 0 redis.register_function('count', function() n = n + 1 return n end)") == b"odd"
-    assert [cairn("FCALL", "count", 0) for _ in range(3)] == [1, 1, 1]
+    assert "'register_function'" in cairn("EVAL", ONE, 0)
+    for value, change in (("0", "kept = kept + 1"), ("nil", "kept = 1 error('late')"), ("{}", "kept.new = 1"),
+                          ("{{1}}", "table.remove(kept[1])"), ("{}", "setmetatable(kept, {})"),
+                          ("{[{}] = 1}", "next(kept).new = 1"), ("('a b'):gmatch('%a')", "kept()")):
+        assert load(f"""local kept = {value} local function helper() {change} end
+            redis.register_function('keep', function() redis.call('set', 'undone', 1) helper() end) {ONE}""") == b"odd"
+        assert "library's variable 'kept'" in cairn("FCALL", "keep", 0), change
+        assert not cairn("EXISTS", "undone") and cairn("FCALL", "one", 0) == 1
 
 
 def in_branches(node):

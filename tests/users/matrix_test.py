@@ -82,7 +82,7 @@ COMMANDS = {name: users for users, names in [
     (OWN, """table|create table|alter table|drop table|repartition table|cancel-repartition table|assign
         table|unassign table|salt table|unsalt"""),
     (MONITOR, "client|list config|get slowlog|len"),
-    (CLUSTER_READ, "slowlog|get replconf sync function|list function|dump"),
+    (CLUSTER_READ, "slowlog|get replconf sync function|list function|dump function|stats"),
     (CLUSTER_WRITE, "flushall"),
     (ADMIN, """swapdb client|kill client|pause client|unpause client|unblock config|set config|resetstat config|rewrite
         script|flush script|kill monitor slowlog|reset

@@ -95,8 +95,7 @@ static bool next_use(const char **info, struct command_use *out)
 /* Operators run these, for example to move slots. An application does not miss them. */
 static bool is_for_operators(struct bytes name)
 {
-    static const char *const names[] = {"migrate", "restore-asking", "trimslots",
-                                        "pfdebug", "lolwut",         "function|stats"};
+    static const char *const names[] = {"migrate", "restore-asking", "trimslots", "pfdebug", "lolwut"};
     for (size_t i = 0; i < ARRAY_COUNT(names); i++)
         if (bytes_equal_nocase(name, names[i])) return true;
     return false;

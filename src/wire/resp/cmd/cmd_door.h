@@ -117,6 +117,7 @@ DOOR_HANDLER(cmd_function_flush);
 DOOR_HANDLER(cmd_function_restore);
 DOOR_HANDLER(cmd_function_list);
 DOOR_HANDLER(cmd_function_dump);
+DOOR_HANDLER(cmd_function_stats);
 #undef DOOR_HANDLER
 
 /* script/script_redis.c: what these commands do when a script calls them. */

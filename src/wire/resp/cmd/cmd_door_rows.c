@@ -208,6 +208,8 @@ const struct command commands_door[] = {
              cmd_function_list),
     DOOR_ROW("function|dump", 2, SCRIPTING, OF_FUNCTIONS, NO_KEYS, GRANT(CLUSTER, MAY_READ), NO_SCRIPT,
              cmd_function_dump),
+    DOOR_ROW("function|stats", 2, SCRIPTING, OF_FUNCTIONS, NO_KEYS, GRANT(CLUSTER, MAY_READ), NO_SCRIPT,
+             cmd_function_stats),
     DOOR_ROW("function|kill", 2, SCRIPTING, ASKS_PEERS | BARRIER, NO_KEYS, GRANT(CLUSTER, MAY_ADMINISTER), NO_SCRIPT,
              cmd_script_kill),
     DOOR_ROW("function|help", 2, SCRIPTING, 0, NO_KEYS, ANY_USER, NO_SCRIPT, cmd_help),

@@ -256,6 +256,8 @@ static const char *const function_help[] = {
     "    Delete all libraries.",
     "LIST [LIBRARYNAME <pattern>] [WITHCODE]",
     "    Show the libraries and their functions.",
+    "STATS",
+    "    Count the libraries and functions.",
     "DUMP",
     "    Return all libraries, for RESTORE.",
     "RESTORE <payload> [FLUSH|APPEND|REPLACE]",

@@ -63,6 +63,13 @@ static void start(struct resp_conn *c, struct function_request r, const struct b
     resp_program_spawn(r.cmd, attempt, answer, mem_copy(&r, sizeof r));
 }
 
+static void refuse_extra_arguments(struct resp_conn *c, struct bytes name)
+{
+    resp_put_errorf(resp_conn_out(c),
+                    "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try FUNCTION HELP.", (int)name.n,
+                    (const char *)name.p);
+}
+
 /* ---- changes ---- */
 
 /* Appends nothing but an error. */
@@ -76,7 +83,9 @@ static enum status add_library(struct function_request *r, struct function_store
     if (!function_take_shebang(&body, &library.name, out)) return ST_OK;
     *out_name = library.name;
     if (!r->replaces && function_find_library(store, library.name, &old)) {
-        resp_put_errorf(out, "ERR Library '%.*s' already exists", (int)MIN(old.name.n, 128), (const char *)old.name.p);
+        const char *quote = r->cmd->command->run == cmd_function_load ? "'" : ""; /* as in Redis */
+        resp_put_errorf(out, "ERR Library %s%.*s%s already exists", quote, (int)MIN(old.name.n, 128),
+                        (const char *)old.name.p, quote);
         return ST_OK;
     }
     if (code.n <= SCRIPT_TEXT_MAX) script_sha(code, sha);
@@ -138,6 +147,7 @@ void cmd_function_restore(struct resp_conn *c, const struct bytes *argv, size_t 
     r.replaces = argc == 4 && command_word(argv[3], "replace");
     r.flushes = argc == 4 && command_word(argv[3], "flush");
     if (argc == 3 || r.replaces || r.flushes || (argc == 4 && command_word(argv[3], "append"))) start(c, r, &argv[2]);
+    else if (argc > 4) refuse_extra_arguments(c, argv[1]);
     else
         resp_put_errorf(resp_conn_out(c),
                         "ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.");
@@ -166,7 +176,8 @@ static enum status flush(struct function_request *r, struct function_store *stor
 
 void cmd_function_flush(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
-    if (!script_flush_options_valid(argv, argc))
+    if (argc > 3) refuse_extra_arguments(c, argv[1]);
+    else if (!script_flush_options_valid(argv, argc))
         resp_put_errorf(resp_conn_out(c), "ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
     else if (c->door->config.data == NULL) resp_put_ok(resp_conn_out(c));
     else start(c, (struct function_request){.step = flush, FUNCTIONS_REMOVE}, NULL);
@@ -244,6 +255,34 @@ void cmd_function_list(struct resp_conn *c, const struct bytes *argv, size_t arg
         }
     }
     start(c, r, pattern);
+}
+
+/* Redis names the function that keeps all other clients waiting. None does so here. */
+static enum status put_stats(struct function_request *r, struct function_store *store, struct buf *out)
+{
+    const int proto = store->program->proto;
+    struct function_library library;
+    struct function_entry entry;
+    int64_t libraries = 0, functions = 0;
+    for (struct reader list = reader_of(buf_view(&store->list)); function_take_library(&list, &library); libraries++)
+        for (struct reader in = reader_of(library.entries); function_take_entry(&in, &entry);) functions++;
+    resp_put_map(out, proto, 2);
+    resp_put_bulk_str(out, "running_script");
+    resp_put_nil(out, proto);
+    resp_put_bulk_str(out, "engines");
+    resp_put_map(out, proto, 1);
+    resp_put_bulk_str(out, "LUA");
+    resp_put_map(out, proto, 2);
+    resp_put_bulk_str(out, "libraries_count");
+    resp_put_int(out, libraries);
+    resp_put_bulk_str(out, "functions_count");
+    resp_put_int(out, functions);
+    return ST_OK;
+}
+
+void cmd_function_stats(struct resp_conn *c, const struct bytes *argv, size_t argc)
+{
+    start(c, (struct function_request){.step = put_stats}, NULL);
 }
 
 static enum status dump(struct function_request *r, struct function_store *store, struct buf *out)

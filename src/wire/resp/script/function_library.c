@@ -1,8 +1,7 @@
 /* function_library.c - runs the code of a library, which registers its functions.
  * SPDX-License-Identifier: Apache-2.0
  *
- * The code runs before every call. Redis runs it once, and its local variables then carry values from call to call. Here each of many
- * interpreters would have values of its own, which outlived transactions that were undone (script invariant 1). */
+ * The code runs before every call; function_state.c says why, and why no client can tell. */
 #include <ctype.h>
 
 #include "wire/resp/script/function_store.h"
@@ -76,6 +75,12 @@ static void spread_arguments(lua_State *lua)
         lua_replace(lua, 2 + i);
     }
     lua_remove(lua, 1);
+    if (lua_isnil(lua, AT_NAME)) fail(lua, "redis.register_function must get a function name argument");
+    if (!lua_isstring(lua, AT_NAME))
+        fail(lua, "function_name argument given to redis.register_function must be a string");
+    if (lua_isnil(lua, AT_CALLBACK)) fail(lua, "redis.register_function must get a callback argument");
+    if (!lua_isfunction(lua, AT_CALLBACK))
+        fail(lua, "callback argument given to redis.register_function must be a function");
 }
 
 static uint8_t take_flags(lua_State *lua)
@@ -123,6 +128,12 @@ int function_register(lua_State *lua)
     return 0;
 }
 
+void function_end_registering(lua_State *lua)
+{
+    script_of(lua)->registering = NULL;
+    script_show_globals(lua, GLOBALS_OF_SCRIPTS);
+}
+
 void function_open_library(lua_State *lua, const struct script_call *call)
 {
     lua_pushnil(lua);
@@ -132,12 +143,16 @@ void function_open_library(lua_State *lua, const struct script_call *call)
     lua_newtable(lua);
     lua_setfield(lua, LUA_REGISTRYINDEX, REGISTERED);
     script_of(lua)->registering = call;
+    script_show_globals(lua, GLOBALS_OF_LIBRARIES);
     lua_call(lua, 0, 0);
-    script_of(lua)->registering = NULL;
+    function_end_registering(lua);
     lua_getfield(lua, LUA_REGISTRYINDEX, REGISTERED);
     script_push_bytes(lua, call->function);
     lua_rawget(lua, -2);
     lua_remove(lua, -2);
-    if (call->out_entries == NULL && lua_isnil(lua, -1))
-        fail(lua, "the library must register the same functions each time that its code runs");
+    if (call->out_entries != NULL) return;
+    if (lua_isnil(lua, -1)) fail(lua, "the library must register the same functions each time that its code runs");
+    lua_pushcfunction(lua, function_save_state);
+    lua_pushvalue(lua, -2);
+    lua_call(lua, 1, 0);
 }

@@ -63,6 +63,7 @@ struct script {
     uint64_t ticks;
     uint64_t comparisons; /* by table.sort */
     const char *ended_by; /* not NULL: why the script is being stopped */
+    char refusal[224];    /* room for such a reason */
     enum status failure;  /* not ST_OK: of its transaction */
     int error_line;
     struct buf arguments, reply, scratch;
@@ -131,10 +132,19 @@ bool function_take_shebang(struct bytes *code, struct bytes *out_name, struct bu
 int function_register(lua_State *lua); /* redis.register_function */
 /* Runs the library on top of the stack, and leaves the call's function in its place. */
 void function_open_library(lua_State *lua, const struct script_call *call);
+void function_end_registering(lua_State *lua); /* after that has raised an error */
+
+/* function_state.c, for lua_call. The first takes the function that is about to be called. The second ends the script if that has changed
+ * anything that its library has made. */
+int function_save_state(lua_State *lua);
+int function_check_state(lua_State *lua);
 
 /* script_sandbox.c: makes the globals. script_set_global changes one from outside, to the value on top of the stack. */
 int script_open_sandbox(lua_State *lua);
 void script_set_global(lua_State *lua, const char *name);
+/* As in Redis, a library's code sees only the part of `redis` that registers and logs. */
+enum script_globals { GLOBALS_OF_SCRIPTS, GLOBALS_OF_LIBRARIES };
+void script_show_globals(lua_State *lua, enum script_globals which);
 
 /* Each of these leaves its library's table on the stack. */
 void script_open_redis(lua_State *lua);

@@ -327,7 +327,7 @@ static int redis_pcall(lua_State *lua)
 {
     struct script *s = script_of(lua);
     script_tick(lua);
-    if (s->registering != NULL) return luaL_error(lua, "a library cannot call commands while it is loaded");
+    ASSERT(s->registering == NULL);
     const char *error = gather_arguments(lua, &s->arguments);
     const struct bytes *argv = (const void *)s->arguments.p;
     size_t argc = s->arguments.n / sizeof *argv, bytes = 0;
@@ -397,6 +397,8 @@ static int redis_log(lua_State *lua)
     if (!lua_isnumber(lua, 1)) return fail(lua, "ERR First argument must be a number (log level).");
     int64_t level = script_integer(lua_tonumber(lua, 1));
     if (level < 0 || level >= (int64_t)ARRAY_COUNT(levels)) return fail(lua, "ERR Invalid debug level.");
+    const struct script_call *library = script_of(lua)->registering;
+    if (library != NULL && library->out_entries == NULL) return 0; /* FUNCTION LOAD has logged this */
     buf_clear(text);
     for (int i = 2; i <= lua_gettop(lua) && text->n < LOG_BYTES_MAX; i++)
         if (lua_isstring(lua, i)) buf_printf(text, "%s%.*s", i != 2 ? " " : "", LOG_BYTES_MAX, lua_tostring(lua, i));
@@ -441,7 +443,6 @@ void script_open_redis(lua_State *lua)
                                          {"setresp", redis_setresp},
                                          {"replicate_commands", redis_replicate_commands},
                                          {"set_repl", redis_set_repl},
-                                         {"register_function", function_register},
                                          {NULL, NULL}};
     static const struct {
         const char *name;

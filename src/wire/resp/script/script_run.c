@@ -18,6 +18,7 @@
 #define INSTRUCTION_NS    2 /* the least that one counts for: the simulator's clock stands still while code runs */
 
 #define OUT_OF_TIME       "the script ran for longer than it may"
+#define LOAD_OUT_OF_TIME  "FUNCTION LOAD timeout: the library's code ran for longer than a script may"
 #define OUT_OF_MEMORY     "the script needs more memory than it may have"
 
 /* ---- budgets ---- */
@@ -64,7 +65,7 @@ void script_tick(lua_State *lua)
     s->allocated = 0;
     s->ticks++;
     uint64_t used_ns = MAX(time_used_ns(s), s->ticks * TICK_INSTRUCTIONS * INSTRUCTION_NS);
-    if (used_ns > p->door->config.script_ns) script_end(lua, OUT_OF_TIME);
+    if (used_ns > p->door->config.script_ns) script_end(lua, s->registering != NULL ? LOAD_OUT_OF_TIME : OUT_OF_TIME);
     s->failure = data_yield(p->session, &p->err);
     if (s->failure != ST_OK) script_end(lua, "");
 }
@@ -406,6 +407,16 @@ static void begin(struct script *s, struct resp_program *p)
     tick_every(s, TICK_INSTRUCTIONS);
 }
 
+/* Also after an error, as the writes before that stay. Returns what lua_pcall does. */
+static int check_library(struct script *s)
+{
+    lua_pushcfunction(s->lua, function_check_state); /* it allocates, which must not fail outside lua_pcall */
+    s->limited = true;
+    int failed = lua_pcall(s->lua, 0, 0, 0);
+    s->limited = false;
+    return failed;
+}
+
 /* The function is on the stack. As in Redis, what a script wrote before it raised an error stays. One that is stopped ends its
  * transaction. */
 static enum status execute(struct script *s, struct resp_program *p, const struct script_call *call, struct buf *out)
@@ -422,7 +433,8 @@ static enum status execute(struct script *s, struct resp_program *p, const struc
     s->limited = true;
     int failed = lua_pcall(lua, 3, 0, 2);
     s->limited = false;
-    s->registering = NULL;
+    if (call->is_library && s->ended_by == NULL && check_library(s) != 0) failed = LUA_ERRRUN;
+    if (s->registering != NULL) function_end_registering(lua);
     link_remove(&s->link);
     p->table = before.table; /* SELECT holds for the script alone */
     p->context = before.context;

@@ -10,7 +10,8 @@
 #include <lualib.h>
 #include <math.h>
 
-#define GLOBALS          "globals" /* in the registry: the hidden table */
+#define GLOBALS          "globals"         /* in the registry: the hidden table */
+#define LIBRARY_GLOBALS  "library globals" /* … and the one that a library's code sees */
 #define READ_ONLY        "Attempt to modify a readonly table"
 #define WALK_TICK_MIN    4096                     /* elements */
 #define ARRAY_LENGTH_MAX (SCRIPT_MEMORY_MAX / 16) /* more elements would not fit the memory of a script */
@@ -379,6 +380,33 @@ static void add_redis_libraries(lua_State *lua)
     add_library(lua, "redis");
 }
 
+static void refuse_absent_names(lua_State *lua, int index)
+{
+    lua_newtable(lua);
+    set_function(lua, "__index", refuse_read);
+    lua_setmetatable(lua, index);
+}
+
+/* The stack is empty. */
+static void add_library_globals(lua_State *lua)
+{
+    static const char *const kept[] = {"log",         "LOG_DEBUG",     "LOG_VERBOSE",      "LOG_NOTICE",
+                                       "LOG_WARNING", "REDIS_VERSION", "REDIS_VERSION_NUM"};
+    lua_newtable(lua);
+    lua_newtable(lua);
+    lua_getglobal(lua, "redis");
+    for (size_t i = 0; i < ARRAY_COUNT(kept); i++) {
+        lua_getfield(lua, 3, kept[i]);
+        lua_setfield(lua, 2, kept[i]);
+    }
+    lua_pop(lua, 1);
+    set_function(lua, "register_function", function_register);
+    refuse_absent_names(lua, 2);
+    add_library(lua, "redis");
+    refuse_absent_names(lua, 1);
+    lua_setfield(lua, LUA_REGISTRYINDEX, LIBRARY_GLOBALS);
+}
+
 int script_open_sandbox(lua_State *lua)
 {
     lua_settop(lua, 0);
@@ -392,13 +420,20 @@ int script_open_sandbox(lua_State *lua)
         lua_pushnil(lua);
         lua_rawset(lua, LUA_GLOBALSINDEX);
     }
-    lua_newtable(lua);
-    set_function(lua, "__index", refuse_read);
-    lua_setmetatable(lua, 1);
+    refuse_absent_names(lua, 1);
     lua_pushvalue(lua, 1);
     lua_setfield(lua, LUA_REGISTRYINDEX, GLOBALS);
     protect(lua, LUA_GLOBALSINDEX);
+    add_library_globals(lua);
     return 0;
+}
+
+void script_show_globals(lua_State *lua, enum script_globals which)
+{
+    lua_getmetatable(lua, LUA_GLOBALSINDEX);
+    lua_getfield(lua, LUA_REGISTRYINDEX, which == GLOBALS_OF_LIBRARIES ? LIBRARY_GLOBALS : GLOBALS);
+    lua_setfield(lua, -2, "__index");
+    lua_pop(lua, 1);
 }
 
 void script_set_global(lua_State *lua, const char *name)
