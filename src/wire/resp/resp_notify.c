@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "model/kv/kv_build_types.h"
+#include "model/kv/types/kv_bit.h"
 #include "model/op_table.h"
 #include "wire/resp/command_build.h"
 #include "wire/resp/resp_projects.h"
@@ -79,6 +80,7 @@ struct write {
     const struct command_op *op;
     struct key_state *keys;
     size_t key_count;
+    struct buf bits_before, bits_after; /* see read_bits */
 };
 
 /* The event of the command's key number i. NULL: it has none. */
@@ -125,12 +127,22 @@ static void tell_deadlines(struct resp_program *p, const struct command_op *op, 
     if (mode == KV_WHEN_PERSIST) resp_notify(p, NOTIFY_HASH, "hpersist", key);
 }
 
+/* These ops give their key a new version even if its bits stay as they are. */
+static bool writes_bits(const struct command_op *op) { return op->opcode == KV_SETBIT || op->opcode == KV_BITFIELD; }
+
+static bool counts_as_changed(const struct write *w, const struct key_state *k)
+{
+    if (writes_bits(w->op)) return !bytes_equal(buf_view(&w->bits_before), buf_view(&w->bits_after));
+    if (w->op->opcode == KV_LTRIM) return k->before != 0; /* as in Redis, even if it keeps every element */
+    return k->before != k->after;
+}
+
 static void tell_key(struct resp_program *p, const struct write *w, size_t i)
 {
     const struct key_state *k = &w->keys[i];
     uint16_t opcode = w->op->opcode;
     const char *event = event_of(w, i);
-    bool changed = k->before != k->after;
+    bool changed = counts_as_changed(w, k);
     bool gone = k->after == 0, renames = opcode == KV_RENAME || opcode == KV_RENAMENX;
     if (k->is_repeated && opcode != KV_LMOVE && opcode != KV_MSET && opcode != KV_MSETNX)
         return; /* these write it again */
@@ -172,7 +184,30 @@ static enum status read_size(struct resp_program *p, const struct command_op *op
     return st;
 }
 
-static enum status read_versions(struct resp_program *p, const struct write *w, bool after)
+/* Appends the results of reading the string's length, and the bits that the op names. */
+static enum status read_bits(struct resp_program *p, const struct command_op *op, struct buf *out)
+{
+    struct buf fields = {0}, body = {0};
+    struct reader r = reader_of(buf_view(op->body)), unused;
+    struct bytes key = reader_lp(&r);
+    struct kv_field field = {.bits = 1};
+    for (uint64_t left = op->opcode == KV_SETBIT ? 1 : reader_varint(&r); left != 0; left--) {
+        if (op->opcode == KV_SETBIT) field.offset = reader_u64(&r);
+        else if (!kv_take_field(&r, &field)) break;
+        field.op = KV_FIELD_GET;
+        buf_put(&fields, &field, sizeof field);
+    }
+    kv_build_bitfield(&body, key, (const void *)fields.p, fields.n / sizeof field);
+    enum status st = resp_program_op(p, KV_BITFIELD_RO, OP_READ, buf_view(&body), &unused);
+    if (st == ST_OK) buf_put_bytes(out, buf_view(&p->result));
+    if (st == ST_OK) st = resp_program_op(p, KV_STRLEN, OP_READ, key, &unused);
+    if (st == ST_OK) buf_put_bytes(out, buf_view(&p->result));
+    buf_deinit(&fields);
+    buf_deinit(&body);
+    return st;
+}
+
+static enum status read_versions(struct resp_program *p, struct write *w, bool after)
 {
     for (struct key_state *k = w->keys; k < w->keys + w->key_count; k++) {
         struct reader r;
@@ -185,7 +220,7 @@ static enum status read_versions(struct resp_program *p, const struct write *w, 
             st = read_size(p, w->op, k->name, after ? &k->size_after : &k->size_before);
         if (st != ST_OK) return st;
     }
-    return ST_OK;
+    return writes_bits(w->op) ? read_bits(p, w->op, after ? &w->bits_after : &w->bits_before) : ST_OK;
 }
 
 static void mark_repeated_keys(const struct write *w)
@@ -223,5 +258,7 @@ enum status resp_notify_run(struct resp_program *p, const struct command *comman
     for (size_t i = 0; st == ST_OK && result.tag != 'e' && i < w.key_count; i++)
         tell_key(p, &w, op->opcode == KV_LMOVE ? 1 - i : i); /* Redis tells of the push first */
     buf_deinit(&keys);
+    buf_deinit(&w.bits_before);
+    buf_deinit(&w.bits_after);
     return st;
 }

@@ -2,6 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Bit 0 is the highest bit of byte 0, as in Redis. */
+#include "model/kv/types/kv_bit.h"
+
 #include "model/kv/kv_internal.h"
 
 #define TOO_LONG "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
@@ -331,7 +333,7 @@ static bool field_add(const struct kv_field *f, int64_t value, int64_t delta, in
     return true;
 }
 
-static bool take_field(struct reader *r, struct kv_field *out)
+bool kv_take_field(struct reader *r, struct kv_field *out)
 {
     out->op = reader_u8(r);
     out->is_signed = reader_u8(r);
@@ -394,7 +396,7 @@ enum status kv_op_bitfield(struct kv_run *run)
     uint64_t count = reader_varint(&run->body);
     struct reader check = run->body;
     for (uint64_t i = 0; i < MIN(count, reader_left(&run->body)); i++) {
-        if (!take_field(&check, &f)) return kv_malformed(run);
+        if (!kv_take_field(&check, &f)) return kv_malformed(run);
         if (f.op == KV_FIELD_GET) continue;
         write = true;
         length = MAX(length, (f.offset + f.bits + 7) / 8);
@@ -414,7 +416,7 @@ enum status kv_op_bitfield(struct kv_run *run)
     }
     result_array(run->out, count);
     for (uint64_t i = 0; i < count; i++) {
-        bool ok = take_field(&run->body, &f);
+        bool ok = kv_take_field(&run->body, &f);
         ASSERT(ok);
         st = field_run(run, &k, write ? &e : NULL, &f);
         if (st != ST_OK) return st;
