@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`cairn import` from a Redis Cluster: all masters are copied and compared, and moving slots are refused."""
+"""`cairn import` from a Redis Cluster: the keys and functions of all masters arrive, and moving slots are refused."""
 # SPDX-License-Identifier: Apache-2.0
 import sys
 from contextlib import ExitStack
@@ -14,6 +14,11 @@ def at_owner(masters, *words):
     replies = [reply for master in masters if not str(reply := master(*words)).startswith("MOVED")]
     assert len(replies) == 1 and not isinstance(replies[0], str), replies
     return replies[0]
+
+
+def load(master, name, result, title="#!lua name={}"):
+    code = f"{title.format(name)}\nredis.register_function('{name}', function() return {result} end)"
+    assert master("FUNCTION", "LOAD", "REPLACE", code) == name.encode()
 
 
 with Cluster(sys.argv[1]) as cluster, ExitStack() as servers:
@@ -36,7 +41,13 @@ with Cluster(sys.argv[1]) as cluster, ExitStack() as servers:
     do(masters[2], f"CLUSTER SETSLOT 16000 MIGRATING {masters[0]('CLUSTER', 'MYID').decode()}")
     assert "finish that resharding first" in move.run(code=1)
     do(masters[2], "CLUSTER SETSLOT 16000 STABLE")
+    load(masters[0], "shared", 1)
+    load(masters[2], "shared", 2, '#!LUA NAME="{}"')
+    assert 'the library "shared" differs between' in move.run(code=1)
+    load(masters[2], "shared", 1)
+    load(masters[2], "own", 3)
     assert "a cluster of 3 masters" in move.run()
+    assert [move.target("FCALL", name, 0) for name in ("shared", "own")] == [1, 3]
     assert move.target("PEXPIRETIME", "key1") == FAR_MS
 
     for master in masters:

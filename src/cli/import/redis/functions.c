@@ -11,6 +11,18 @@ struct bytes redis_library_title(struct bytes code)
     return end != NULL ? bytes_of(code.p, (size_t)(end - code.p)) : code;
 }
 
+struct bytes redis_library_name(struct bytes code)
+{
+    static const char option[] = "name=", ends[] = " \t\r\"'";
+    struct bytes title = redis_library_title(code);
+    size_t from = 0, length = sizeof option - 1;
+    while (from + length <= title.n && !bytes_equal_nocase(bytes_of(title.p + from, length), option)) from++;
+    if (from + length > title.n) return title;
+    for (from += length; from < title.n && strchr(ends, title.p[from]) != NULL;) from++;
+    for (length = 0; from + length < title.n && strchr(ends, title.p[from + length]) == NULL;) length++;
+    return bytes_of(title.p + from, length);
+}
+
 /* Reads the answer. What Cairn refuses is named, and the next commit fails. */
 static bool read_outcome(struct redis_import *im, struct bytes what)
 {

@@ -168,6 +168,7 @@ bool redis_copy_snapshot(struct redis_import *im);
 /* ---- functions.c ---- */
 
 struct bytes redis_library_title(struct bytes code); /* its first line */
+struct bytes redis_library_name(struct bytes code);
 bool redis_load_library(struct redis_import *im, struct bytes code);
 bool redis_replay_function(struct redis_import *im, const struct bytes *argv, size_t argc);
 bool redis_has_library(struct redis_import *im, const struct bytes *code, bool *out); /* in Cairn; NULL: any */

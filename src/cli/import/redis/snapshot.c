@@ -8,6 +8,7 @@
 
 #include "base/hash.h"
 #include "cli/import/redis/redis_internal.h"
+#include "model/view/row_tree.h"
 
 enum { PIECE_BYTES_SPARE = 64 << 20, DIGESTED_BYTES = 4096 };
 
@@ -142,16 +143,48 @@ static bool scan_database(struct redis_import *im, struct scanner *scanner, uint
     return ok;
 }
 
-/* FUNCTION DUMP gives the libraries as they stand in a file. */
-static bool receive_functions(struct redis_import *im)
+/* FUNCTION DUMP gives the libraries as they stand in a file. `known` has the code of those that have come, by name. */
+static bool receive_libraries(struct redis_import *im, struct redis_link *link, struct row_tree *known)
 {
-    struct bytes reply;
-    redis_send(&im->source, "FUNCTION DUMP");
-    if (!redis_link_reply(&im->source, &reply)) return false;
+    enum { UNPACKED_LIBRARY_BYTES_MAX = 64 << 20 };
+    struct bytes reply, code;
+    redis_send(link, "FUNCTION DUMP");
+    if (!redis_link_reply(link, &reply)) return false;
     struct reply_part dump = redis_next(&reply);
     if (dump.type == '-') say("note: the source forbids FUNCTION DUMP, so its functions are not copied");
-    return dump.type != '$' || dump.text.n <= RDB_FOOTER_BYTES ||
-           spool(im, bytes_of(dump.text.p, dump.text.n - RDB_FOOTER_BYTES));
+    if (dump.type != '$' || dump.text.n <= RDB_FOOTER_BYTES) return true;
+    struct buf room = {0}, entry = {0};
+    bool ok = true;
+    for (struct reader in = reader_of(bytes_of(dump.text.p, dump.text.n - RDB_FOOTER_BYTES));
+         ok && reader_left(&in) != 0;) {
+        ok = rdb_file_take_library(&in, UNPACKED_LIBRARY_BYTES_MAX, &room, &code) ||
+             import_fail(im->run, "the source's FUNCTION DUMP has something that is not a library, or is too large");
+        if (!ok) break;
+        struct bytes name = redis_library_name(code);
+        const struct row_node *earlier = row_tree_find(known, name);
+        if (earlier == NULL) {
+            row_tree_put(known, name, code);
+            rdb_file_put_library(&entry, code);
+            ok = spool_and_clear(im, &entry);
+        } else if (!bytes_equal(earlier->value, code)) {
+            ok = import_fail(im->run,
+                             "the library \"%.*s\" differs between the source's masters: load one version on all",
+                             SHOWN(name));
+        }
+    }
+    buf_deinit(&room);
+    buf_deinit(&entry);
+    return ok;
+}
+
+/* Each master of a Redis Cluster has libraries of its own, while Cairn has one set. */
+static bool receive_functions(struct redis_import *im)
+{
+    struct row_tree known = {0};
+    bool ok = true;
+    for (size_t i = 0; ok && i < redis_shard_count(im); i++) ok = receive_libraries(im, redis_shard(im, i), &known);
+    row_tree_deinit(&known);
+    return ok;
 }
 
 static bool receive_by_scan(struct redis_import *im)
