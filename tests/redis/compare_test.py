@@ -276,6 +276,16 @@ class Compare(unittest.TestCase):
             self.same("CONFIG", "SET", "notify-keyspace-events", "")
             self.assertEqual(*[[listener.read(), listener.read()] for listener in listeners])
 
+    def test_info_counts_up_to_its_own_moment(self):
+        def errors(client):
+            return int(client("INFO", "stats").split(b"total_error_replies:")[1].split()[0])
+
+        for client in self.connect():
+            before = errors(client)
+            client("NOTHING")
+            self.assertEqual(errors(client), before + 1)
+            self.assertEqual(client("INFO", "clients").count(b"connected_clients:"), 1)
+
     def test_keys_change_their_database(self):
         self.same_lines("""RPUSH l a b
                            PEXPIREAT l 4000000000000

@@ -49,7 +49,6 @@ static void info_server(struct shard *s, struct buf *out)
 
 static void info_clients(struct shard *s, struct buf *out)
 {
-    line(out, "connected_clients", SUM(s, clients));
     line(out, "maxclients", MIN(s->options.clients_max, shard_places(s).clients * s->node->shard_count));
 }
 
@@ -82,13 +81,7 @@ static void info_persistence(struct shard *s, struct buf *out)
 
 static void info_stats(struct shard *s, struct buf *out)
 {
-    line(out, "total_connections_received", SUM(s, resp.connections));
     line(out, "rejected_connections", SUM(s, resp.rejected));
-    line(out, "total_commands_processed", SUM(s, resp.commands));
-    line(out, "total_error_replies", SUM(s, resp.errors));
-    line(out, "total_net_input_bytes", SUM(s, resp.bytes_in));
-    line(out, "total_net_output_bytes", SUM(s, resp.bytes_out));
-    line(out, "client_output_buffer_limit_disconnections", SUM(s, resp.slow_closed));
     line(out, "evicted_clients", SUM(s, budget.evicted));
     line(out, "requests_under_way", SUM(s, gate.under_way));
     line(out, "total_reads", SUM(s, gate.reads) + SUM(s, gate.reads_here));

@@ -392,11 +392,11 @@ static uint64_t count_held(const struct resp_door *d)
     return count;
 }
 
-/* In the default project, the node reports these. */
+/* The default project counts the clients of all. */
 static void put_traffic(const struct resp_door *d, struct buf *out)
 {
-    put_number(out, ROW_CLIENTS, "connected_clients", d->conn_count);
-    put_number(out, ROW_CLIENTS, "maxclients", d->config.clients_max);
+    put_number(out, ROW_CLIENTS, "connected_clients", d->project == PROJECT_DEFAULT ? resp_door_clients(d) : d->conn_count);
+    if (d->project != PROJECT_DEFAULT) put_number(out, ROW_CLIENTS, "maxclients", d->config.clients_max);
     put_number(out, ROW_STAT, "total_connections_received", d->stats.connections);
     put_number(out, ROW_STAT, "total_commands_processed", d->stats.commands);
     put_number(out, ROW_STAT, "total_error_replies", d->stats.errors);
@@ -434,7 +434,7 @@ PEERS_ANSWER(stats_answer)
     put_number(out, ROW_CLIENTS, "tracking_clients", tracking_count(d).clients);
     put_number(out, ROW_STAT, "tracking_total_keys", tracking_count(d).keys);
     put_number(out, ROW_STAT, "tracking_total_items", tracking_count(d).items);
-    if (d->project != PROJECT_DEFAULT) put_traffic(d, out);
+    put_traffic(d, out);
 }
 
 PEERS_ANSWER(stats_answer_reset)

@@ -31,7 +31,7 @@ static void info_server(const struct resp_door *d, struct buf *out)
 
 static void info_clients(const struct resp_door *d, struct buf *out)
 {
-    buf_printf(out, "# Clients\r\nconnected_clients:%zu\r\nmaxclients:%zu\r\n", d->conn_count, d->config.clients_max);
+    buf_printf(out, "# Clients\r\nmaxclients:%zu\r\n", d->config.clients_max);
 }
 
 static void info_persistence(const struct resp_door *d, struct buf *out)
@@ -42,15 +42,8 @@ static void info_persistence(const struct resp_door *d, struct buf *out)
 
 static void info_stats(const struct resp_door *d, struct buf *out)
 {
-    const struct resp_door_stats *s = &d->stats;
-    buf_printf(
-        out,
-        "# Stats\r\ntotal_connections_received:%llu\r\nrejected_connections:%llu\r\ntotal_commands_processed:%llu\r\n"
-        "total_error_replies:%llu\r\ntotal_net_input_bytes:%llu\r\ntotal_net_output_bytes:%llu\r\n"
-        "client_output_buffer_limit_disconnections:%llu\r\ncommands_under_way:%zu\r\n",
-        (unsigned long long)s->connections, (unsigned long long)s->rejected, (unsigned long long)s->commands,
-        (unsigned long long)s->errors, (unsigned long long)s->bytes_in, (unsigned long long)s->bytes_out,
-        (unsigned long long)s->slow_closed, d->cmds_out);
+    buf_printf(out, "# Stats\r\nrejected_connections:%llu\r\ncommands_under_way:%zu\r\n",
+               (unsigned long long)d->stats.rejected, d->cmds_out);
 }
 
 static void info_cluster(const struct resp_door *d, struct buf *out)
