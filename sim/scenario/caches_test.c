@@ -184,6 +184,14 @@ static void test_what_overflows_is_invalidated(void **state)
     buf_deinit(&reads);
 }
 
+static void test_a_limit_on_keys_invalidates_the_oldest(void **state)
+{
+    say('a', "CLIENT TRACKING ON;MGET x y z", 500);
+    assert_string_equal(say('b', "CONFIG SET tracking-table-max-keys 2", 500), "[a] >2 $10 invalidate *1 $1 x [b] +OK");
+    assert_non_null(strstr(say('a', "GET k", 500), "invalidate *1 $1 y"));
+    assert_string_equal(say('w', "SET k 1", 500), "[a] >2 $10 invalidate *1 $1 k [w] +OK");
+}
+
 static void test_tables_that_change_or_have_no_leader(void **state)
 {
     static const char *const changes[] = {"FLUSHDB", "TABLE REPARTITION t PARTITIONS 3", "SELECT 0;TABLE DROP t FORCE"};
@@ -234,6 +242,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(test_a_node_that_is_cut_off_drops_its_caches, start, stop),
         cmocka_unit_test_setup_teardown(test_a_writer_hears_of_its_write_with_the_reply, start, stop),
         cmocka_unit_test_setup_teardown(test_what_overflows_is_invalidated, start, stop),
+        cmocka_unit_test_setup_teardown(test_a_limit_on_keys_invalidates_the_oldest, start, stop),
         cmocka_unit_test_setup_teardown(test_tables_that_change_or_have_no_leader, start, stop),
         cmocka_unit_test(test_no_stale_value_stays_cached_under_faults),
 #ifdef CAIRN_MUTATIONS

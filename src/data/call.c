@@ -8,11 +8,13 @@
 #include "model/op_table.h"
 #include "model/result.h"
 #include "router/gate/gate_patience.h"
+#include "router/gate/gate_writer.h"
 
 struct call_group {
     struct fiber *fiber;
     size_t pending;
     const struct call *last; /* to be answered, which the wait is charged to; NULL: none had to wait */
+    const struct gate *gate;
 };
 
 void call_init(struct call *c, const struct txn_address *to, uint16_t opcode, struct txn_header header)
@@ -48,6 +50,7 @@ static void on_answered(struct request *r)
     struct call *c = CONTAINER_OF(r, struct call, request);
     c->status = r->status;
     if (r->status == ST_OK || r->status == ST_LOCKED) large_put(&c->result, r->result, r->result_whole);
+    if (r->status == ST_OK && r->kind == REQUEST_WRITE) c->writer = gate_writer(c->group->gate, r);
     c->group->last = c;
     if (--c->group->pending == 0) fiber_wake(c->group->fiber);
     c->group = NULL;
@@ -60,6 +63,7 @@ static void submit(struct data *d, struct call *c, struct call_group *group)
     if (c->request.kind == REQUEST_READ && gate_read_now(d->gate, &c->request, &c->result)) return;
     c->group = group;
     c->request.done = on_answered;
+    group->gate = d->gate;
     group->pending++;
     gate_submit(d->gate, &c->request);
 }

@@ -108,8 +108,9 @@ struct data_session {
     struct buf results; /* struct buf: what the values of the last data_get point into */
     struct buf failed_key;
     uint64_t remote_bytes;
-    hlc_t committed_at;    /* see versions_committed_at */
-    uint8_t commit_copies; /* how many disks had its last commit when that was answered */
+    hlc_t committed_at;     /* see versions_committed_at */
+    uint8_t commit_copies;  /* how many disks had its last commit when that was answered */
+    uint64_t commit_writer; /* see data_commit_writer */
 
     const struct data_session *client; /* see data_share_client; NULL: it shares with none */
 };
@@ -183,6 +184,7 @@ struct call {
     /* After calls_run. With ST_OK, `answer` points into `result`. A read that is in an intent's way has VERDICT_BLOCKED. */
     enum status status;
     struct txn_answer answer;
+    uint64_t writer; /* of a write that has succeeded: see gate_writer */
     struct buf result;
     struct call_group *group;
 };

@@ -30,6 +30,7 @@
 #include "data/data_internal.h"
 #include "data/memory_pressure.h"
 #include "data/shares.h"
+#include "data/txn/commit_writer.h"
 #include "data/txn/table_locks.h"
 #include "data/txn/waits.h"
 #include "model/txn/txn_new_key.h"
@@ -742,6 +743,8 @@ static struct buf take_deciding_items(struct commit *c)
     return all;
 }
 
+uint64_t data_commit_writer(const struct data_session *s) { return s->commit_writer; }
+
 /* Sets commit_ts, or puts the decider's items back to be sent again. */
 static enum status decide(struct commit *c, struct error *err)
 {
@@ -755,6 +758,7 @@ static enum status decide(struct commit *c, struct error *err)
         ASSERT(call.answer.number > c->first_prepare); /* data invariant 3 */
         c->commit_ts = call.answer.number;
         c->session->commit_copies = call.request.consistency.got.copies;
+        c->session->commit_writer = call.writer;
     } else if (call.status == ST_OK && call.answer.verdict == VERDICT_MOVED && c->txn->appends.items.n != 0) {
         c->remedy = appends_fall_back;
         st = ST_BUSY;

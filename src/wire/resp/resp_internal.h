@@ -99,7 +99,8 @@ struct resp_door {
     struct list conns, late; /* late: those with replies that wait for their reader (by conn.late) */
     size_t conn_count;
     uint64_t next_client_id;
-    struct resp_cmd *cmds; /* free */
+    uint64_t tracked_keys_max; /* tracking-table-max-keys; 0: only memory bounds them */
+    struct resp_cmd *cmds;     /* free */
     size_t cmds_free, cmds_out, parts_out;
     struct slot_table *slot_tables; /* free, all zero */
     struct buf spares[SPARES_MAX];  /* empty output buffers */

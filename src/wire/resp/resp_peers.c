@@ -28,6 +28,7 @@ static void (*const answerers[PEERS_QUESTIONS])(struct resp_door *d, struct read
     [PEERS_SLOWLOG] = stats_answer_slowlog,
     [PEERS_SLOWLOG_RESET] = stats_answer_slowlog_reset,
     [PEERS_SLOWLOG_SETTINGS] = stats_answer_slowlog_settings,
+    [PEERS_TRACKED_KEYS_MAX] = tracking_answer_keys_max,
 };
 
 /* A question of this front end whose answers are being gathered. */

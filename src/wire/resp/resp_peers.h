@@ -33,6 +33,7 @@ enum peers_question {
     PEERS_SLOWLOG,
     PEERS_SLOWLOG_RESET,
     PEERS_SLOWLOG_SETTINGS,
+    PEERS_TRACKED_KEYS_MAX,
     PEERS_QUESTIONS,
 };
 
@@ -54,6 +55,7 @@ PEERS_ANSWER(stats_answer_reset);
 PEERS_ANSWER(stats_answer_slowlog);
 PEERS_ANSWER(stats_answer_slowlog_reset);
 PEERS_ANSWER(stats_answer_slowlog_settings);
+PEERS_ANSWER(tracking_answer_keys_max);
 
 /* `done` runs once, perhaps before this returns. If it is NULL no answers are asked for. */
 void resp_peers_ask(struct resp_door *d, enum peers_question question, struct bytes body,

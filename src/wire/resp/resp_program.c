@@ -267,6 +267,7 @@ void resp_program_fail(struct resp_cmd *cmd, enum status st, const struct error 
 
 void resp_program_end(struct resp_program *p, const struct resp_cmd *cmd, enum status st)
 {
+    if (st == ST_OK && cmd->conn != NULL && cmd->conn->tracker != NULL) tracking_note_commit(cmd->conn, p);
     buf_clear(&p->newly_written);
     row_tree_deinit(&p->written);
     if (st == ST_OK) publish_queued(p);

@@ -395,7 +395,8 @@ static uint64_t count_held(const struct resp_door *d)
 /* The default project counts the clients of all. */
 static void put_traffic(const struct resp_door *d, struct buf *out)
 {
-    put_number(out, ROW_CLIENTS, "connected_clients", d->project == PROJECT_DEFAULT ? resp_door_clients(d) : d->conn_count);
+    put_number(out, ROW_CLIENTS, "connected_clients",
+               d->project == PROJECT_DEFAULT ? resp_door_clients(d) : d->conn_count);
     if (d->project != PROJECT_DEFAULT) put_number(out, ROW_CLIENTS, "maxclients", d->config.clients_max);
     put_number(out, ROW_STAT, "total_connections_received", d->stats.connections);
     put_number(out, ROW_STAT, "total_commands_processed", d->stats.commands);
@@ -431,9 +432,11 @@ PEERS_ANSWER(stats_answer)
     put_number(out, ROW_STAT, "pubsub_channels", resp_pubsub_topics(d, TOPIC_CHANNEL));
     put_number(out, ROW_STAT, "pubsub_patterns", resp_pubsub_topics(d, TOPIC_PATTERN));
     put_number(out, ROW_CLIENTS, "blocked_clients", d->stats.blocked + count_held(d));
-    put_number(out, ROW_CLIENTS, "tracking_clients", tracking_count(d).clients);
-    put_number(out, ROW_STAT, "tracking_total_keys", tracking_count(d).keys);
-    put_number(out, ROW_STAT, "tracking_total_items", tracking_count(d).items);
+    struct tracking_counts tracked = tracking_count(d);
+    put_number(out, ROW_CLIENTS, "tracking_clients", tracked.clients);
+    put_number(out, ROW_STAT, "tracking_total_keys", tracked.keys);
+    put_number(out, ROW_STAT, "tracking_total_items", tracked.items);
+    put_number(out, ROW_STAT, "tracking_total_prefixes", tracked.prefixes);
     put_traffic(d, out);
 }
 

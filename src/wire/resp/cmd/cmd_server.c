@@ -294,9 +294,18 @@ static const struct {
     {"lua-time-limit", "5000"}, {"busy-reply-threshold", "5000"}};
 
 /* Redis's names for what is a table's option or belongs to the front end. */
-enum own_setting { MAXMEMORY, MAXMEMORY_POLICY, NOTIFY_EVENTS, SLOWLOG_THRESHOLD, SLOWLOG_LENGTH, OWN_SETTINGS };
-static const char *const own_names[OWN_SETTINGS] = {"maxmemory", "maxmemory-policy", "notify-keyspace-events",
-                                                    "slowlog-log-slower-than", "slowlog-max-len"};
+enum own_setting {
+    MAXMEMORY,
+    MAXMEMORY_POLICY,
+    NOTIFY_EVENTS,
+    SLOWLOG_THRESHOLD,
+    SLOWLOG_LENGTH,
+    TRACKED_KEYS,
+    OWN_SETTINGS
+};
+static const char *const own_names[OWN_SETTINGS] = {
+    "maxmemory",       "maxmemory-policy",       "notify-keyspace-events", "slowlog-log-slower-than",
+    "slowlog-max-len", "tracking-table-max-keys"};
 
 static enum own_setting own_setting_named(struct bytes name)
 {
@@ -318,6 +327,7 @@ static void own_setting_show(const struct resp_conn *c, enum own_setting which, 
     char policy[32];
     if (which == MAXMEMORY) snprintf(out, max, "%llu", t != NULL ? (unsigned long long)t->is.bytes_max : 0);
     else if (which == MAXMEMORY_POLICY) snprintf(out, max, "%s", eviction_name(t, policy, sizeof policy));
+    else if (which == TRACKED_KEYS) snprintf(out, max, "%llu", (unsigned long long)c->door->tracked_keys_max);
     else if (which == NOTIFY_EVENTS) notify_show(t != NULL ? t->is.extra[TABLE_EXTRA_NOTIFY] : 0, out);
     else snprintf(out, max, "%lld", (long long)(which == SLOWLOG_LENGTH ? slowlog.length_max : slowlog.slower_than_us));
 }
@@ -396,6 +406,17 @@ static bool parse_memory(struct bytes text, uint64_t *out)
     return valid;
 }
 
+static enum status set_tracked_keys_max(struct resp_door *d, struct bytes value, struct error *err)
+{
+    uint8_t body[sizeof d->tracked_keys_max];
+    uint64_t count;
+    if (!bytes_to_u64(value, &count)) return error_set(err, ST_INVALID, "argument couldn't be parsed into an integer");
+    d->tracked_keys_max = count;
+    put_u64(body, count);
+    resp_peers_ask(d, PEERS_TRACKED_KEYS_MAX, bytes_of(body, sizeof body), NULL, NULL);
+    return ST_OK;
+}
+
 static enum status own_setting_change(struct resp_conn *c, enum own_setting which, struct bytes value,
                                       struct alteration *a, struct error *err)
 {
@@ -403,6 +424,7 @@ static enum status own_setting_change(struct resp_conn *c, enum own_setting whic
         [MAXMEMORY] = "bytes-max", [MAXMEMORY_POLICY] = "eviction", [NOTIFY_EVENTS] = "notify"};
     struct slowlog_settings slowlog = resp_stats_slowlog_settings(c->door);
     uint64_t bytes = 1;
+    if (which == TRACKED_KEYS) return set_tracked_keys_max(c->door, value, err);
     if (which == SLOWLOG_THRESHOLD || which == SLOWLOG_LENGTH) {
         if (!bytes_to_i64(value, which == SLOWLOG_LENGTH ? &slowlog.length_max : &slowlog.slower_than_us))
             return error_set(err, ST_INVALID, "argument couldn't be parsed into an integer");

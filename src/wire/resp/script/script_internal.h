@@ -56,6 +56,7 @@ struct script {
     unsigned flags;
     const struct script_call *registering; /* not NULL: a library's code is running, which registers its functions */
     uint8_t proto;                         /* redis.setresp */
+    bool has_read;                         /* it has called a command that only reads */
     struct rng rng;
     uint64_t began_ns, waited_ns; /* waited: what does not count against its time */
     uint64_t used_ns;             /* what did count, at the last tick */

@@ -298,6 +298,7 @@ static void execute(lua_State *lua, const struct bytes *argv, size_t argc)
     uint8_t client_proto = p->proto;
     uint64_t began_ns = env_now_ns(p->door->env);
     p->proto = s->proto;
+    s->has_read = s->has_read || command->flags & COMMAND_READONLY;
     s->failure = run_command(s, command, argv, argc);
     p->proto = client_proto;
     uint64_t took_ns = env_now_ns(p->door->env) - began_ns;

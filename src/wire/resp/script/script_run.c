@@ -7,6 +7,7 @@
 #include "base/mutation.h"
 #include "env/fiber_pages.h"
 #include "wire/resp/script/script_internal.h"
+#include "wire/resp/tracking/tracking.h"
 
 #define IDLE_MAX          64u
 #define IDLE_MEMORY_MAX   (4u << 20) /* an interpreter that holds more after a run is not kept */
@@ -402,6 +403,7 @@ static void begin(struct script *s, struct resp_program *p)
     s->began_wall_us = s->used_ns = 0;
     s->waited_ns = s->ticks = s->allocated = 0;
     s->error_line = 0;
+    s->has_read = false;
     rng_init(&s->rng, env_random_u64(p->door->env));
     list_push_back(&s->all->running, &s->link);
     tick_every(s, TICK_INSTRUCTIONS);
@@ -438,6 +440,7 @@ static enum status execute(struct script *s, struct resp_program *p, const struc
     link_remove(&s->link);
     p->table = before.table; /* SELECT holds for the script alone */
     p->context = before.context;
+    if (s->has_read) tracking_note_declared(p, call->keys, call->key_count);
     if (failed != 0) out->n = reply_at;
     if (failed != 0 && s->ended_by == NULL) put_error(s, call, out);
     if (s->ended_by == NULL || s->failure != ST_OK) return s->failure;

@@ -5,6 +5,7 @@
  * keys never wait, so a blocked command delays no invalidation. */
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "wire/resp/resp_peers.h"
 #include "wire/resp/tracking/tracking_internal.h"
 
 #define INTEREST_BYTES_MAX (32u << 20) /* of a front end; less if the clients' budget is small */
@@ -70,12 +71,14 @@ static void forget(struct interest *i)
     free_interest(i);
 }
 
-static bool is_broadcast(const struct tracker *t, struct bytes name)
+const struct row_node *interest_prefix(const struct tracker *t, struct bytes name)
 {
-    if (!t->mode.broadcasts) return false;
+    if (!t->mode.broadcasts) return NULL;
     const struct row_node *below = row_tree_below(&t->prefixes, name);
-    return (below != NULL && has_prefix(name, below->key)) || row_tree_find(&t->prefixes, name) != NULL;
+    return below != NULL && has_prefix(name, below->key) ? below : row_tree_find(&t->prefixes, name);
 }
+
+static bool is_broadcast(const struct tracker *t, struct bytes name) { return interest_prefix(t, name) != NULL; }
 
 /* Takes back what the client has got of the key, and what it is about to get. */
 static void invalidate_reads(struct interest *i)
@@ -110,13 +113,28 @@ void interest_invalidate(struct tracker *t, struct tracked_key key)
     forget_if_unused(i);
 }
 
+/* Evicts until there is room for so many more keys. */
+static void keep_within_bounds(struct resp_door *d, size_t more_keys)
+{
+    struct tracking *all = d->tracking;
+    size_t bytes_max = MIN(budget_limit(d->config.budget) / 8, INTEREST_BYTES_MAX);
+    while (all->interest_bytes > bytes_max ||
+           (d->tracked_keys_max != 0 && all->interests.count + more_keys > d->tracked_keys_max))
+        evict(CONTAINER_OF(list_first(&all->by_age), struct interest, by_age));
+}
+
+PEERS_ANSWER(tracking_answer_keys_max)
+{
+    d->tracked_keys_max = reader_u64(body);
+    if (d->tracking != NULL) keep_within_bounds(d, 0);
+}
+
 /* ---- a connection's commands ---- */
 
 static struct interest *new_interest(struct tracker *t, struct tracked_key key)
 {
     struct tracking *all = t->conn->door->tracking;
-    size_t bytes_max = MIN(budget_limit(t->conn->door->config.budget) / 8, INTEREST_BYTES_MAX);
-    while (all->interest_bytes > bytes_max) evict(CONTAINER_OF(list_first(&all->by_age), struct interest, by_age));
+    keep_within_bounds(t->conn->door, map_get(&all->interests, key.hash) == NULL);
     struct interest *i = mem_alloc(sizeof *i + key.name.n);
     *i = (struct interest){.tracker = t, .key = {key.hash, bytes_of(i + 1, key.name.n)}, .first_read = NEVER};
     if (key.name.n != 0) memcpy(i + 1, key.name.p, key.name.n);

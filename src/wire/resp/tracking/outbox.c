@@ -12,10 +12,22 @@ void outbox_drop_all(struct tracker *t)
     resp_conn_wake(t->conn);
 }
 
+/* As in Redis, only BCAST puts several keys into one message, and they have one prefix. */
+static bool joins_last_key(const struct tracker *t, struct bytes key)
+{
+    const struct outbox *outbox = &t->outbox;
+    const struct row_node *prefix = outbox->keys.n != 0 ? interest_prefix(t, key) : NULL;
+    if (prefix == NULL) return false;
+    struct reader last = reader_of(bytes_of(outbox->keys.p + outbox->last_at, outbox->keys.n - outbox->last_at));
+    return has_prefix(reader_lp(&last), prefix->key);
+}
+
 void outbox_add_key(struct tracker *t, struct bytes key)
 {
     if (t->outbox.drops_all) return;
     if (t->outbox.keys.n == 0) resp_conn_wake(t->conn);
+    buf_put_u8(&t->outbox.keys, joins_last_key(t, key));
+    t->outbox.last_at = t->outbox.keys.n;
     buf_put_lp(&t->outbox.keys, key);
     if (t->outbox.keys.n > BACKLOG_BYTES_MAX) outbox_drop_all(t);
 }
@@ -26,20 +38,19 @@ static void put_head(struct resp_conn *to)
                                            : BYTES_LIT("*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n"));
 }
 
-/* As in Redis, only BCAST puts several keys into one message. */
-static void put_messages(struct resp_conn *to, const struct outbox *outbox, bool joins_keys)
+static void put_messages(struct resp_conn *to, const struct outbox *outbox)
 {
-    struct reader keys = reader_of(buf_view(&outbox->keys));
-    size_t count = 0;
     if (outbox->drops_all) {
         put_head(to);
         resp_put_nil(&to->out, to->proto);
     }
-    for (struct reader counted = keys; reader_left(&counted) != 0; reader_lp(&counted)) count++;
-    for (size_t i = 0; i < count; i++) {
-        if (i == 0 || !joins_keys) {
+    for (struct reader keys = reader_of(buf_view(&outbox->keys)); reader_left(&keys) != 0;) {
+        if (!reader_u8(&keys)) {
+            size_t count = 1;
+            struct reader next = keys;
+            for (reader_lp(&next); reader_left(&next) != 0 && reader_u8(&next); reader_lp(&next)) count++;
             put_head(to);
-            resp_put_array(&to->out, joins_keys ? count : 1);
+            resp_put_array(&to->out, count);
         }
         resp_put_bulk(&to->out, reader_lp(&keys));
     }
@@ -65,7 +76,7 @@ static void deliver(struct resp_round *round, struct resp_door *d)
         d->stats.slow_closed++;
         to->kill = true;
     } else if (to->proto >= 3 || resp_pubsub_subscribed(to)) {
-        put_messages(to, &delivery->outbox, delivery->mode.broadcasts);
+        put_messages(to, &delivery->outbox);
     }
     delivery->has_arrived = !to->kill;
     resp_conn_wake(to);
@@ -111,7 +122,7 @@ void outbox_send(struct tracker *t)
     if (t->mode.redirect != 0) {
         redirect(t);
     } else if (resp_conn_unsent(t->conn) <= UNSENT_BYTES_MAX) {
-        if (t->conn->proto >= 3) put_messages(t->conn, &t->outbox, t->mode.broadcasts);
+        if (t->conn->proto >= 3) put_messages(t->conn, &t->outbox);
         t->outbox.drops_all = false;
         resp_buf_recycle(&t->outbox.keys);
     }

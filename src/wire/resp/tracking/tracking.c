@@ -1,6 +1,7 @@
 /* tracking.c - finds the keys that a tracking connection's commands read and write.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
+#include "data/txn/commit_writer.h"
 #include "model/kv/kv.h"
 #include "router/gate/gate_writer.h"
 #include "wire/resp/cmd/cmd_door.h"
@@ -33,7 +34,12 @@ struct tracking_counts tracking_count(const struct resp_door *d)
 {
     const struct tracking *all = d->tracking;
     if (all == NULL) return (struct tracking_counts){0};
-    return (struct tracking_counts){all->trackers.count, all->interests.count, all->interest_count};
+    struct tracking_counts counts = {all->trackers.count, all->interests.count, all->interest_count};
+    uint64_t id;
+    void *t;
+    for (size_t at = 0; map_each(&all->trackers, &at, &id, &t);)
+        counts.prefixes += ((struct tracker *)t)->prefixes.count;
+    return counts;
 }
 
 struct tracker *tracker_find(const struct resp_door *d, uint64_t client_id)
@@ -163,6 +169,12 @@ void tracking_note_call(struct resp_program *p, const struct command *command, c
     if (t != NULL) note_keys(t, p->table, command, argv, argc);
 }
 
+void tracking_note_declared(struct resp_program *p, const struct bytes *keys, size_t count)
+{
+    struct tracker *t = tracker_find(p->door, p->client_id);
+    for (size_t i = 0; t != NULL && i < count; i++) note_read(t, p->table, keys[i]);
+}
+
 static bool note_key_of_op(void *conn, struct bytes name, bool is_read)
 {
     struct resp_conn *c = conn;
@@ -192,4 +204,15 @@ void tracking_note_write(struct resp_conn *c, const struct request *r)
     bool is_applied = r->consistency.level.kind != LEVEL_WEAK; /* else later reads may still find the old value */
     if (write.writer != 0 && is_applied)
         op_keys(&(struct op){.opcode = r->opcode, .body = buf_view(&r->body)}, note_written_key, &write);
+}
+
+void tracking_note_commit(struct resp_conn *c, struct resp_program *p)
+{
+    uint64_t writer = data_commit_writer(p->session);
+    if (writer == 0 || !c->tracker->mode.hides_own_writes) return;
+    for (struct row_node *n = row_tree_first(resp_program_written(p)); n != NULL; n = row_tree_next(n)) {
+        struct reader written = reader_of(n->key);
+        struct own_write write = {c->tracker, reader_u32(&written), writer};
+        note_written_key(&write, reader_bytes(&written, reader_left(&written)), false);
+    }
 }

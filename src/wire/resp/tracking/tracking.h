@@ -18,7 +18,10 @@ void tracking_note_op(struct resp_conn *c, const struct op *op); /* of the EXEC 
 void tracking_cover_command(struct resp_conn *c);                /* its reads count, whatever CLIENT CACHING has said */
 /* A program of any connection is about to run a command. The front end's `tracking` is not NULL. */
 void tracking_note_call(struct resp_program *p, const struct command *command, const struct bytes *argv, size_t argc);
+/* Its script has read something. Clients cache the reply under the keys that they have declared, read or not. */
+void tracking_note_declared(struct resp_program *p, const struct bytes *keys, size_t count);
 void tracking_note_write(struct resp_conn *c, const struct request *r); /* it has ended with ST_OK */
+void tracking_note_commit(struct resp_conn *c, struct resp_program *p); /* its transaction has committed */
 void tracking_end_command(struct resp_conn *c);                         /* the next one may be parsed */
 void tracking_send(struct resp_conn *c);                                /* in the connection's turn */
 
@@ -34,7 +37,7 @@ const char *tracking_flags(const struct resp_conn *c); /* for CLIENT LIST */
 int64_t tracking_redirect(const struct resp_conn *c);  /* as CLIENT GETREDIR */
 
 struct tracking_counts {
-    size_t clients, keys, items;
+    size_t clients, keys, items, prefixes;
 };
 struct tracking_counts tracking_count(const struct resp_door *d);
 void tracking_tick(struct resp_door *d);

@@ -43,7 +43,8 @@ struct tracking_mode {
 /* Invalidations that are due. */
 struct outbox {
     bool drops_all;
-    struct buf keys; /* lp each */
+    struct buf keys; /* for each: whether it joins the message of the one before (u8), and its name (lp) */
+    size_t last_at;  /* where the last name begins */
 };
 
 /* Of a connection that tracks. */
@@ -104,6 +105,7 @@ void tables_free(struct tracking *all);
 
 /* ---- interests.c ---- */
 
+const struct row_node *interest_prefix(const struct tracker *t, struct bytes name); /* of BCAST; NULL: none fits */
 /* The connection's last command uses the key. */
 void interest_read(struct tracker *t, struct tracked_key key);
 void interest_write(struct tracker *t, struct tracked_key key, bool may_block);
