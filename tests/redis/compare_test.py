@@ -276,6 +276,14 @@ class Compare(unittest.TestCase):
             self.same("CONFIG", "SET", "notify-keyspace-events", "")
             self.assertEqual(*[[listener.read(), listener.read()] for listener in listeners])
 
+    def test_watched_keys_may_be_in_other_databases(self):
+        watching = "SELECT 3\nSET a 1\nWATCH a\nSELECT 4\nWATCH b\nSELECT 3\nWATCH c\n"
+        for change in "PING", "SET a 2", "SET b 2", "SELECT 4\nSET b 2", "SET c 2", "SELECT 4\nSET c 2":
+            for queued in "PING", "INCR done":
+                for database in 0, 4:
+                    self.same_lines(f"{watching}{change}\nSELECT {database}\nMULTI\n{queued}\nEXEC\nGET done")
+        self.same_lines("SELECT 3\nWATCH a\nSELECT 0\nMULTI\nINCR done\nEXEC\nFLUSHALL")
+
     def test_info_counts_up_to_its_own_moment(self):
         def errors(client):
             return int(client("INFO", "stats").split(b"total_error_replies:")[1].split()[0])

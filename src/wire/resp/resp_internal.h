@@ -148,6 +148,7 @@ struct steps;
 struct resp_watch {
     uint64_t version;
     size_t key_at, key_n; /* in watch_keys */
+    uint32_t table, rows; /* rows: catalog_table.rows when the WATCH began */
 };
 
 /* Of a connection's salted keys (resp_salt.h). */
@@ -234,9 +235,10 @@ struct resp_conn {
     size_t watch_count, watch_cap;
     struct buf watch_keys;
     struct point watch_at;
-    uint32_t watch_table, watch_rows; /* rows: catalog_table.rows of it */
-    bool watch_apart;                 /* the watched keys lie in several slots */
-    bool watch_failed;                /* a WATCH could not read its versions: EXEC must not run */
+    uint32_t watch_table;   /* of the first watched key, as watch_at is */
+    bool watch_is_confined; /* a watched table can't be in a transaction with others */
+    bool watch_apart;       /* the watched keys lie in several slots */
+    bool watch_failed;      /* a WATCH could not read its versions: EXEC must not run */
 
     struct budget_holder holder; /* these five: resp_memory.c */
     bool evicted;                /* by the budget: no more output is sent */

@@ -93,7 +93,7 @@ void resp_txn_drop(struct resp_conn *c)
 void resp_watch_drop(struct resp_conn *c)
 {
     c->watch_count = 0;
-    c->watch_failed = c->watch_apart = false;
+    c->watch_failed = c->watch_apart = c->watch_is_confined = false;
     buf_deinit(&c->watch_keys);
 }
 
@@ -292,10 +292,17 @@ void resp_txn_discard(struct resp_conn *c, const struct bytes *argv, size_t argc
 
 /* ---- EXEC ---- */
 
+static uint32_t rows_of(struct gate *gate, uint32_t table)
+{
+    const struct catalog_table *t = gate_table(gate, table);
+    return t != NULL ? t->rows : table;
+}
+
 struct exec {
     struct resp_job job;
     struct resp_txn txn; /* taken over from the connection */
     struct buf body;
+    struct buf other_watches; /* outside the op's table; for each run of them: table u32, rows u32, a MULTI's body lp */
     struct point at;
     uint32_t watch_rows; /* as the connection's; 0: nothing is watched */
     bool evaluate, aborted;
@@ -436,19 +443,47 @@ static void exec_free(struct resp_job *j)
     struct exec *e = (struct exec *)j;
     txn_deinit(&e->txn);
     buf_deinit(&e->body);
+    buf_deinit(&e->other_watches);
     buf_deinit(&e->results);
     mem_free(e);
 }
 
+/* Begins a MULTI's body with those of the watches from `first` up to `end` that are of the table. */
+static void put_watches(const struct resp_conn *c, uint32_t table, size_t first, size_t end, size_t ops,
+                        struct buf *out)
+{
+    struct kv_watch *watches = mem_alloc(MAX(end - first, 1) * sizeof *watches);
+    size_t count = 0;
+    for (size_t i = first; i < end; i++) {
+        const struct resp_watch *w = &c->watches[i];
+        if (w->table == table)
+            watches[count++] = (struct kv_watch){bytes_of(c->watch_keys.p + w->key_at, w->key_n), w->version};
+    }
+    kv_build_multi(out, watches, count, ops);
+    mem_free(watches);
+}
+
+static void put_other_watches(const struct resp_conn *c, struct exec *e)
+{
+    struct buf body = {0};
+    for (size_t first = 0, end = 0; first < c->watch_count; first = end) {
+        const struct resp_watch *w = &c->watches[first];
+        while (end < c->watch_count && c->watches[end].table == w->table) end++;
+        if (w->table == e->job.table) continue;
+        ASSERT(e->txn.programs);
+        buf_clear(&body);
+        put_watches(c, w->table, first, end, 0, &body);
+        buf_put_u32(&e->other_watches, w->table);
+        buf_put_u32(&e->other_watches, w->rows);
+        buf_put_lp(&e->other_watches, buf_view(&body));
+    }
+    buf_deinit(&body);
+}
+
 static void exec_build(struct resp_conn *c, struct exec *e)
 {
-    struct kv_watch *watches = mem_alloc(MAX(c->watch_count, 1) * sizeof *watches);
-    for (size_t i = 0; i < c->watch_count; i++) {
-        const struct resp_watch *w = &c->watches[i];
-        watches[i] = (struct kv_watch){bytes_of(c->watch_keys.p + w->key_at, w->key_n), w->version};
-    }
-    kv_build_multi(&e->body, watches, c->watch_count, e->txn.programs ? 0 : e->txn.ops);
-    mem_free(watches);
+    put_watches(c, e->job.table, 0, c->watch_count, e->txn.programs ? 0 : e->txn.ops, &e->body);
+    put_other_watches(c, e);
     for (size_t i = 0; i < e->txn.count && !e->txn.programs; i++) {
         const struct queued *q = &e->txn.queue[i];
         if (!q->op) continue;
@@ -479,8 +514,8 @@ static struct exec *exec_new(struct resp_conn *c)
     struct exec *e = mem_zalloc(sizeof *e);
     e->txn = *t;
     e->at = point_of_txn(c);
-    e->job.table = t->ops != 0 ? c->table : c->watch_table;
-    e->watch_rows = c->watch_count != 0 ? c->watch_rows : 0;
+    e->job.table = t->ops != 0 || t->programs ? c->table : c->watch_table;
+    e->watch_rows = c->watch_count != 0 ? rows_of(c->door->gate, e->job.table) : 0; /* no watch is void */
     exec_build(c, e);
     bool doubtful = t->ifs == 0 && e->job.table == c->table && watches_absent_key(c) && resp_has_transactions(c);
     e->job.across = crosses_slots(c) || (doubtful && t->once_ms != 0); /* an id keeps the first outcome */
@@ -528,6 +563,30 @@ static enum status lock_keys(struct resp_program *p, const struct exec *e)
     return st;
 }
 
+/* The keys stay locked until the commit, so all watches hold at that moment. */
+static enum status check_other_watches(struct resp_program *p, struct exec *e)
+{
+    const uint32_t own_table = p->table;
+    struct buf keys = {0};
+    enum status st = ST_OK;
+    for (struct reader in = reader_of(buf_view(&e->other_watches));
+         st == ST_OK && !e->aborted && reader_left(&in) != 0;) {
+        struct reader watched;
+        p->table = reader_u32(&in);
+        e->aborted = reader_u32(&in) != rows_of(p->door->gate, p->table);
+        struct bytes body = reader_lp(&in);
+        if (e->aborted) break;
+        buf_clear(&keys);
+        op_keys(&(struct op){.opcode = KV_MULTI, .body = body}, add_key, &keys);
+        st = data_run_lock(p->session, p->table, (const void *)keys.p, keys.n / sizeof(struct bytes), &p->err);
+        if (st == ST_OK) st = resp_program_op(p, KV_MULTI, OP_READ, body, &watched);
+        e->aborted = st == ST_OK && reader_u8(&watched) == 'N';
+    }
+    p->table = own_table;
+    buf_deinit(&keys);
+    return st;
+}
+
 static enum status exec_program(struct resp_program *p, void *ctx, struct buf *out)
 {
     struct exec *e = ctx;
@@ -541,6 +600,7 @@ static enum status exec_program(struct resp_program *p, void *ctx, struct buf *o
                                   : OP_READ; /* one that only reads needs no grant to write, and runs on a standby */
     if (st == ST_OK) st = resp_program_op(p, KV_MULTI, flags, buf_view(&e->body), &watched);
     e->aborted = st == ST_OK && reader_u8(&watched) == 'N';
+    if (st == ST_OK) st = check_other_watches(p, e);
     for (const struct queued *q = e->txn.queue; q < e->txn.queue + e->txn.count && st == ST_OK && !e->aborted; q++) {
         if (!q->op) continue;
         struct buf body = {.p = e->txn.bytes.p + q->at, .n = q->n};
@@ -711,16 +771,20 @@ static void exec_in_steps(struct resp_conn *c)
     steps_go(s);
 }
 
-static uint32_t rows_of(const struct resp_conn *c, uint32_t table)
-{
-    const struct catalog_table *t = gate_table(c->door->gate, table);
-    return t != NULL ? t->rows : table;
-}
-
-/* Was the table repartitioned since the first WATCH began? Then its point and the versions seen mean nothing. */
+/* Was a table repartitioned since its WATCH began? Then its point and the versions seen mean nothing. */
 static bool watch_is_void(const struct resp_conn *c)
 {
-    return c->watch_count != 0 && c->watch_rows != rows_of(c, c->watch_table);
+    for (size_t i = 0; i < c->watch_count; i++)
+        if (c->watches[i].rows != rows_of(c->door->gate, c->watches[i].table)) return true;
+    return false;
+}
+
+/* Whether the watched keys and the queued commands are of several tables. */
+static bool crosses_tables(const struct resp_conn *c)
+{
+    for (size_t i = 0; i < c->watch_count; i++)
+        if (c->watches[i].table != (c->txn->ops != 0 ? c->table : c->watch_table)) return true;
+    return false;
 }
 
 /* The data commands run together, at the place of the first, or before everything after a WATCH. A DBSIZE, KEYS, SCAN or
@@ -745,7 +809,10 @@ void resp_txn_exec(struct resp_conn *c, const struct bytes *argv, size_t argc)
         return;
     }
     bool watched = c->watch_count != 0;
+    bool needs_tables = crosses_tables(c);
+    bool has_tables = needs_tables && !c->watch_is_confined && resp_crosses_slots(c) && t->ifs == 0 && t->once_ms == 0;
     struct point at = point_of_txn(c);
+    t->programs = t->programs || has_tables;
     if (t->spoiled || c->watch_failed) {
         resp_put_errorf(out, "EXECABORT Transaction discarded because of previous errors.");
     } else if (t->too_early) {
@@ -755,7 +822,7 @@ void resp_txn_exec(struct resp_conn *c, const struct bytes *argv, size_t argc)
                                                             : "database 0 could not be made");
     } else if (watch_is_void(c)) {
         resp_put_nil_array(out, c->proto);
-    } else if (watched && t->ops != 0 && c->watch_table != c->table) {
+    } else if (needs_tables && !has_tables) {
         resp_put_errorf(out, "ERR not executed: what is watched is in another table");
     } else if (!t->programs && crosses_slots(c) && (t->ifs != 0 || !resp_crosses_slots(c))) {
         resp_put_errorf(out, "%s", command_cross_slot(c->by));
@@ -809,6 +876,7 @@ struct watch {
     size_t *places; /* in keys, one more for the end */
     uint64_t *versions;
     struct partitioner by;
+    uint32_t table, rows;
     bool failed_before; /* an earlier WATCH did */
 };
 
@@ -849,7 +917,7 @@ static void watch_reply(struct resp_job *j, struct buf *out, int proto)
             c->watch_cap = c->watch_cap != 0 ? 2 * c->watch_cap : 4;
             c->watches = mem_realloc(c->watches, c->watch_cap * sizeof *c->watches);
         }
-        c->watches[c->watch_count++] = (struct resp_watch){w->versions[i], c->watch_keys.n, key.n};
+        c->watches[c->watch_count++] = (struct resp_watch){w->versions[i], c->watch_keys.n, key.n, w->table, w->rows};
         buf_put_bytes(&c->watch_keys, key);
     }
     resp_put_ok(out);
@@ -882,7 +950,7 @@ void resp_txn_watch(struct resp_conn *c, const struct bytes *argv, size_t argc)
     for (size_t i = 2; i < argc; i++) cross = cross || !place_together(c->by, argv[1], argv[i]);
     bool other_table = c->watch_count != 0 && c->watch_table != c->table;
     c->watch_apart = c->watch_apart || cross;
-    if (cross && (other_table || !resp_crosses_slots(c))) {
+    if (cross && ((other_table && c->watch_is_confined) || !resp_crosses_slots(c))) {
         c->watch_failed = true; /* an EXEC that relies on it must not run */
         resp_put_errorf(resp_conn_out(c), "%s", command_cross_slot(c->by));
         return;
@@ -895,12 +963,14 @@ void resp_txn_watch(struct resp_conn *c, const struct bytes *argv, size_t argc)
     if (resp_conn_moved(c, &at, true, resp_conn_out(c))) return;
     struct resp_cmd *cmd = resp_conn_barrier(c, command_find(BYTES_LIT("watch")), false);
     if (cmd == NULL) return;
-    if (c->watch_count == 0) { /* now, not with the reply: the table may be repartitioned while versions are read */
+    if (c->watch_count == 0) {
         c->watch_at = at;
         c->watch_table = c->table;
-        c->watch_rows = rows_of(c, c->table);
     }
+    c->watch_is_confined = c->watch_is_confined || !resp_crosses_slots(c);
     struct watch *w = mem_zalloc(sizeof *w);
+    w->table = c->table;
+    w->rows = rows_of(c->door->gate, c->table); /* now, not with the reply: it may change while versions are read */
     w->count = argc - 1;
     w->by = c->by;
     w->places = mem_alloc(argc * sizeof *w->places);
