@@ -284,6 +284,16 @@ class Compare(unittest.TestCase):
                     self.same_lines(f"{watching}{change}\nSELECT {database}\nMULTI\n{queued}\nEXEC\nGET done")
         self.same_lines("SELECT 3\nWATCH a\nSELECT 0\nMULTI\nINCR done\nEXEC\nFLUSHALL")
 
+    def test_the_slow_log_shortens_commands(self):
+        for client in self.connect():
+            client("CONFIG", "SET", "slowlog-log-slower-than", 0)
+            client("SET", "long", "v" * 200)
+            client("DEL", "long", *"abcdefghijklmnopqrstuvwxyzABCDEFGH")
+            client("CONFIG", "SET", "slowlog-log-slower-than", 10000)
+            logged = {entry[3][0]: entry[3][-1] for entry in reversed(client("SLOWLOG", "GET", 4))}
+            self.assertEqual((logged[b"SET"], logged[b"DEL"]),
+                             (b"v" * 128 + b"... (72 more bytes)", b"... (5 more arguments)"))
+
     def test_info_counts_up_to_its_own_moment(self):
         def errors(client):
             return int(client("INFO", "stats").split(b"total_error_replies:")[1].split()[0])

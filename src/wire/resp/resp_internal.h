@@ -46,7 +46,7 @@ struct command_trace {
     size_t reply_at; /* in the connection's output, if resp_cmd_out has put the reply there; else SIZE_MAX */
     uint32_t argc;   /* 0: it is not to be logged */
     uint8_t n;
-    uint8_t text[99]; /* of as many arguments as fit: length u32, bytes */
+    uint8_t text[163]; /* of as many arguments as fit: their whole length (varint), and their first bytes */
 };
 
 struct resp_cmd {

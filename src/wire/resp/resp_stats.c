@@ -13,11 +13,13 @@
 #include "wire/resp/resp_pubsub.h"
 #include "wire/resp/tracking/tracking.h"
 
-#define ERROR_CODES_MAX  128u /* scripts can make up any number of them */
-#define ERROR_CODE_BYTES 32u
-#define MONITOR_RENEW_NS NS_PER_S       /* a front end that has monitors says so this often, … */
-#define MONITOR_LEASE_NS (5 * NS_PER_S) /* … and the others send their commands for this long */
-#define MONITOR_ARG_MAX  4096u
+#define ERROR_CODES_MAX    128u /* scripts can make up any number of them */
+#define ERROR_CODE_BYTES   32u
+#define MONITOR_RENEW_NS   NS_PER_S       /* a front end that has monitors says so this often, … */
+#define MONITOR_LEASE_NS   (5 * NS_PER_S) /* … and the others send their commands for this long */
+#define SLOW_ARGS_MAX      32u            /* these two as in Redis */
+#define SLOW_ARG_BYTES_MAX 128u
+#define MONITOR_ARG_MAX    4096u
 
 enum counter { CALLS, MICROSECONDS, REJECTED, FAILED, COUNTERS };
 enum row_kind { ROW_COMMAND = 'c', ROW_ERROR = 'e', ROW_STAT = 's', ROW_CLIENTS = 'l' };
@@ -147,11 +149,12 @@ static void keep_arguments(struct command_trace *t, const struct command *comman
 {
     t->argc = (uint32_t)argc;
     t->n = 0;
-    for (size_t i = 0; i < (command->flags & COMMAND_SECRET ? 1 : argc) && t->n + 5u < sizeof t->text; i++) {
-        size_t n = MIN(argv[i].n, sizeof t->text - t->n - 4u);
-        put_u32(t->text + t->n, (uint32_t)argv[i].n);
-        if (n != 0) memcpy(t->text + t->n + 4, argv[i].p, n);
-        t->n = (uint8_t)(t->n + 4 + n);
+    size_t wanted = command->flags & COMMAND_SECRET ? 1 : argc > SLOW_ARGS_MAX ? SLOW_ARGS_MAX - 1 : argc;
+    for (size_t i = 0; i < wanted && t->n + (size_t)VARINT_MAX < sizeof t->text; i++) {
+        size_t at = (size_t)(put_varint(t->text + t->n, argv[i].n) - t->text);
+        size_t n = MIN(MIN(argv[i].n, SLOW_ARG_BYTES_MAX), sizeof t->text - at);
+        if (n != 0) memcpy(t->text + at, argv[i].p, n);
+        t->n = (uint8_t)(at + n);
     }
 }
 
@@ -160,7 +163,7 @@ static void put_arguments(struct buf *out, const struct command_trace *t)
     struct buf arguments = {0}, text = {0};
     uint32_t count = 0;
     for (struct reader r = reader_of(bytes_of(t->text, t->n)); reader_left(&r) != 0; count++) {
-        size_t length = reader_u32(&r), kept = MIN(length, reader_left(&r));
+        size_t length = reader_varint(&r), kept = MIN(MIN(length, SLOW_ARG_BYTES_MAX), reader_left(&r));
         buf_clear(&text);
         buf_put_bytes(&text, reader_bytes(&r, kept));
         if (kept < length) buf_printf(&text, "... (%zu more bytes)", length - kept);

@@ -106,6 +106,7 @@ static void test_replies(void **state)
         {"command list filterby pattern echo\r\n", "*1\r\n$4\r\necho\r\n"},
         {"config get save\r\n", "*2\r\n$4\r\nsave\r\n$0\r\n\r\n"},
         {"config get REQUEST-*\r\n", "*2\r\n$18\r\nrequest-timeout-ms\r\n$2\r\n42\r\n"},
+        {"config get replicaof\r\n", "*2\r\n$9\r\nreplicaof\r\n$0\r\n\r\n"},
         {"config get foo\r\n", "*0\r\n"},
         {"config get\r\n", "-ERR wrong number of arguments for 'config|get' command\r\n"},
         {"config set foo bar\r\n", "-ERR Unknown option or number of arguments for CONFIG SET - 'foo'\r\n"},

@@ -289,9 +289,16 @@ bool resp_glob(struct bytes pattern, struct bytes text)
 /* What Redis clients ask for, and what is true here whatever the settings are. */
 static const struct {
     const char *name, *value;
-} fixed[] = {
-    {"appendonly", "yes"},      {"appendfsync", "always"},       {"save", ""}, {"databases", "16"}, {"timeout", "0"},
-    {"lua-time-limit", "5000"}, {"busy-reply-threshold", "5000"}};
+} fixed[] = {{"appendonly", "yes"},
+             {"appendfsync", "always"},
+             {"save", ""},
+             {"databases", "16"},
+             {"timeout", "0"},
+             {"lua-time-limit", "5000"},
+             {"busy-reply-threshold", "5000"},
+             {"replicaof", ""},
+             {"slaveof", ""},
+             {"daemonize", "no"}};
 
 /* Redis's names for what is a table's option or belongs to the front end. */
 enum own_setting {
