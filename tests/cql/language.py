@@ -112,6 +112,23 @@ def check_collections(session: Any) -> None:
     fails(InvalidRequest, "still used", session.execute, "DROP TYPE place")
 
 
+def check_changes_of_one_list(session: Any) -> None:
+    """Each sees what the earlier ones of its statement have done."""
+    session.execute("CREATE TABLE queue (k int PRIMARY KEY, l list<int>)")
+    for statement, result in (("DELETE l[0], l[1] FROM queue", [20, 40]),
+                              ("UPDATE queue SET l = l + [50], l[4] = 51", [10, 20, 30, 40, 51]),
+                              ("UPDATE queue SET l = [1, 2] + l, l[1] = 3, l[2] = 4", [1, 3, 4, 20, 30, 40]),
+                              ("UPDATE queue SET l = l - [10, 30], l[1] = 5", [20, 5]),
+                              ("UPDATE queue SET l[0] = 30, l = l + [30, 6], l = l - [30]", [20, 40, 6])):
+        session.execute("INSERT INTO queue (k, l) VALUES (1, [10, 20, 30, 40])")
+        session.execute(statement + " WHERE k = 1")
+        same((statement, rows(session, "SELECT l FROM queue")), (statement, [(result,)]))
+    fails(InvalidRequest, "list has size 2", session.execute, "UPDATE queue SET l = l - [6], l[2] = 0 WHERE k = 1")
+    session.execute("BEGIN BATCH DELETE l[0], l[0] FROM queue WHERE k = 1; UPDATE queue SET l[2] = 7 WHERE k = 1; "
+                    "APPLY BATCH")
+    same(rows(session, "SELECT l FROM queue"), [([7],)])
+
+
 def check_conditions_and_counters(session: Any) -> None:
     session.execute("CREATE TABLE seats (show int, seat int, sold int STATIC, buyer text, PRIMARY KEY (show, seat))")
     take = "INSERT INTO seats (show, seat, buyer) VALUES (1, 1, '{}') IF NOT EXISTS"
@@ -239,4 +256,4 @@ def check_schema_changes(session: Any) -> None:
 
 CHECKS = [check_types, check_order_and_paging, check_collections, check_conditions_and_counters, check_expiry,
           check_schema_changes, check_empty_collections, check_static_values_alone, check_decimal_average,
-          check_order_in_a_batch]
+          check_order_in_a_batch, check_changes_of_one_list]

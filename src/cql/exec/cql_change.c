@@ -37,11 +37,20 @@ struct merger {
     int64_t tombstone_s;    /* when its last tombstone was written; 0 if it has none */
 };
 
-/* One column, while it is changed. Positions and values in a list mean those from before the request. */
+/* Where an element of a list is kept while its column is changed. */
+struct place {
+    struct cql_history *in;
+    size_t index;
+};
+
+/* One column, while it is changed. As in Cassandra, a change of a list sees the list from before the request, with the earlier
+ * changes of its own statement. */
 struct column_edit {
     struct cql_history history;
     struct cql_history prepended; /* the last element first */
     struct cql_items old;         /* of a list */
+    struct cql_items seen;        /* by the current change */
+    struct place *places;         /* of those; NULL: they are the old ones */
 };
 
 static bool needs_raising(struct cql_time time, int64_t replaced)
@@ -114,17 +123,58 @@ static bool prepend(struct sql_context *context, struct column_edit *edit, struc
     return true;
 }
 
+static struct place place_of_element(struct column_edit *edit, size_t index)
+{
+    return edit->places != NULL ? edit->places[index] : (struct place){&edit->history, index};
+}
+
+static void overwrite_element(struct column_edit *edit, size_t index, struct cql_part write)
+{
+    struct place place = place_of_element(edit, index);
+    cql_part_overwrite(&place.in->parts[place.index], write);
+    if (edit->places != NULL) edit->seen.at[index] = place.in->parts[place.index].value;
+}
+
+static void see_element(struct column_edit *edit, struct bytes value, struct place place)
+{
+    if (value.p == NULL) return;
+    edit->places[edit->seen.count] = place;
+    edit->seen.at[edit->seen.count++] = value;
+}
+
+/* Shows the next change of the statement what the last has done. The counts are those from before that. */
+static bool see_changes(struct sql_context *context, struct column_edit *edit, size_t prepended, size_t appended)
+{
+    struct column_edit before = *edit;
+    size_t count = edit->seen.count + (edit->prepended.count - prepended) + (edit->history.count - appended);
+    if (edit->places == NULL || count > edit->seen.count) {
+        if (!arena_check(context->arena, count * (sizeof(struct bytes) + sizeof(struct place)), context->error))
+            return false;
+        edit->seen.at = ARENA_ARRAY(context->arena, struct bytes, count + 1);
+        edit->places = ARENA_ARRAY(context->arena, struct place, count + 1);
+    }
+    edit->seen.count = 0;
+    for (size_t i = edit->prepended.count; i-- > prepended;)
+        see_element(edit, edit->prepended.parts[i].value, (struct place){&edit->prepended, i});
+    for (size_t i = 0; i < before.seen.count; i++)
+        see_element(edit, before.seen.at[i],
+                    before.places != NULL ? before.places[i] : (struct place){&edit->history, i});
+    for (size_t i = appended; i < edit->history.count; i++)
+        see_element(edit, edit->history.parts[i].value, (struct place){&edit->history, i});
+    return true;
+}
+
 static bool write_at_index(struct sql_context *context, struct column_edit *edit, const struct evaluated_change *change,
                            struct cql_part write)
 {
     int64_t index = cql_integer(change->key);
-    if (edit->old.count == 0)
+    if (edit->seen.count == 0)
         return cql_invalid(context->error, "Attempted to %s a list which is null",
                            change->change->kind == CHANGE_DELETE ? "delete an element from" : "set an element on");
-    if ((uint64_t)index >= edit->old.count)
+    if ((uint64_t)index >= edit->seen.count)
         return cql_invalid(context->error, "List index %" PRId64 " out of bound, list has size %zu", index,
-                           edit->old.count);
-    cql_part_overwrite(&edit->history.parts[index], write);
+                           edit->seen.count);
+    overwrite_element(edit, (size_t)index, write);
     return true;
 }
 
@@ -143,9 +193,9 @@ static bool subtract(struct sql_context *context, struct column_edit *edit, cons
     }
     const struct cql_type *type = history->type->parts[0];
     cql_sort(context->arena, cql_type_make(context->arena, CQL_SET, &type, 1), &unwanted);
-    for (size_t i = 0; i < edit->old.count; i++)
-        if (cql_is_among(type, edit->old.at[i], unwanted))
-            cql_part_overwrite(&history->parts[i], (struct cql_part){.stamp = stamp});
+    for (size_t i = 0; i < edit->seen.count; i++)
+        if (cql_is_among(type, edit->seen.at[i], unwanted))
+            overwrite_element(edit, i, (struct cql_part){.stamp = stamp});
     return true;
 }
 
@@ -222,14 +272,21 @@ static bool merge_column(struct merger *merger, const struct cql_type *type, con
     struct column_edit edit = {0};
     int64_t replaced = MAX(merger->deleted_before, cql_cell_timestamp(*cell));
     if (!cql_history_read(context, type, *cell, &edit.history)) return false;
-    if (type->kind == CQL_LIST && !type->frozen) open_list(merger, &edit);
+    bool is_list = type->kind == CQL_LIST && !type->frozen;
+    if (is_list) open_list(merger, &edit);
     for (const struct pending_change *pending = changes; pending != NULL; pending = pending->next) {
         struct cql_stamp stamp = {.written_s = merger->row->now};
+        size_t prepended = edit.prepended.count, appended = edit.history.count;
+        bool is_followed = is_list && pending->next != NULL && pending->next->effect == pending->effect;
+        if (edit.places == NULL) edit.seen = edit.old;
+        if (is_followed && edit.places == NULL && !see_changes(context, &edit, prepended, appended)) return false;
         if (!cql_timestamp_over(pending->effect->time, replaced, &stamp.timestamp, context->error) ||
             !check_not_forgotten(merger, &edit.history, pending->change, stamp.timestamp) ||
             !apply_change(context, &edit, pending->change, stamp, pending->effect->expiry) ||
-            !arena_check(context->arena, 0, context->error))
+            !arena_check(context->arena, 0, context->error) ||
+            (is_followed && !see_changes(context, &edit, prepended, appended)))
             return false;
+        if (!is_followed) edit.places = NULL;
     }
     if (changes != NULL && !(close_list(context, &edit) && cql_history_merge(context, &edit.history))) return false;
     *cell = finish_column(merger, &edit.history, merger->deleted);
