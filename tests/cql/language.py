@@ -197,6 +197,27 @@ def check_empty_collections(session: Any) -> None:
     same(holding("f", "[1]"), ["!="])
 
 
+def check_refused_static_conditions(session: Any) -> None:
+    """The answer has them within the rows that were checked, or else within the partition's first row."""
+    session.execute("CREATE TABLE shelves (p int, c int, s int STATIC, r int, PRIMARY KEY (p, c))")
+    update = "UPDATE shelves SET s = 2 WHERE p = 1 IF s = 1"
+    same(rows(session, update), [(False,)])
+    for c in 4, 5, 6:
+        session.execute(f"INSERT INTO shelves (p, c, r) VALUES (1, {c}, {c}0)")
+    session.execute("DELETE FROM shelves WHERE p = 1 AND c = 4")
+    same(rows(session, update), [(False, None)])
+    session.execute("UPDATE shelves SET s = 7 WHERE p = 1")
+    same(rows(session, update), [(False, 7)])
+    same(rows(session, f"BEGIN BATCH {update}; APPLY BATCH"), [(False, 1, 5, 7)])
+    same(rows(session, "INSERT INTO shelves (p, s) VALUES (1, 8) IF NOT EXISTS"), [(False, 1, 5, 7, 50)])
+    on_rows = "".join(f"DELETE FROM shelves WHERE p = 1 AND c = {c} IF r = 0; " for c in (4, 5, 6))
+    both = f"BEGIN BATCH {update}; {on_rows} APPLY BATCH"
+    same(rows(session, both), [(False, 1, 5, 7, 50), (False, 1, 6, 7, 60)])
+    session.execute("DELETE FROM shelves WHERE p = 1 AND c > 0")
+    same(rows(session, both), [(False, 1, None, 7, None)])
+    same(rows(session, f"BEGIN BATCH {update}; APPLY BATCH"), [(False, 1, None, 7)])
+
+
 def check_static_values_alone(session: Any) -> None:
     """As in Cassandra, they are a row whatever is selected, unless the query restricts the rows."""
     session.execute("CREATE TABLE lone (p int, c int, r int, s int STATIC, PRIMARY KEY (p, c))")
@@ -256,4 +277,4 @@ def check_schema_changes(session: Any) -> None:
 
 CHECKS = [check_types, check_order_and_paging, check_collections, check_conditions_and_counters, check_expiry,
           check_schema_changes, check_empty_collections, check_static_values_alone, check_decimal_average,
-          check_order_in_a_batch, check_changes_of_one_list]
+          check_order_in_a_batch, check_changes_of_one_list, check_refused_static_conditions]

@@ -49,8 +49,9 @@ struct writing {
     size_t row_count;
     struct cql_partition *partitions; /* likewise; none of tables without clustering columns */
     size_t partition_count;
-    struct arena scratch;    /* for one row, or one batch of a scan */
-    struct cql_views *views; /* of the table that is being written */
+    struct arena scratch;       /* for one row, or one batch of a scan */
+    struct cql_views *views;    /* of the table that is being written */
+    struct cql_cell *first_row; /* see read_first_row; NULL: there is none, or it is not wanted */
     bool batch;
     bool without_stamps; /* the cluster is at version 2 */
     bool overwrites;     /* see note_overwrites */
@@ -400,27 +401,97 @@ static size_t shown_columns(const struct writing *writing, size_t **out)
     return count;
 }
 
+static void keep_if_first_row(struct writing *writing, const struct cql_table *table, const struct value *stored)
+{
+    struct arena *arena = &writing->request->arena;
+    if (cql_is_static_row(table, value_view(stored[STORED_POSITION]))) return;
+    struct cql_row row = cql_row_read(&writing->scratch, table, stored, writing->mutations[0].scope.now);
+    if (!cql_row_is_live(table, &row)) return;
+    writing->first_row = ARENA_ARRAY(arena, struct cql_cell, table->column_count);
+    for (size_t i = 0; i < table->column_count; i++) writing->first_row[i].value = cql_copy(arena, row.cells[i].value);
+}
+
+/* If all conditions are on static columns, Cassandra's refusal shows them within the partition's first row. So a client can tell a
+ * partition without static values from an absent one. The row is not read if nothing of it would show. */
+static bool read_first_row(struct writing *writing)
+{
+    const struct mutation *checked = NULL;
+    bool shows_rows = writing->batch, exists, any;
+    for (const struct mutation *m = writing->mutations; m < writing->mutations + writing->mutation_count; m++) {
+        if (m->statement->checks_regular) return true;
+        if (m->statement->checks_static && m->spans.count != 0) checked = m;
+        shows_rows = shows_rows || m->statement->if_exists || m->statement->if_not_exists;
+    }
+    if (checked == NULL) return true;
+    checked_row(writing, checked, &exists, &any);
+    if (any && !shows_rows) return true;
+    struct cql_request *request = writing->request;
+    const struct cql_table *table = checked->statement->table;
+    struct bytes partition = cql_partition_of(checked->spans.at[0].low);
+    struct cql_span span = {partition, cql_end_of(&request->arena, partition)};
+    struct table_scan *scan = NULL;
+    txn_statement(sql_txn_data(request->txn));
+    embedded_set_reads(request->txn, EMBEDDED_SNAPSHOT);
+    bool ok = cql_open_scan(request, table, (struct cql_spans){&span, 1}, (struct table_scan_options){.rows_hint = 2},
+                            CQL_NULL, &scan);
+    for (size_t count = 1; ok && count > 0 && writing->first_row == NULL; arena_reset(&writing->scratch)) {
+        const struct table_row *rows;
+        ok = table_scan_next(scan, &rows, &count, writing->err);
+        for (size_t i = 0; ok && i < count && writing->first_row == NULL; i++)
+            keep_if_first_row(writing, table, rows[i].values);
+    }
+    table_scan_close(scan);
+    return ok;
+}
+
+/* As in a SELECT, static values show in each row, and by themselves only if there is none. Returns how many rows are left. */
+static size_t merge_static_values(const struct cql_table *table, struct cql_cell **found, size_t count)
+{
+    const size_t last_key = table->key_count - 1;
+    struct cql_cell *alone = NULL;
+    size_t left = 0;
+    for (size_t i = 0; i < count; i++)
+        if (found[i] != NULL && found[i][last_key].value.p == NULL) alone = found[i];
+    for (size_t i = 0; i < count; i++) {
+        if (found[i] != NULL && found[i][last_key].value.p == NULL) found[i] = NULL;
+        left += found[i] != NULL;
+    }
+    for (size_t k = table->key_count; table->has_static && k < table->column_count; k++) {
+        if (!table->columns[k].is_static) continue;
+        struct cql_cell cell = alone != NULL ? alone[k] : (struct cql_cell){0};
+        for (size_t i = 0; i < count && cell.value.p == NULL; i++)
+            if (found[i] != NULL) cell = found[i][k];
+        for (size_t i = 0; i < count; i++)
+            if (found[i] != NULL) found[i][k] = cell;
+    }
+    if (left != 0 || alone == NULL) return left;
+    found[0] = alone;
+    return 1;
+}
+
 /* One row for each row that was checked and exists; else the one column [applied]. */
 static void put_outcome(struct writing *writing, bool applied)
 {
     struct buf *out = &writing->request->output;
     const struct cql_table *table = writing->mutations[0].statement->table;
-    const struct cql_cell **found = arena_zalloc(&writing->request->arena, (writing->row_count + 1) * sizeof(void *));
-    size_t row_count = 0, *columns = NULL;
+    struct cql_cell **found = arena_zalloc(&writing->request->arena, (writing->row_count + 1) * sizeof(void *));
+    size_t *columns = NULL;
     for (size_t i = 0; !applied && i < writing->mutation_count; i++) {
         const struct mutation *mutation = &writing->mutations[i];
         bool exists, any;
         if (!is_conditional(mutation->statement) || mutation->spans.count == 0) continue;
-        const struct cql_cell *cells = checked_row(writing, mutation, &exists, &any);
+        struct cql_cell *cells = checked_row(writing, mutation, &exists, &any);
+        for (size_t k = 0; writing->first_row != NULL && k < table->column_count; k++)
+            if (!table->columns[k].is_static) cells[k] = writing->first_row[k];
         size_t slot =
             (size_t)(row_from(
                          writing, table,
                          mutation->spans.at[mutation->statement->checks_regular ? mutation->spans.count - 1 : 0].low) -
                      writing->rows);
-        if (!(mutation->statement->condition_count > 0 ? any : exists)) continue;
-        row_count += found[slot] == NULL;
+        if (writing->first_row == NULL && !(mutation->statement->condition_count > 0 ? any : exists)) continue;
         found[slot] = cells;
     }
+    size_t row_count = applied ? 0 : merge_static_values(table, found, writing->row_count);
     size_t column_count = row_count > 0 ? shown_columns(writing, &columns) : 0;
     buf_put_be32(out, RESULT_ROWS);
     buf_put_be32(out, ROWS_ONE_TABLE);
@@ -759,7 +830,7 @@ bool cql_modify(struct cql_request *request, const struct cql_call *calls, size_
         if (!conditions_hold(&writing, &writing.mutations[i], &applied)) return false;
     arena_init(&writing.scratch, CQL_REQUEST_MEMORY_MAX);
     heavy_charge(&request->context, &writing.scratch);
-    bool ok = !applied || apply(&writing);
+    bool ok = applied ? apply(&writing) : read_first_row(&writing);
     arena_deinit(&writing.scratch);
     if (!ok) return false;
     if (writing.overwrites)
