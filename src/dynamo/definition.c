@@ -100,20 +100,24 @@ static bool read_declared(struct bytes request, const struct dynamo_table *table
     return true;
 }
 
+#define SEVERAL_ATTRIBUTES \
+    "A KeySchema has a hash key, and may have a range key after it. Keys of several attributes are not supported"
+
 static bool read_keys(struct bytes object, const struct declared *declared, struct dynamo_index *out,
                       struct sql_error *err)
 {
     struct bytes list = {0};
     if (!parameter_node(object, "KeySchema", JSON_KIND_ARRAY, &list, err)) return false;
     out->key_count = out->order_count = json_count_or_zero(list);
-    if (out->key_count < 1 || out->key_count > 2)
-        return dynamo_invalid(err, "A KeySchema has a hash key, and may have a range key after it");
+    if (out->key_count > 2) return dynamo_invalid(err, SEVERAL_ATTRIBUTES);
+    if (out->key_count < 1) return dynamo_invalid(err, "A KeySchema has a hash key, and may have a range key after it");
     for (size_t i = 0; i < out->key_count; i++) {
         struct bytes entry = jsonb_at(list, i), name = {0}, role = {0};
         if (!parameters_check(entry, "AttributeName KeyType", err) ||
             !parameter_text(entry, "AttributeName", &name, err) || !check_key_name(name, err) ||
             !parameter_text(entry, "KeyType", &role, err))
             return false;
+        if (i != 0 && out->global && text_is(role, "HASH")) return dynamo_invalid(err, SEVERAL_ATTRIBUTES);
         if (!text_is(role, i == 0 ? "HASH" : "RANGE"))
             return dynamo_invalid(err, "Invalid KeySchema: the first KeyType must be HASH, and the second RANGE");
         const struct dynamo_key *key = find_key(declared->keys, declared->count, name);

@@ -84,6 +84,11 @@ def an_index_is_added_under_writes(clients):
         put(second, at)
     second.put_item(TableName="people", Item={**key("no number"), "town": {"S": "town 0"}, "age": {"S": "old"}})
     second.put_item(TableName="people", Item={**key("too long"), "town": {"S": "x" * 9000}, "age": number(1)})
+    for roles in ("HASH", "HASH"), ("HASH", "RANGE", "RANGE"):
+        keys = [{"AttributeName": name, "KeyType": role} for name, role in zip(("town", "age", "id"), roles)]
+        fails("ValidationException", first.update_table, "several attributes are not supported", TableName="people",
+              AttributeDefinitions=declared(town="S", age="N"), GlobalSecondaryIndexUpdates=[{"Create": {
+                  "IndexName": "by_all", "KeySchema": keys, "Projection": {"ProjectionType": "ALL"}}}])
     first.update_table(TableName="people", AttributeDefinitions=declared(town="S", age="N"),
                        GlobalSecondaryIndexUpdates=[{"Create": {
                            "IndexName": "by_town", "KeySchema": key_schema("town", "age"),
