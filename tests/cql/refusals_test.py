@@ -21,6 +21,7 @@ SYNTAX = {
                    WHERE + "c IN (1 + 1)", WHERE + "c > 2-1", "UPDATE t SET s = {1 % 2} WHERE k = 1 AND c = 1"],
     "Vector search": ["SELECT * FROM t ORDER BY v ANN OF [1.0] LIMIT 1"],
     "The type vector": ["ALTER TABLE t ADD e vector<float, 3>"],
+    "an element or a field": ["SELECT writetime(s[1]) FROM t", "SELECT ttl(s[1]) FROM t"],
     "GROUP BY a function": ["SELECT k FROM t GROUP BY k, floor(c, 2)"],
     "Masking a column": ["CREATE TABLE u (k int PRIMARY KEY, v text MASKED WITH DEFAULT)"],
     "A constraint": ["CREATE TABLE u (k int PRIMARY KEY, v int CHECK v > 0)",

@@ -140,7 +140,9 @@ static bool bind_aggregate(struct binder *binder, struct term *term)
 static bool bind_cell_property(struct binder *binder, struct term *term)
 {
     const struct term *column = term->parts;
-    if (column->kind != TERM_COLUMN) return sql_fail(binder->context.error, "42601", "%s() takes a column", term->name);
+    if (column->kind != TERM_COLUMN)
+        return sql_fail(binder->context.error, "42601",
+                        "%s() takes a column: its use on an element or a field is not supported", term->name);
     if (!bind_argument(binder, term, 0, NULL)) return false;
     if (term->function->action == DO_WRITETIME && binder->selection != NULL) binder->selection->has_writetime = true;
     if (column->position >= binder->table->key_count && !cql_is_multicell(column->type)) return true;
