@@ -106,6 +106,10 @@ def mirrored_settings(client):
     for operation, error in (0, 40), (1, 0):  # an unknown setting can't be set, but can be deleted
         client.send_body(44, 0, resources.encode([(2, "mirrored", [("a.vendors.own", operation, "1")])]) + bytes(1))
         assert client.receive_body()[8:10] == Int16.encode(error)
+    for wants_synonyms in True, False:
+        asked = DescribeConfigsRequest[2]([(2, "mirrored", ["cleanup.policy"])], wants_synonyms)
+        (name, value, _, source, _, synonyms), = client.call(asked).resources[0][-1]
+        assert synonyms == [(name, value, source)] * wants_synonyms, synonyms
     described = client.call(DescribeConfigsRequest[0]([(2, "mirrored", None)])).resources[0][-1]
     assert {name: value for name, value, *_ in described} == DEFAULTS | given
     assert client.partition_of(FetchRequest[2](-1, 0, 0, [("mirrored", [(0, 0, 1000)])]))[0] == 35

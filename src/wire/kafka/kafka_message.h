@@ -169,6 +169,7 @@ struct kafka_config {
     struct bytes name, value;
     int8_t operation, source, type;
     bool is_default, is_read_only;
+    struct kafka_array synonyms; /* struct kafka_config */
 };
 
 /* It travels as one integer of 128 bits. Zero is no id. */
@@ -246,6 +247,7 @@ struct kafka_message {
     struct bytes cluster_id, host;
     int32_t node_id, port;
     bool creates_topics, validates_only;
+    bool wants_synonyms;
     bool wants_operations,
         wants_cluster_operations; /* that the client may do: with its topics or groups; with the cluster */
     int32_t operations;

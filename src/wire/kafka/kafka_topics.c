@@ -144,13 +144,16 @@ static void add_config(struct kafka_request *request, struct kafka_topic *asked,
     KAFKA_EACH (kafka_name, wanted, asked->config_names)
         is_wanted = is_wanted || bytes_equal(wanted->name, bytes_str(name));
     if (!is_wanted) return;
-    *KAFKA_ADD(kafka_config, &request->arena,
-               asked->configs) = (struct kafka_config){.name = bytes_str(name),
-                                                       .value = kafka_copy(request, bytes_str(value)),
-                                                       .source = is_default ? SOURCE_DEFAULT : SOURCE_TOPIC,
-                                                       .type = (int8_t)type,
-                                                       .is_default = is_default,
-                                                       .is_read_only = asked->resource_type == RESOURCE_BROKER};
+    const struct kafka_config config = {.name = bytes_str(name),
+                                        .value = kafka_copy(request, bytes_str(value)),
+                                        .source = is_default ? SOURCE_DEFAULT : SOURCE_TOPIC,
+                                        .type = (int8_t)type,
+                                        .is_default = is_default,
+                                        .is_read_only = asked->resource_type == RESOURCE_BROKER};
+    struct kafka_config *added = KAFKA_ADD(kafka_config, &request->arena, asked->configs);
+    *added = config;
+    /* Synonyms are the settings that a value may come from. Brokers set no defaults here, so there is one. */
+    if (request->message.wants_synonyms) *KAFKA_ADD(kafka_config, &request->arena, added->synonyms) = config;
 }
 
 static void list_settings(struct kafka_request *request, const struct topic_settings *settings,
