@@ -129,6 +129,37 @@ XGROUP DELCONSUMER x g fifth
 XGROUP DELCONSUMER x g second
 XGROUP DESTROY x g
 XGROUP DESTROY x g
+SETBIT bits 3 0
+SETBIT bits 3 0
+SETBIT bits 3 1
+SETBIT bits 3 1
+SETBIT bits 30 0
+BITFIELD bits SET u4 0 1 INCRBY u8 8 0 GET u8 800
+BITFIELD bits SET u4 0 17
+BITFIELD bits OVERFLOW FAIL INCRBY u4 0 99
+BITFIELD bits OVERFLOW SAT INCRBY u4 0 99
+BITFIELD bits OVERFLOW SAT INCRBY u4 0 99
+BITFIELD bits SET u8 80 0
+BITFIELD bits
+SETBIT p 0 0
+ZADD z 2 a
+ZADD z XX 3 absent
+ZADD z GT 1 a
+ZINCRBY z 0 a
+ZREMRANGEBYSCORE z 7 8
+SREM s absent
+SMOVE s s a
+PFADD counted a
+PFADD counted a
+LREM p 0 absent
+LINSERT p BEFORE absent x
+LTRIM p 0 -1
+SETRANGE e 0 ""
+APPEND e ""
+HSET same f v
+HSET same f v
+HSETNX same f w
+PERSIST e
 SADD twice a
 SUNIONSTORE twice twice
 DEL twice twice
@@ -244,6 +275,34 @@ class Compare(unittest.TestCase):
             self.same_lines(lines + "\nXLEN x\nDEL x\nPUBLISH __keyevent@0__:xtrim end")
             self.same("CONFIG", "SET", "notify-keyspace-events", "")
             self.assertEqual(*[[listener.read(), listener.read()] for listener in listeners])
+
+    def test_watched_keys_may_be_in_other_databases(self):
+        watching = "SELECT 3\nSET a 1\nWATCH a\nSELECT 4\nWATCH b\nSELECT 3\nWATCH c\n"
+        for change in "PING", "SET a 2", "SET b 2", "SELECT 4\nSET b 2", "SET c 2", "SELECT 4\nSET c 2":
+            for queued in "PING", "INCR done":
+                for database in 0, 4:
+                    self.same_lines(f"{watching}{change}\nSELECT {database}\nMULTI\n{queued}\nEXEC\nGET done")
+        self.same_lines("SELECT 3\nWATCH a\nSELECT 0\nMULTI\nINCR done\nEXEC\nFLUSHALL")
+
+    def test_the_slow_log_shortens_commands(self):
+        for client in self.connect():
+            client("CONFIG", "SET", "slowlog-log-slower-than", 0)
+            client("SET", "long", "v" * 200)
+            client("DEL", "long", *"abcdefghijklmnopqrstuvwxyzABCDEFGH")
+            client("CONFIG", "SET", "slowlog-log-slower-than", 10000)
+            logged = {entry[3][0]: entry[3][-1] for entry in reversed(client("SLOWLOG", "GET", 4))}
+            self.assertEqual((logged[b"SET"], logged[b"DEL"]),
+                             (b"v" * 128 + b"... (72 more bytes)", b"... (5 more arguments)"))
+
+    def test_info_counts_up_to_its_own_moment(self):
+        def errors(client):
+            return int(client("INFO", "stats").split(b"total_error_replies:")[1].split()[0])
+
+        for client in self.connect():
+            before = errors(client)
+            client("NOTHING")
+            self.assertEqual(errors(client), before + 1)
+            self.assertEqual(client("INFO", "clients").count(b"connected_clients:"), 1)
 
     def test_keys_change_their_database(self):
         self.same_lines("""RPUSH l a b

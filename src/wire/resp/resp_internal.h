@@ -46,7 +46,7 @@ struct command_trace {
     size_t reply_at; /* in the connection's output, if resp_cmd_out has put the reply there; else SIZE_MAX */
     uint32_t argc;   /* 0: it is not to be logged */
     uint8_t n;
-    uint8_t text[99]; /* of as many arguments as fit: length u32, bytes */
+    uint8_t text[163]; /* of as many arguments as fit: their whole length (varint), and their first bytes */
 };
 
 struct resp_cmd {
@@ -99,7 +99,8 @@ struct resp_door {
     struct list conns, late; /* late: those with replies that wait for their reader (by conn.late) */
     size_t conn_count;
     uint64_t next_client_id;
-    struct resp_cmd *cmds; /* free */
+    uint64_t tracked_keys_max; /* tracking-table-max-keys; 0: only memory bounds them */
+    struct resp_cmd *cmds;     /* free */
     size_t cmds_free, cmds_out, parts_out;
     struct slot_table *slot_tables; /* free, all zero */
     struct buf spares[SPARES_MAX];  /* empty output buffers */
@@ -147,6 +148,7 @@ struct steps;
 struct resp_watch {
     uint64_t version;
     size_t key_at, key_n; /* in watch_keys */
+    uint32_t table, rows; /* rows: catalog_table.rows when the WATCH began */
 };
 
 /* Of a connection's salted keys (resp_salt.h). */
@@ -233,9 +235,10 @@ struct resp_conn {
     size_t watch_count, watch_cap;
     struct buf watch_keys;
     struct point watch_at;
-    uint32_t watch_table, watch_rows; /* rows: catalog_table.rows of it */
-    bool watch_apart;                 /* the watched keys lie in several slots */
-    bool watch_failed;                /* a WATCH could not read its versions: EXEC must not run */
+    uint32_t watch_table;   /* of the first watched key, as watch_at is */
+    bool watch_is_confined; /* a watched table can't be in a transaction with others */
+    bool watch_apart;       /* the watched keys lie in several slots */
+    bool watch_failed;      /* a WATCH could not read its versions: EXEC must not run */
 
     struct budget_holder holder; /* these five: resp_memory.c */
     bool evicted;                /* by the budget: no more output is sent */

@@ -13,11 +13,13 @@
 #include "wire/resp/resp_pubsub.h"
 #include "wire/resp/tracking/tracking.h"
 
-#define ERROR_CODES_MAX  128u /* scripts can make up any number of them */
-#define ERROR_CODE_BYTES 32u
-#define MONITOR_RENEW_NS NS_PER_S       /* a front end that has monitors says so this often, … */
-#define MONITOR_LEASE_NS (5 * NS_PER_S) /* … and the others send their commands for this long */
-#define MONITOR_ARG_MAX  4096u
+#define ERROR_CODES_MAX    128u /* scripts can make up any number of them */
+#define ERROR_CODE_BYTES   32u
+#define MONITOR_RENEW_NS   NS_PER_S       /* a front end that has monitors says so this often, … */
+#define MONITOR_LEASE_NS   (5 * NS_PER_S) /* … and the others send their commands for this long */
+#define SLOW_ARGS_MAX      32u            /* these two as in Redis */
+#define SLOW_ARG_BYTES_MAX 128u
+#define MONITOR_ARG_MAX    4096u
 
 enum counter { CALLS, MICROSECONDS, REJECTED, FAILED, COUNTERS };
 enum row_kind { ROW_COMMAND = 'c', ROW_ERROR = 'e', ROW_STAT = 's', ROW_CLIENTS = 'l' };
@@ -147,11 +149,12 @@ static void keep_arguments(struct command_trace *t, const struct command *comman
 {
     t->argc = (uint32_t)argc;
     t->n = 0;
-    for (size_t i = 0; i < (command->flags & COMMAND_SECRET ? 1 : argc) && t->n + 5u < sizeof t->text; i++) {
-        size_t n = MIN(argv[i].n, sizeof t->text - t->n - 4u);
-        put_u32(t->text + t->n, (uint32_t)argv[i].n);
-        if (n != 0) memcpy(t->text + t->n + 4, argv[i].p, n);
-        t->n = (uint8_t)(t->n + 4 + n);
+    size_t wanted = command->flags & COMMAND_SECRET ? 1 : argc > SLOW_ARGS_MAX ? SLOW_ARGS_MAX - 1 : argc;
+    for (size_t i = 0; i < wanted && t->n + (size_t)VARINT_MAX < sizeof t->text; i++) {
+        size_t at = (size_t)(put_varint(t->text + t->n, argv[i].n) - t->text);
+        size_t n = MIN(MIN(argv[i].n, SLOW_ARG_BYTES_MAX), sizeof t->text - at);
+        if (n != 0) memcpy(t->text + at, argv[i].p, n);
+        t->n = (uint8_t)(at + n);
     }
 }
 
@@ -160,7 +163,7 @@ static void put_arguments(struct buf *out, const struct command_trace *t)
     struct buf arguments = {0}, text = {0};
     uint32_t count = 0;
     for (struct reader r = reader_of(bytes_of(t->text, t->n)); reader_left(&r) != 0; count++) {
-        size_t length = reader_u32(&r), kept = MIN(length, reader_left(&r));
+        size_t length = reader_varint(&r), kept = MIN(MIN(length, SLOW_ARG_BYTES_MAX), reader_left(&r));
         buf_clear(&text);
         buf_put_bytes(&text, reader_bytes(&r, kept));
         if (kept < length) buf_printf(&text, "... (%zu more bytes)", length - kept);
@@ -392,11 +395,12 @@ static uint64_t count_held(const struct resp_door *d)
     return count;
 }
 
-/* In the default project, the node reports these. */
+/* The default project counts the clients of all. */
 static void put_traffic(const struct resp_door *d, struct buf *out)
 {
-    put_number(out, ROW_CLIENTS, "connected_clients", d->conn_count);
-    put_number(out, ROW_CLIENTS, "maxclients", d->config.clients_max);
+    put_number(out, ROW_CLIENTS, "connected_clients",
+               d->project == PROJECT_DEFAULT ? resp_door_clients(d) : d->conn_count);
+    if (d->project != PROJECT_DEFAULT) put_number(out, ROW_CLIENTS, "maxclients", d->config.clients_max);
     put_number(out, ROW_STAT, "total_connections_received", d->stats.connections);
     put_number(out, ROW_STAT, "total_commands_processed", d->stats.commands);
     put_number(out, ROW_STAT, "total_error_replies", d->stats.errors);
@@ -431,10 +435,12 @@ PEERS_ANSWER(stats_answer)
     put_number(out, ROW_STAT, "pubsub_channels", resp_pubsub_topics(d, TOPIC_CHANNEL));
     put_number(out, ROW_STAT, "pubsub_patterns", resp_pubsub_topics(d, TOPIC_PATTERN));
     put_number(out, ROW_CLIENTS, "blocked_clients", d->stats.blocked + count_held(d));
-    put_number(out, ROW_CLIENTS, "tracking_clients", tracking_count(d).clients);
-    put_number(out, ROW_STAT, "tracking_total_keys", tracking_count(d).keys);
-    put_number(out, ROW_STAT, "tracking_total_items", tracking_count(d).items);
-    if (d->project != PROJECT_DEFAULT) put_traffic(d, out);
+    struct tracking_counts tracked = tracking_count(d);
+    put_number(out, ROW_CLIENTS, "tracking_clients", tracked.clients);
+    put_number(out, ROW_STAT, "tracking_total_keys", tracked.keys);
+    put_number(out, ROW_STAT, "tracking_total_items", tracked.items);
+    put_number(out, ROW_STAT, "tracking_total_prefixes", tracked.prefixes);
+    put_traffic(d, out);
 }
 
 PEERS_ANSWER(stats_answer_reset)

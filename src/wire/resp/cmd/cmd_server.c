@@ -31,7 +31,7 @@ static void info_server(const struct resp_door *d, struct buf *out)
 
 static void info_clients(const struct resp_door *d, struct buf *out)
 {
-    buf_printf(out, "# Clients\r\nconnected_clients:%zu\r\nmaxclients:%zu\r\n", d->conn_count, d->config.clients_max);
+    buf_printf(out, "# Clients\r\nmaxclients:%zu\r\n", d->config.clients_max);
 }
 
 static void info_persistence(const struct resp_door *d, struct buf *out)
@@ -42,15 +42,8 @@ static void info_persistence(const struct resp_door *d, struct buf *out)
 
 static void info_stats(const struct resp_door *d, struct buf *out)
 {
-    const struct resp_door_stats *s = &d->stats;
-    buf_printf(
-        out,
-        "# Stats\r\ntotal_connections_received:%llu\r\nrejected_connections:%llu\r\ntotal_commands_processed:%llu\r\n"
-        "total_error_replies:%llu\r\ntotal_net_input_bytes:%llu\r\ntotal_net_output_bytes:%llu\r\n"
-        "client_output_buffer_limit_disconnections:%llu\r\ncommands_under_way:%zu\r\n",
-        (unsigned long long)s->connections, (unsigned long long)s->rejected, (unsigned long long)s->commands,
-        (unsigned long long)s->errors, (unsigned long long)s->bytes_in, (unsigned long long)s->bytes_out,
-        (unsigned long long)s->slow_closed, d->cmds_out);
+    buf_printf(out, "# Stats\r\nrejected_connections:%llu\r\ncommands_under_way:%zu\r\n",
+               (unsigned long long)d->stats.rejected, d->cmds_out);
 }
 
 static void info_cluster(const struct resp_door *d, struct buf *out)
@@ -296,14 +289,30 @@ bool resp_glob(struct bytes pattern, struct bytes text)
 /* What Redis clients ask for, and what is true here whatever the settings are. */
 static const struct {
     const char *name, *value;
-} fixed[] = {
-    {"appendonly", "yes"},      {"appendfsync", "always"},       {"save", ""}, {"databases", "16"}, {"timeout", "0"},
-    {"lua-time-limit", "5000"}, {"busy-reply-threshold", "5000"}};
+} fixed[] = {{"appendonly", "yes"},
+             {"appendfsync", "always"},
+             {"save", ""},
+             {"databases", "16"},
+             {"timeout", "0"},
+             {"lua-time-limit", "5000"},
+             {"busy-reply-threshold", "5000"},
+             {"replicaof", ""},
+             {"slaveof", ""},
+             {"daemonize", "no"}};
 
 /* Redis's names for what is a table's option or belongs to the front end. */
-enum own_setting { MAXMEMORY, MAXMEMORY_POLICY, NOTIFY_EVENTS, SLOWLOG_THRESHOLD, SLOWLOG_LENGTH, OWN_SETTINGS };
-static const char *const own_names[OWN_SETTINGS] = {"maxmemory", "maxmemory-policy", "notify-keyspace-events",
-                                                    "slowlog-log-slower-than", "slowlog-max-len"};
+enum own_setting {
+    MAXMEMORY,
+    MAXMEMORY_POLICY,
+    NOTIFY_EVENTS,
+    SLOWLOG_THRESHOLD,
+    SLOWLOG_LENGTH,
+    TRACKED_KEYS,
+    OWN_SETTINGS
+};
+static const char *const own_names[OWN_SETTINGS] = {
+    "maxmemory",       "maxmemory-policy",       "notify-keyspace-events", "slowlog-log-slower-than",
+    "slowlog-max-len", "tracking-table-max-keys"};
 
 static enum own_setting own_setting_named(struct bytes name)
 {
@@ -325,6 +334,7 @@ static void own_setting_show(const struct resp_conn *c, enum own_setting which, 
     char policy[32];
     if (which == MAXMEMORY) snprintf(out, max, "%llu", t != NULL ? (unsigned long long)t->is.bytes_max : 0);
     else if (which == MAXMEMORY_POLICY) snprintf(out, max, "%s", eviction_name(t, policy, sizeof policy));
+    else if (which == TRACKED_KEYS) snprintf(out, max, "%llu", (unsigned long long)c->door->tracked_keys_max);
     else if (which == NOTIFY_EVENTS) notify_show(t != NULL ? t->is.extra[TABLE_EXTRA_NOTIFY] : 0, out);
     else snprintf(out, max, "%lld", (long long)(which == SLOWLOG_LENGTH ? slowlog.length_max : slowlog.slower_than_us));
 }
@@ -403,6 +413,17 @@ static bool parse_memory(struct bytes text, uint64_t *out)
     return valid;
 }
 
+static enum status set_tracked_keys_max(struct resp_door *d, struct bytes value, struct error *err)
+{
+    uint8_t body[sizeof d->tracked_keys_max];
+    uint64_t count;
+    if (!bytes_to_u64(value, &count)) return error_set(err, ST_INVALID, "argument couldn't be parsed into an integer");
+    d->tracked_keys_max = count;
+    put_u64(body, count);
+    resp_peers_ask(d, PEERS_TRACKED_KEYS_MAX, bytes_of(body, sizeof body), NULL, NULL);
+    return ST_OK;
+}
+
 static enum status own_setting_change(struct resp_conn *c, enum own_setting which, struct bytes value,
                                       struct alteration *a, struct error *err)
 {
@@ -410,6 +431,7 @@ static enum status own_setting_change(struct resp_conn *c, enum own_setting whic
         [MAXMEMORY] = "bytes-max", [MAXMEMORY_POLICY] = "eviction", [NOTIFY_EVENTS] = "notify"};
     struct slowlog_settings slowlog = resp_stats_slowlog_settings(c->door);
     uint64_t bytes = 1;
+    if (which == TRACKED_KEYS) return set_tracked_keys_max(c->door, value, err);
     if (which == SLOWLOG_THRESHOLD || which == SLOWLOG_LENGTH) {
         if (!bytes_to_i64(value, which == SLOWLOG_LENGTH ? &slowlog.length_max : &slowlog.slower_than_us))
             return error_set(err, ST_INVALID, "argument couldn't be parsed into an integer");

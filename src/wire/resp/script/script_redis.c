@@ -298,6 +298,7 @@ static void execute(lua_State *lua, const struct bytes *argv, size_t argc)
     uint8_t client_proto = p->proto;
     uint64_t began_ns = env_now_ns(p->door->env);
     p->proto = s->proto;
+    s->has_read = s->has_read || command->flags & COMMAND_READONLY;
     s->failure = run_command(s, command, argv, argc);
     p->proto = client_proto;
     uint64_t took_ns = env_now_ns(p->door->env) - began_ns;
@@ -327,7 +328,7 @@ static int redis_pcall(lua_State *lua)
 {
     struct script *s = script_of(lua);
     script_tick(lua);
-    if (s->registering != NULL) return luaL_error(lua, "a library cannot call commands while it is loaded");
+    ASSERT(s->registering == NULL);
     const char *error = gather_arguments(lua, &s->arguments);
     const struct bytes *argv = (const void *)s->arguments.p;
     size_t argc = s->arguments.n / sizeof *argv, bytes = 0;
@@ -397,6 +398,8 @@ static int redis_log(lua_State *lua)
     if (!lua_isnumber(lua, 1)) return fail(lua, "ERR First argument must be a number (log level).");
     int64_t level = script_integer(lua_tonumber(lua, 1));
     if (level < 0 || level >= (int64_t)ARRAY_COUNT(levels)) return fail(lua, "ERR Invalid debug level.");
+    const struct script_call *library = script_of(lua)->registering;
+    if (library != NULL && library->out_entries == NULL) return 0; /* FUNCTION LOAD has logged this */
     buf_clear(text);
     for (int i = 2; i <= lua_gettop(lua) && text->n < LOG_BYTES_MAX; i++)
         if (lua_isstring(lua, i)) buf_printf(text, "%s%.*s", i != 2 ? " " : "", LOG_BYTES_MAX, lua_tostring(lua, i));
@@ -441,7 +444,6 @@ void script_open_redis(lua_State *lua)
                                          {"setresp", redis_setresp},
                                          {"replicate_commands", redis_replicate_commands},
                                          {"set_repl", redis_set_repl},
-                                         {"register_function", function_register},
                                          {NULL, NULL}};
     static const struct {
         const char *name;

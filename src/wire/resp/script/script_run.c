@@ -7,6 +7,7 @@
 #include "base/mutation.h"
 #include "env/fiber_pages.h"
 #include "wire/resp/script/script_internal.h"
+#include "wire/resp/tracking/tracking.h"
 
 #define IDLE_MAX          64u
 #define IDLE_MEMORY_MAX   (4u << 20) /* an interpreter that holds more after a run is not kept */
@@ -18,6 +19,7 @@
 #define INSTRUCTION_NS    2 /* the least that one counts for: the simulator's clock stands still while code runs */
 
 #define OUT_OF_TIME       "the script ran for longer than it may"
+#define LOAD_OUT_OF_TIME  "FUNCTION LOAD timeout: the library's code ran for longer than a script may"
 #define OUT_OF_MEMORY     "the script needs more memory than it may have"
 
 /* ---- budgets ---- */
@@ -64,7 +66,7 @@ void script_tick(lua_State *lua)
     s->allocated = 0;
     s->ticks++;
     uint64_t used_ns = MAX(time_used_ns(s), s->ticks * TICK_INSTRUCTIONS * INSTRUCTION_NS);
-    if (used_ns > p->door->config.script_ns) script_end(lua, OUT_OF_TIME);
+    if (used_ns > p->door->config.script_ns) script_end(lua, s->registering != NULL ? LOAD_OUT_OF_TIME : OUT_OF_TIME);
     s->failure = data_yield(p->session, &p->err);
     if (s->failure != ST_OK) script_end(lua, "");
 }
@@ -401,9 +403,20 @@ static void begin(struct script *s, struct resp_program *p)
     s->began_wall_us = s->used_ns = 0;
     s->waited_ns = s->ticks = s->allocated = 0;
     s->error_line = 0;
+    s->has_read = false;
     rng_init(&s->rng, env_random_u64(p->door->env));
     list_push_back(&s->all->running, &s->link);
     tick_every(s, TICK_INSTRUCTIONS);
+}
+
+/* Also after an error, as the writes before that stay. Returns what lua_pcall does. */
+static int check_library(struct script *s)
+{
+    lua_pushcfunction(s->lua, function_check_state); /* it allocates, which must not fail outside lua_pcall */
+    s->limited = true;
+    int failed = lua_pcall(s->lua, 0, 0, 0);
+    s->limited = false;
+    return failed;
 }
 
 /* The function is on the stack. As in Redis, what a script wrote before it raised an error stays. One that is stopped ends its
@@ -422,10 +435,12 @@ static enum status execute(struct script *s, struct resp_program *p, const struc
     s->limited = true;
     int failed = lua_pcall(lua, 3, 0, 2);
     s->limited = false;
-    s->registering = NULL;
+    if (call->is_library && s->ended_by == NULL && check_library(s) != 0) failed = LUA_ERRRUN;
+    if (s->registering != NULL) function_end_registering(lua);
     link_remove(&s->link);
     p->table = before.table; /* SELECT holds for the script alone */
     p->context = before.context;
+    if (s->has_read) tracking_note_declared(p, call->keys, call->key_count);
     if (failed != 0) out->n = reply_at;
     if (failed != 0 && s->ended_by == NULL) put_error(s, call, out);
     if (s->ended_by == NULL || s->failure != ST_OK) return s->failure;
