@@ -54,6 +54,9 @@
     FIELDS({THROTTLE_TIME}, {MESSAGE(topics),                                                              \
            OF(kafka_topic, {TOPIC(error)}, {TOPIC(error_text), NULLABLE}, {TOPIC(resource_type)}, {TOPIC(name)})})
 
+/* It stands apart, because clang-tidy's time multiplies with each level of nested initializers. */
+static const struct kafka_field synonym[] = {{CONFIG(name)}, {CONFIG(value), NULLABLE}, {CONFIG(source)}, {FIELD_END}};
+
 const struct kafka_layout kafka_layouts[KAFKA_CALL_COUNT] = {
     [KAFKA_PRODUCE] = {11, 9,
         FIELDS({MESSAGE(transactional_id), NULLABLE, .since = 3}, {MESSAGE(acks)}, {TIMEOUT},
@@ -218,8 +221,7 @@ const struct kafka_layout kafka_layouts[KAFKA_CALL_COUNT] = {
                    {TOPIC(name)},
                    {TOPIC(configs), OF(kafka_config, {CONFIG(name)}, {CONFIG(value), NULLABLE}, {CONFIG(is_read_only)},
                        {CONFIG(is_default), .before = 1}, {CONFIG(source), .since = 1}, {FALSE_FLAG},
-                       {CONFIG(synonyms), OF(kafka_config, {CONFIG(name)}, {CONFIG(value), NULLABLE}, {CONFIG(source)}),
-                        .since = 1},
+                       {CONFIG(synonyms), .item_bytes = sizeof(struct kafka_config), .fields = synonym, .since = 1},
                        {CONFIG(type), .since = 3}, {NULL_STRING, .since = 3})})})},
     [KAFKA_ALTER_CONFIGS] = {2, 2,
         FIELDS({RESOURCES({TOPIC(configs), OF(kafka_config, {CONFIG(name)}, {CONFIG(value), NULLABLE})})},
