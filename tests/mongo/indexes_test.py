@@ -21,7 +21,8 @@ def everyday_queries_read_little(db):
     for collection in (db.plain, db.indexed):
         collection.insert_many(documents(COUNT))
     create_indexes(db.indexed)
-    db.indexed.drop_index("at_1")
+    count = len(db.indexed.index_information())
+    assert db.command("dropIndexes", "indexed", index="at_1")["nIndexesWas"] == count
     db.indexed.drop_index("score_1")
     newest, older = {"sort": {"at": -1}, "limit": 5}, {"at": {"$lt": day(500)}}
 

@@ -125,26 +125,39 @@ static void drop_database(struct mongo_command *command, void *garbage)
 
 void mongo_drop_database(struct mongo_command *command) { drop_then_purge(command, drop_database); }
 
-static void drop_indexes(struct mongo_command *command, void *garbage)
+struct dropped_indexes {
+    struct doc_list garbage;
+    size_t count_before;
+};
+
+static void drop_indexes(struct mongo_command *command, void *ctx)
 {
+    struct dropped_indexes *dropped = ctx;
     struct collection *collection = mongo_open_target(command, true);
     struct bson wanted = command_field(command, "index");
     bool all = strcmp(bson_text(wanted), "*") == 0;
-    *(struct doc_list *)garbage = (struct doc_list){0};
+    *dropped = (struct dropped_indexes){0};
     if (!mongo_require_existing(collection)) return;
+    dropped->count_before = collection->index_count - collection_id_index(collection);
     if (wanted.type != BSON_DOCUMENT) doc_expect(&command->context, wanted, BSON_STRING, "index");
     for (size_t i = collection->index_count; i-- > (all ? collection_id_index(collection) + 1 : 0);) {
         struct bson name = bson_get(collection->indexes[i].definition, wanted.type == BSON_STRING ? "name" : "key");
         if (!all && bson_compare(name, wanted) != 0) continue;
         if (i <= collection_id_index(collection))
             doc_fail(&command->context, DOC_INVALID_OPTIONS, "cannot drop _id index");
-        else collection_drop_index(collection, i, garbage);
+        else collection_drop_index(collection, i, &dropped->garbage);
     }
-    if (!all && ((struct doc_list *)garbage)->count == 0)
+    if (!all && dropped->garbage.count == 0)
         doc_fail(&command->context, DOC_INDEX_NOT_FOUND, "index not found with name [%s]", bson_text(wanted));
 }
 
-void mongo_drop_indexes(struct mongo_command *command) { drop_then_purge(command, drop_indexes); }
+void mongo_drop_indexes(struct mongo_command *command)
+{
+    struct dropped_indexes dropped = {0};
+    if (!mongo_atomically(command, drop_indexes, &dropped)) return;
+    collection_purge(&command->context, command->table, dropped.garbage);
+    doc_put_integer(&command->reply, "nIndexesWas", (int64_t)dropped.count_before);
+}
 
 static void reindex(struct mongo_command *command, void *garbage)
 {
