@@ -253,8 +253,9 @@ static bool take_number(struct parser *p, bool whole_only, struct value *out)
     p->at += base != 10 ? 2 : 0;
     if (base != 10) take_digits(p, base, &digits);
     else take_decimal(p, whole_only, &digits);
-    bool ok = digits.n != 0 && !is_name_byte(*p->at) ? number_of_digits(p->context, buf_view(&digits), base, out)
-                                                     : fail_syntax(p) != NULL;
+    bool ends = whole_only || !is_name_byte(*p->at); /* a depth needs no space before `to` */
+    bool ok = digits.n != 0 && ends ? number_of_digits(p->context, buf_view(&digits), base, out)
+                                    : fail_syntax(p) != NULL;
     buf_deinit(&digits);
     return ok;
 }

@@ -293,8 +293,7 @@ static bool fail(struct sql_context *context, enum outcome outcome, uint32_t typ
 static bool parse_constant(uint32_t type, struct bytes word, struct value *out)
 {
     bool date = type == TYPE_DATE;
-    if (bytes_equal_nocase(word, "infinity") || bytes_equal_nocase(word, "+infinity"))
-        *out = value_int(date ? DATE_INFINITY : TIMESTAMP_INFINITY);
+    if (bytes_equal_nocase(word, "infinity")) *out = value_int(date ? DATE_INFINITY : TIMESTAMP_INFINITY);
     else if (bytes_equal_nocase(word, "-infinity"))
         *out = value_int(date ? DATE_MINUS_INFINITY : TIMESTAMP_MINUS_INFINITY);
     else if (bytes_equal_nocase(word, "epoch")) *out = value_int(-SQL_EPOCH_UNIX_US / (date ? DAY_US : 1));

@@ -255,8 +255,10 @@ static bool read_designators(struct parser *parser)
 bool interval_parse(struct sql_context *context, struct bytes text, int32_t modifier, struct value *out)
 {
     struct parser parser = {.at = arena_string(context->arena, text_trim(text))};
-    if (bytes_equal_nocase(bytes_str(parser.at + (*parser.at == '-' || *parser.at == '+')), "infinity"))
-        return sql_unsupported(context->error, "an infinite interval");
+    if (bytes_equal_nocase(bytes_str(parser.at + (*parser.at == '-' || *parser.at == '+')), "infinity")) {
+        sql_error_set(context->error, "22007", "invalid input syntax for type interval: \"%.*s\"", SHOWN(text));
+        return sql_detail(context->error, "Infinite intervals are not supported.");
+    }
     bool iso = *parser.at == 'P';
     parser.at += iso;
     /* In the standard, a sign before the first field is that of all fields, unless another has its own. */

@@ -77,26 +77,18 @@ static bool char_parse(struct sql_context *context, struct bytes text, struct va
     return true;
 }
 
-static bool plain_number_parse(struct sql_context *context, uint32_t type, struct bytes text, struct value *out)
-{
-    return type == TYPE_NUMERIC ? numeric_parse(context, text, out) : integer_parse(context, type, text, out);
-}
-
+/* The forms that came with PostgreSQL 16 stay errors whichever version is announced. Programs rely on the error, and the cast is
+ * immutable: an index or a constraint can't accept a text in one session and refuse it in another. */
 static bool number_parse(struct sql_context *context, uint32_t type, struct bytes text, struct value *out)
 {
-    if (plain_number_parse(context, type, text, out)) return true;
+    if (type == TYPE_NUMERIC ? numeric_parse(context, text, out) : integer_parse(context, type, text, out)) return true;
     struct bytes number = text_trim(text);
     struct buf plain = {0};
     bool has_sign = number.n != 0 && (number.p[0] == '-' || number.p[0] == '+');
-    if (has_sign) buf_put_u8(&plain, number.p[0]);
     enum number_form form = number_rewrite(text_from(number, has_sign), &plain);
-    bool ok = form == NUMBER_REWRITTEN && plain_number_parse(context, type, buf_view(&plain), out);
     buf_deinit(&plain);
-    if (ok || form == NUMBER_OTHER) return ok;
-    if (form == NUMBER_REWRITTEN && strcmp(context->error->sqlstate, "22003") != 0)
-        return fail_input_syntax(context, type, text);
-    return sql_fail(context->error, "22003", "value \"%.*s\" is out of range for type %s", SHOWN(text),
-                    type_format(context, type, -1));
+    return form != NUMBER_OTHER &&
+           sql_hint(context->error, "A number can have 0x, 0o, 0b or underscores only as a literal without quotes.");
 }
 
 static bool parse(struct sql_context *context, uint32_t type, int32_t modifier, struct bytes text, struct value *out)

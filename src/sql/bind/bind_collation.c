@@ -25,7 +25,6 @@
 #include "scalar/func/collated_key.h"
 #include "scalar/func/collator.h"
 #include "scalar/value/type_io.h"
-#include "sql/catalog/newer_sql.h"
 #include "sql/catalog/txn.h"
 
 struct expr *bind_with_collation(struct binder *binder, struct expr *expr, uint32_t collation)
@@ -52,8 +51,9 @@ struct expr *bind_collate(struct binder *binder, const PgQuery__CollateClause *s
     struct expr *result = arena_copy(binder->arena, arg, sizeof *arg);
     result->collation = collation_find(&binder->builder->txn->names, schema, name);
     result->collation_explicit = true;
-    if (result->collation == 0 && !newer_sql_fail_collation(name, binder->builder->error))
-        return bind_failed_at(binder, syntax->location);
+    if (result->collation == 0)
+        return bind_fail(binder, syntax->location, "42704", "collation \"%s\" for encoding \"UTF8\" does not exist",
+                         name);
     struct note *of_arg = binder->notes != NULL ? map_get(&binder->notes->of_expr, (uintptr_t)arg) : NULL;
     if (of_arg != NULL) map_set(&binder->notes->of_expr, (uintptr_t)result, of_arg); /* it gets the coercions */
     return result;

@@ -8,6 +8,7 @@
 #include "sql/bind/lower_expressions.h"
 #include "sql/bind/lower_merge.h"
 
+/* The numbers come first, so that later passes see each as one token. */
 static bool (*const passes[])(struct edited_text *edited, struct sql_error *err) = {
     lower_expressions, lower_json, lower_merge, lower_commands, NULL,
 };

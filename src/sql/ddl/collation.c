@@ -7,7 +7,6 @@
 #include "scalar/func/collator.h"
 #include "scalar/value/scalar.h"
 #include "sql/catalog/announced_version.h"
-#include "sql/catalog/newer_sql.h"
 #include "sql/catalog/partitions.h"
 #include "sql/ddl/index_functions.h"
 #include "sql/ddl/owners.h"
@@ -17,7 +16,7 @@ static bool find_any(struct ddl *ddl, PgQuery__Node *const *names, size_t count,
 {
     const char *name = string_of(names[count - 1]);
     *out = collation_find(&ddl->txn->names, count > 1 ? string_of(names[count - 2]) : NULL, name);
-    return *out != 0 || newer_sql_fail_collation(name, ddl->err);
+    return *out != 0 || sql_fail(ddl->err, "42704", "collation \"%s\" for encoding \"UTF8\" does not exist", name);
 }
 
 bool ddl_find_collation(struct ddl *ddl, const PgQuery__List *names, bool missing_ok, const struct relation **out)

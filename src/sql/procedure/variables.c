@@ -5,7 +5,6 @@
 #include "sql/bind/qualified.h"
 #include "sql/catalog/announced_version.h"
 #include "sql/catalog/collations.h"
-#include "sql/catalog/newer_sql.h"
 #include "sql/catalog/user_operators.h"
 #include "sql/catalog/user_types.h"
 #include "sql/procedure/frame_internal.h"
@@ -242,7 +241,9 @@ bool variable_find_type(struct routine_frame *frame, int number, struct full_typ
         return false;
     if (declaration->collation == NULL) return true;
     uint32_t collation = collation_find(&frame->txn->names, declaration->collation_schema, declaration->collation);
-    if (collation == 0) return newer_sql_fail_collation(declaration->collation, frame->err);
+    if (collation == 0)
+        return sql_fail(frame->err, "42704", "collation \"%s\" for encoding \"UTF8\" does not exist",
+                        declaration->collation);
     if (!type_is_collatable(out->type))
         return sql_fail(frame->err, "42804", "collations are not supported by type %s",
                         type_format(&frame->context, out->type, -1));

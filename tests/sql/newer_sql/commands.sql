@@ -115,7 +115,7 @@ COPY c (n, b) FROM STDIN (ON_ERROR ignore, LOG_VERBOSITY verbose)
 x	word
 10	large
 \N	missing
-0x3	good;
+3	good;
 --> COPY 1
 COPY c (n) FROM STDIN (ON_ERROR ignore, LOG_VERBOSITY default)
 x;
@@ -189,8 +189,6 @@ CREATE FUNCTION greet() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN END $
 CREATE EVENT TRIGGER greet ON login EXECUTE FUNCTION greet();
 --> error 0A000
 CREATE COLLATION ruled (provider = icu, locale = 'und', rules = '&b < a');
---> error 0A000
-CREATE COLLATION own (provider = builtin, locale = 'C');
 --> error 0A000
 CREATE SUBSCRIPTION s CONNECTION 'dbname=unused' PUBLICATION p WITH (connect = false, slot_name = none, origin = none);
 --> error 0A000

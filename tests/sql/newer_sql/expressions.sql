@@ -17,10 +17,6 @@ SELECT 0x1g;
 --> error 42601
 SELECT .0x1;
 --> error 42601
-SELECT ' -0x7F '::int2, '+0o1_7'::int, '0B11'::int8, '1_000'::int, '1_0.0_1e0_1'::numeric, '-0xffffffffffffffffff'::numeric, '{0x1,1_1}'::int[], n::int FROM (VALUES ('0x10')) v (n);
---> -127|15|3|1000|100.1|-4722366482869645213695|{1,11}|16
-SELECT '0x8000'::int2;
---> error 22003
 SELECT '1_0.5'::int;
 --> error 22P02
 SELECT '_1'::int;
@@ -31,10 +27,6 @@ SELECT '1_0'::float8;
 --> error 22P02
 SELECT '1_0'::json;
 --> error 22P02
-SELECT pg_input_is_valid('0x1', 'int'), pg_input_is_valid('0x', 'int');
---> t|f
-SELECT '+infinity'::timestamp, '+Infinity'::date;
---> infinity|infinity
 -- AT LOCAL.
 SET timezone = 'Asia/Tokyo';
 CREATE TABLE moments (at timestamptz, system_user_id int CHECK (system_user_id < 1_000));
@@ -92,26 +84,54 @@ SELECT t, date_add(t, '1 day', 'Europe/Berlin'), date_subtract(t, '1 day', 'UTC'
     FROM generate_series('2024-03-30 12:00+00'::timestamptz, '2024-03-31 12:00+00', '1 day', 'Europe/Berlin') t;
 --> 2024-03-30 12:00:00+00|2024-03-31 11:00:00+00|2024-03-29 12:00:00+00
 --> 2024-03-31 11:00:00+00|2024-04-01 11:00:00+00|2024-03-30 11:00:00+00
-SELECT sql_error_code FROM pg_input_error_info('0xffffffffff', 'int');
+SELECT sql_error_code FROM pg_input_error_info('99999999999', 'int');
 --> 22003
 SELECT pg_size_bytes('12 B'), pg_logical_emit_message(false, 'a', 'b', true) IS NOT NULL;
 --> 12|t
+-- Collations.
+CREATE COLLATION own (provider = builtin, locale = 'C');
+SELECT 'a' < 'B' COLLATE unicode, 'a' < 'B' COLLATE pg_c_utf8, upper('é' COLLATE pg_c_utf8), upper('é' COLLATE own);
+--> t|f|É|é
+-- The expressions inside SQL/JSON, and that inside MERGE.
+CREATE TABLE docs (id int, doc jsonb, at timestamptz DEFAULT '2024-01-01 00:00+00');
+INSERT INTO docs VALUES (1, '{"n": 1}'), (2, '{"n": 16}');
+SELECT json_object(1_0: 0x1f, 'at' VALUE at AT LOCAL RETURNING jsonb), json_array(at AT LOCAL NULL ON NULL) FROM docs WHERE id = 1;
+--> {"10": 31, "at": "2024-01-01T00:00:00"}|["2024-01-01T00:00:00"]
+MERGE INTO docs USING json_table('[{"id": 1}]', '$[*]' COLUMNS (id int, n int DEFAULT 1_000 ON EMPTY)) s ON docs.id = s.id
+    WHEN MATCHED AND doc IS JSON OBJECT THEN UPDATE SET doc = json_object('n': n RETURNING jsonb)
+    WHEN NOT MATCHED BY SOURCE AND json_exists(doc, '$.n ? (@ == $n)' PASSING 0x10 AS n) THEN DELETE
+    RETURNING json_array(merge_action(), at AT LOCAL RETURNING text), json_value(doc, '$.n' RETURNING int);
+--> ["DELETE", "2024-01-01T00:00:00"]|16
+--> ["UPDATE", "2024-01-01T00:00:00"]|1000
+--> MERGE 2
 -- Cairn differs
+-- Text is read as in version 15, whichever is announced.
+SET cairn.postgresql_version = 17;
+SELECT '0x1f'::int;
+--> error 22P02
+RESET cairn.postgresql_version;
+SELECT pg_input_is_valid('0x1', 'int2'), pg_input_is_valid('1_0', 'int8'), pg_input_is_valid('1_0.5', 'numeric'), pg_input_is_valid('{0b1}', 'int[]');
+--> f|f|f|f
+SELECT sql_error_code, hint FROM pg_input_error_info('-1_000', 'numeric');
+--> 22P02|A number can have 0x, 0o, 0b or underscores only as a literal without quotes.
+COPY docs (id) FROM STDIN
+0o17;
+--> error 22P02
+SELECT '+infinity'::timestamp;
+--> error 22007
+SELECT sql_error_code, detail FROM pg_input_error_info('infinity', 'interval');
+--> 22007|Infinite intervals are not supported.
+SELECT '$.**{1to 2}'::jsonpath;
+--> $.**{1 to 2}
 SELECT system_user, "system_user" FROM audited;
 --> a column|a column
 SELECT pg_get_viewdef('logins');
 --> SELECT pg_catalog.system_user() AS system_user, audited.who FROM audited WHERE (pg_catalog.system_user() IS NULL);
-SELECT 'a' COLLATE pg_c_utf8;
---> error 0A000
-CREATE TABLE sorted (name text COLLATE unicode);
---> error 0A000
-SELECT 'infinity'::interval;
---> error 0A000
 SELECT '-infinity'::interval;
---> error 0A000
+--> error 22007
 SELECT xmlserialize(CONTENT '<a/>' AS text INDENT);
 --> error 0A000
-SELECT ('0x' || repeat('f', 513))::numeric;
+DO $$ BEGIN EXECUTE 'SELECT 0x' || repeat('f', 513); END $$;
 --> error 22003
 CREATE FUNCTION array_shuffle(anyarray) RETURNS text LANGUAGE sql AS $$ SELECT 'mine' $$;
 CREATE AGGREGATE any_value(int) (SFUNC = int4pl, STYPE = int);
