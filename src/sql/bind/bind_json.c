@@ -3,7 +3,6 @@
 #include "sql/bind/bind_json.h"
 
 #include "scalar/func/json_build.h"
-#include "scalar/search/json_path.h"
 #include "sql/catalog/newer_sql.h"
 
 /* What is stored already has passed the check. */
@@ -19,13 +18,11 @@ static bool require_newer_sql(struct binder *binder, const char *what, int locat
            bind_failed_at(binder, location) != NULL;
 }
 
-bool bind_check_json_path(struct binder *binder, struct value path, int location)
+bool bind_check_json_paths(struct binder *binder, uint32_t type, struct value value, int location)
 {
-    struct json_path parsed;
-    if (is_allowed(binder)) return true;
-    if (!json_path_parse(&binder->builder->context, value_view(path), &parsed))
-        return bind_failed_at(binder, location) != NULL;
-    return !parsed.has_newer_methods || require_newer_sql(binder, "the JSON path methods of PostgreSQL 17", location);
+    return is_allowed(binder) ||
+           newer_sql_check_value(binder->builder->txn, type, value, binder->arena, binder->builder->error) ||
+           bind_failed_at(binder, location) != NULL;
 }
 
 /* json(x) has always been a cast, so earlier releases can read it. */

@@ -9,6 +9,7 @@
 #include "sql/bind/bind_xmin.h"
 #include "sql/bind/current_of.h"
 #include "sql/bind/owned_calls.h"
+#include "sql/catalog/newer_sql.h"
 #include "sql/catalog/outdated.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/txn.h"
@@ -96,6 +97,11 @@ PgQuery__Node **bind_targets_of_table(struct binder *binder, const struct from_i
 static const struct relation *holder_of_defaults(const struct from_item *table)
 {
     return table->view_defaults != NULL ? table->view->relation : table->relation;
+}
+
+static const struct column *written_column(struct binder *binder, const struct relation *relation, size_t position)
+{
+    return column_with_identity(binder->builder->txn, relation, &relation->columns[position]);
 }
 
 static struct expr *bind_default(struct binder *binder, const struct relation *holder, const struct column *column)
@@ -191,7 +197,7 @@ bool bind_assignments(struct binder *binder, const struct from_item *table, PgQu
         if (position < 0 || (NODE_IS(node, MULTI_ASSIGN_REF) &&
                              !select_from_row(binder, node->multi_assign_ref, &subquery, &node, &value)))
             return false;
-        const struct column *column = &relation->columns[position];
+        const struct column *column = written_column(binder, relation, (size_t)position);
         ASSERT(row != NULL);
         bind_note_changed_column(binder, relation->oid, position, false);
         bool is_default = NODE_IS(node, SET_TO_DEFAULT), part = target->n_indirection != 0;
@@ -304,7 +310,7 @@ static struct expr *bind_inserted_value(struct binder *binder, const struct inse
 static bool place_value(struct binder *binder, struct insertion *insertion, size_t at, struct expr *value)
 {
     const PgQuery__ResTarget *target = insertion->has_parts ? insertion->syntax->cols[at]->res_target : NULL;
-    const struct column *column = &insertion->relation->columns[insertion->positions.ids[at]];
+    const struct column *column = written_column(binder, insertion->relation, (size_t)insertion->positions.ids[at]);
     struct expr **place = &insertion->row[insertion->positions.ids[at]];
     if (value != NULL && target != NULL && target->n_indirection != 0) {
         if (*place == NULL) {
@@ -390,8 +396,9 @@ static struct plan *bind_inserted_values(struct binder *binder, struct insertion
         for (size_t i = 0; i < width && values.row_count > 1; i++) { /* a column in parts is repeated */
             struct expr *value = insertion->row[insertion->positions.ids[i]];
             if (value == NULL && defaults[i] == NULL)
-                defaults[i] = bind_default(binder, insertion->holder,
-                                           &insertion->relation->columns[insertion->positions.ids[i]]);
+                defaults[i] = bind_default(
+                    binder, insertion->holder,
+                    written_column(binder, insertion->relation, (size_t)insertion->positions.ids[i]));
             if (value == NULL && defaults[i] == NULL) return NULL;
             expr_list_add(builder, &values.exprs, value != NULL ? value : defaults[i]);
         }
@@ -441,7 +448,7 @@ bool bind_merged_row(struct binder *binder, const struct from_item *table, const
         expr_list_add(binder->builder, out,
                       insertion.row[i] != NULL
                           ? insertion.row[i]
-                          : bind_default(binder, insertion.holder, &insertion.relation->columns[i]));
+                          : bind_default(binder, insertion.holder, written_column(binder, insertion.relation, i)));
     return !binder->builder->failed;
 }
 
@@ -643,7 +650,7 @@ static bool bind_insert_in_scope(struct binder *binder, const PgQuery__InsertStm
         expr_list_add(binder->builder, &insert.exprs,
                       insertion.row[i] != NULL
                           ? insertion.row[i]
-                          : bind_default(binder, insertion.holder, &insertion.relation->columns[i]));
+                          : bind_default(binder, insertion.holder, written_column(binder, insertion.relation, i)));
     add_written_item(binder, syntax->relation, table);
     table->stamp = bind_new_stamp(binder, table);
     if (binder->builder->failed ||

@@ -158,7 +158,7 @@ static struct expr *type_literal(struct binder *binder, struct expr *literal, ui
         return bind_unsupported(binder, literal->location, "a ctid as a page and an item");
     if (!heavy_value_from(&binder->builder->context, type, model.typmod, false, text, &model.value))
         return bind_failed_at(binder, literal->location);
-    if (type == TYPE_JSONPATH && !bind_check_json_path(binder, model.value, literal->location)) return NULL;
+    if (!bind_check_json_paths(binder, type, model.value, literal->location)) return NULL;
     if (literal_is_late(binder, type, text)) return make_cast(binder, literal, type, -1, CAST_EXPLICIT);
     return expr_make(binder->builder, &model, NULL, 0);
 }

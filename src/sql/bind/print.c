@@ -3,6 +3,7 @@
 #include "env/fiber.h"
 #include "sql/bind/lower.h"
 #include "sql/bind/print_internal.h"
+#include "sql/catalog/newer_sql.h"
 #include "sql/catalog/user_types.h"
 
 #define TEXT_BYTES_MAX ((size_t)16 << 20) /* BETWEEN and IN repeat an operand, so nested ones grow fast */
@@ -38,6 +39,7 @@ const struct note *printer_note(const struct printer *printer, const void *synta
 void print_name(struct printer *printer, const char *name)
 {
     if (sql_is_reserved(name)) print_unsupported(printer); /* it could not be read back */
+    else if (printer->options.for_reader) newer_sql_quote_name(printer->context->txn, name, &printer->out);
     else sql_quote_identifier(bytes_str(name), &printer->out);
 }
 

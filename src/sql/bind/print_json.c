@@ -198,8 +198,9 @@ bool print_json_call(struct printer *printer, const PgQuery__FuncCall *call)
     } else if (syntax->form == FORM_PREDICATE) {
         print_predicate(printer, syntax);
     } else {
+        bool is_cast = syntax->form == FORM_JSON && syntax->is_plain; /* which releases have shown in lower case */
         for (const char *at = json_form_names[syntax->form]; *at != '\0'; at++)
-            buf_put_u8(&printer->out, ascii_upper((uint8_t)*at));
+            buf_put_u8(&printer->out, is_cast ? (uint8_t)*at : ascii_upper((uint8_t)*at));
         print_text(printer, "(");
         if (syntax->form == FORM_TABLE) print_table(printer, syntax);
         else if (syntax->form >= FORM_EXISTS) print_path_query(printer, syntax, note);

@@ -84,8 +84,12 @@ static bool follow_index(struct ddl *ddl, uint32_t oid, const struct relation *p
     if (key != NULL && key->index_oid != from->oid) key = NULL;
     bool excludes = key != NULL && key->kind == CONSTRAINT_EXCLUSION;
     if (excludes && !exclusion_check_partitioning(ddl, table, index, key)) return false;
+    struct index as_written = *index;
+    if (excludes) as_written.keys = ARENA_ARRAY(ddl->arena, struct index_key, index->key_count);
+    for (size_t i = 0; excludes && i < index->key_count; i++)
+        as_written.keys[i] = index->keys[exclusion_key_of(key, i)];
     index->name = object_text(table, ddl_choose_name(ddl, table->namespace_oid, table->name,
-                                                     index->primary ? NULL : index_key_names(ddl, table, index),
+                                                     index->primary ? NULL : index_key_names(ddl, table, &as_written),
                                                      index->primary ? "pkey"
                                                      : excludes     ? "excl"
                                                      : key != NULL  ? "key"

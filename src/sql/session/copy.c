@@ -10,6 +10,7 @@
 #include "scalar/value/scalar.h"
 #include "sql/bind/lower_commands.h"
 #include "sql/catalog/locks/relation_locks.h"
+#include "sql/catalog/newer_sql.h"
 #include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/schema_lease.h"
@@ -279,7 +280,7 @@ static bool bind_expressions(struct copy_in *in, struct sql_error *err)
     in->is_given = ARENA_ARRAY(arena, bool, copy->table->column_count);
     for (size_t k = 0; k < copy->column_count; k++) in->is_given[copy->positions[k]] = true;
     for (size_t i = 0; i < copy->table->column_count; i++) {
-        const struct column *column = &copy->table->columns[i];
+        const struct column *column = column_with_identity(copy->session->txn, copy->table, &copy->table->columns[i]);
         bool copied = in->is_given[i] && copy->format.default_text.p == NULL;
         struct row_expression_options options = {NULL,           "DEFAULT expressions", column->type,
                                                  column->typmod, column->name,          .holder = copy->table};

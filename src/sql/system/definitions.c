@@ -97,14 +97,14 @@ const char *index_key_definition(struct sql_context *context, const struct relat
     return is_call ? sql : arena_printf(context->arena, "(%s)", sql);
 }
 
-static void put_columns(const char *before, const struct relation *table, const int *positions, size_t count,
-                        struct buf *out)
+static void put_columns(struct sql_context *context, const char *before, const struct relation *table,
+                        const int *positions, size_t count, struct buf *out)
 {
     if (count == 0) return;
     buf_printf(out, "%s(", before);
     for (size_t i = 0; i < count; i++) {
         if (i > 0) buf_put_text(out, ", ");
-        sql_quote_identifier(bytes_str(table->columns[positions[i]].name), out);
+        buf_put_text(out, quoted_name(context, table->columns[positions[i]].name));
     }
     buf_put_u8(out, ')');
 }
@@ -164,7 +164,7 @@ static void put_exclusion(struct sql_context *context, const struct relation *ta
         put_index_key(context, table, index, &index->keys[exclusion_key_of(exclusion, i)], pretty, out);
         buf_printf(out, " WITH %s%s", exclusion->operators[i], i + 1 < index->key_count ? ", " : ")");
     }
-    put_columns(" INCLUDE ", table, index->included, index->included_count, out);
+    put_columns(context, " INCLUDE ", table, index->included, index->included_count, out);
     put_index_options(context, index, out);
     if (index->predicate_sql != NULL)
         buf_printf(out, " WHERE (%s)", sql_show_expression(context, index->predicate_sql, pretty));
@@ -185,7 +185,7 @@ const char *index_definition(struct sql_context *context, const struct relation 
         put_index_key(context, table, index, &index->keys[i], pretty, &text);
     }
     buf_put_u8(&text, ')');
-    put_columns(" INCLUDE ", table, index->included, index->included_count, &text);
+    put_columns(context, " INCLUDE ", table, index->included, index->included_count, &text);
     if (index->nulls_not_distinct) buf_put_text(&text, " NULLS NOT DISTINCT");
     put_index_options(context, index, &text);
     if (index->predicate_sql != NULL)
@@ -211,9 +211,9 @@ static void put_foreign_key(struct sql_context *context, const struct relation *
     int *positions = ARENA_ARRAY(context->arena, int, constraint->column_count);
     for (size_t i = 0; i < constraint->column_count; i++)
         positions[i] = relation_column_by_number(parent, constraint->parent_numbers[i]);
-    put_columns("FOREIGN KEY ", table, constraint->columns, constraint->column_count, out);
+    put_columns(context, "FOREIGN KEY ", table, constraint->columns, constraint->column_count, out);
     buf_printf(out, " REFERENCES %s", system_object_name(context, TYPE_REGCLASS, parent->oid));
-    put_columns("", parent, positions, constraint->column_count, out);
+    put_columns(context, "", parent, positions, constraint->column_count, out);
     if (constraint->match_full) buf_put_text(out, " MATCH FULL");
     if (constraint->on_update != FOREIGN_NO_ACTION)
         buf_printf(out, " ON UPDATE %s", foreign_action_name(constraint->on_update));
@@ -222,7 +222,7 @@ static void put_foreign_key(struct sql_context *context, const struct relation *
     size_t count = 0;
     for (size_t i = 0; i < constraint->column_count; i++)
         if ((constraint->set_columns >> i & 1) != 0) positions[count++] = constraint->columns[i];
-    if (count > 0) put_columns(" ", table, positions, count, out);
+    if (count > 0) put_columns(context, " ", table, positions, count, out);
 }
 
 const char *constraint_definition(struct sql_context *context, const struct relation *table,
@@ -242,8 +242,8 @@ const char *constraint_definition(struct sql_context *context, const struct rela
         const char *kind = constraint->kind == CONSTRAINT_PRIMARY ? "PRIMARY KEY "
                            : index->nulls_not_distinct            ? "UNIQUE NULLS NOT DISTINCT "
                                                                   : "UNIQUE ";
-        put_columns(kind, table, constraint->columns, constraint->column_count, &text);
-        put_columns(" INCLUDE ", table, index->included, index->included_count, &text);
+        put_columns(context, kind, table, constraint->columns, constraint->column_count, &text);
+        put_columns(context, " INCLUDE ", table, index->included, index->included_count, &text);
     }
     if (constraint->deferrable) buf_put_text(&text, " DEFERRABLE");
     if (constraint->initially_deferred) buf_put_text(&text, " INITIALLY DEFERRED");
@@ -314,7 +314,7 @@ const char *view_definition(struct sql_context *context, const struct relation *
     }
     struct buf text = {0};
     buf_printf(&text, " SELECT * FROM (%s) %s", sql, quoted_name(context, view->name));
-    put_columns("", view, positions, view->column_count, &text);
+    put_columns(context, "", view, positions, view->column_count, &text);
     buf_put_u8(&text, ';');
     return finish(context, &text);
 }

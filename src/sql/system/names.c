@@ -4,6 +4,7 @@
 #include "sql/bind/qualified.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/extensions.h"
+#include "sql/catalog/newer_sql.h"
 #include "sql/catalog/project_scope.h"
 #include "sql/catalog/txn.h"
 #include "sql/catalog/user_operators.h"
@@ -15,7 +16,7 @@
 const char *quoted_name(struct sql_context *context, const char *name)
 {
     struct buf text = {0};
-    sql_quote_identifier(bytes_str(name), &text);
+    newer_sql_quote_name(context->txn, name, &text);
     const char *result = arena_string(context->arena, buf_view(&text));
     buf_deinit(&text);
     return result;

@@ -7,6 +7,7 @@
 #include "sql/catalog/exclusions.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/links.h"
+#include "sql/catalog/newer_sql.h"
 #include "sql/catalog/operator_classes.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/privileges.h"
@@ -269,10 +270,10 @@ static void add_attribute(struct system_scan *scan, uint32_t relation_oid, const
     row_char(scan, "attstorage", type_storage(column->type));
     row_int(scan, "attnotnull", column->not_null);
     row_int(scan, "atthasdef", column_shows_default(column));
-    row_char(scan, "attidentity", column->identity);
+    const struct relation *table = dropped ? NULL : schema_view_object(scan->txn->names.view, relation_oid);
+    row_char(scan, "attidentity", (table != NULL ? column_with_identity(scan->txn, table, column) : column)->identity);
     row_char(scan, "attgenerated", column->generated_sql != NULL ? 's' : 0);
     row_int(scan, "attisdropped", dropped);
-    const struct relation *table = dropped ? NULL : schema_view_object(scan->txn->names.view, relation_oid);
     bool is_inherited = table != NULL && partition_parent_oid(table) != 0;
     if (table != NULL) row_column_grants(scan, table, number);
     int parents = table != NULL ? inheritance_count(&scan->txn->names, table, INHERITED_COLUMN, column->name) : 0;

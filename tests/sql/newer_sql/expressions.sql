@@ -123,10 +123,24 @@ SELECT sql_error_code, detail FROM pg_input_error_info('infinity', 'interval');
 --> 22007|Infinite intervals are not supported.
 SELECT '$.**{1to 2}'::jsonpath;
 --> $.**{1 to 2}
+-- Names that have become keywords.
+CREATE TABLE named ("system_user" text, json text);
+CREATE INDEX by_name ON named ((json(json)::text), lower(system_user)) INCLUDE (system_user);
+--> system_user means the column or parameter of that name here; for the login, write pg_catalog.system_user()
+CREATE FUNCTION takes(json text, system_user text) RETURNS int RETURN 1;
+CREATE POLICY own ON named USING ("system_user" = SYSTEM_USER);
+--> system_user means the column or parameter of that name here; for the login, write pg_catalog.system_user()
+--> system_user means the column or parameter of that name here; for the login, write pg_catalog.system_user()
+SELECT pg_get_indexdef('by_name'::regclass), pg_get_function_arguments('takes'::regproc);
+--> CREATE INDEX by_name ON expressions.named USING btree (((json(json))::text), lower("system_user")) INCLUDE ("system_user")|json text, "system_user" text
+SET cairn.postgresql_version = 17;
+SELECT pg_get_indexdef('by_name'::regclass), pg_get_function_arguments('takes'::regproc);
+--> CREATE INDEX by_name ON expressions.named USING btree (((json("json"))::text), lower("system_user")) INCLUDE ("system_user")|"json" text, "system_user" text
+RESET cairn.postgresql_version;
 SELECT system_user, "system_user" FROM audited;
 --> a column|a column
 SELECT pg_get_viewdef('logins');
---> SELECT pg_catalog.system_user() AS system_user, audited.who FROM audited WHERE (pg_catalog.system_user() IS NULL);
+--> SELECT pg_catalog."system_user"() AS "system_user", audited.who FROM audited WHERE (pg_catalog."system_user"() IS NULL);
 SELECT '-infinity'::interval;
 --> error 22007
 SELECT xmlserialize(CONTENT '<a/>' AS text INDENT);

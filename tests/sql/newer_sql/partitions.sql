@@ -51,7 +51,37 @@ INSERT INTO stays VALUES (12, 'empty') RETURNING id;
 --> 7
 SELECT count(*), count(DISTINCT id), max(id) FROM stays;
 --> 7|7|7
+SELECT conname FROM pg_constraint WHERE conrelid = 'loose'::regclass;
+--> loose_nights_room_excl
+-- With version 17 announced, the partitions share it.
+SET cairn.postgresql_version = 17;
+INSERT INTO higher VALUES (13, 'empty', DEFAULT), (14, 'empty', DEFAULT) RETURNING id;
+--> 8
+--> 9
+PREPARE direct AS INSERT INTO low VALUES (4, 'empty') RETURNING id;
+EXECUTE direct;
+--> 10
+COPY low (room) FROM STDIN
+5;
+--> COPY 1
+MERGE INTO low USING (VALUES (6)) s (n) ON room = n WHEN NOT MATCHED THEN INSERT VALUES (n) RETURNING id;
+--> 12
+--> MERGE 1
+INSERT INTO low VALUES (7, 'empty', 1);
+--> error 428C9
+UPDATE low SET id = 1;
+--> error 428C9
+INSERT INTO low OVERRIDING SYSTEM VALUE VALUES (7, 'empty', 99) RETURNING id;
+--> 99
+UPDATE low SET id = DEFAULT WHERE id = 99 RETURNING id;
+--> 13
+--> UPDATE 1
+SELECT attidentity, atthasdef FROM pg_attribute WHERE attrelid = 'higher'::regclass AND attname = 'id';
+--> a|f
+RESET cairn.postgresql_version;
 -- Cairn differs
+EXECUTE direct;
+--> error 23502
 -- As pg_dump writes it.
 CREATE TABLE dumped (k int) PARTITION BY LIST (k);
 CREATE TABLE dumped_part PARTITION OF dumped DEFAULT;
