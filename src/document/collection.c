@@ -8,6 +8,7 @@
 #include "document/collection_await.h"
 #include "document/collection_internal.h"
 #include "document/lost_collections.h"
+#include "document/user_dumps.h"
 #include "router/gate/gate.h"
 #include "scalar/func/collator.h"
 
@@ -506,6 +507,7 @@ struct bytes collection_documents_prefix(const struct collection *collection)
 
 void collection_rename(struct collection *from, struct collection *to)
 {
+    if (!user_dump_check_writer(to)) return;
     memcpy(to->indexes, from->indexes, sizeof to->indexes);
     to->index_count = from->index_count;
     to->options = from->options;

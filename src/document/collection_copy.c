@@ -4,6 +4,7 @@
 
 #include "data/bulk/bulk.h"
 #include "document/collection_internal.h"
+#include "document/user_dumps.h"
 
 enum { INDEX_PREFIX_BYTES = STORED_PREFIX_BYTES - 1 }; /* up to the id's end */
 
@@ -52,6 +53,7 @@ static void copy_index(struct collection *then, struct collection *target, size_
 void collection_copy(struct collection *source, struct collection *target, bool tells_streams)
 {
     ASSERT(!target->exists);
+    if (!user_dump_check_writer(target)) return;
     for (size_t i = 0; i < source->index_count && doc_ok(target->context) && doc_ok(source->context); i++)
         copy_index(source, target, i, i != 0 || !tells_streams);
     if (!doc_ok(source->context)) return;

@@ -5,6 +5,7 @@
 #include "data/changes/journal.h"
 #include "document/collection_internal.h"
 #include "document/index_marks.h"
+#include "document/user_dumps.h"
 
 enum { ENTRIES_PER_DOCUMENT_MAX = 100000, LOCK_BATCH = 256, BULK_DOCUMENTS_MIN = 5000 };
 
@@ -243,6 +244,7 @@ void collection_write(struct collection *collection, struct bson before, struct 
 {
     struct doc_context *context = collection->context;
     if (!collection_require_stored(collection)) return;
+    if (after.type != BSON_MISSING && !user_dump_check_writer(collection)) return;
     if (collection->feed_id != 0) txn_feed_changes(context->session);
     collection_validate(collection, before, after);
     struct bson id = bson_get(after.type != BSON_MISSING ? after : before, "_id");

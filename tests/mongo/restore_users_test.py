@@ -9,7 +9,7 @@ from language import fails, same
 from pymongo import MongoClient
 from pymongo.errors import BulkWriteError
 
-UNAUTHORIZED, LOGIN_FAILED, FAILED_VALIDATION = 13, 18, 121
+BAD_VALUE, UNAUTHORIZED, LOGIN_FAILED, FAILED_VALIDATION, IS_A_VIEW = 2, 13, 18, 121, 166
 
 
 def connect(user=None, password=None):
@@ -80,9 +80,21 @@ with Cluster(sys.argv[1], 1, ["--shards", "1"]) as cluster:
     root.admin.command("createUser", "keeper", pwd="secret", roles=["dbOwner"])
     keeper, boss = connect("keeper", "secret"), dumped_user("boss", "admin", "secret", ["root"])
     check_reasons(restore(keeper, [boss], []), {"admin.boss": "only an administrator"})
-    keeper.admin.others.insert_many([boss, {"_id": 1}, {"_id": 2, "user": "x", "roles": 7, "credentials": 7}])
-    assert "administrator" in keeper.admin.command("_mergeAuthzCollections", tempUsersCollection="admin.others")["note"]
+
+    # Nobody else gets a document into what an administrator merges.
+    keeper.admin.others.insert_one(boss | {"_id": 1})
+    fails(BAD_VALUE, root.admin.command, "_mergeAuthzCollections", tempUsersCollection="admin.others")
+    fails(FAILED_VALIDATION, keeper.admin.others.rename, "tempusers")
+    keeper.admin.command("create", "tempusers", viewOn="others", pipeline=[])
+    fails(IS_A_VIEW, root.admin.command, "_mergeAuthzCollections", tempUsersCollection="admin.tempusers")
+    keeper.admin.tempusers.drop()
+    root.admin.tempusers.insert_many([{"_id": 2}, {"_id": 3, "user": "x", "roles": 7, "credentials": 7}])
+    for collection in keeper.admin.tempusers, keeper.admin.temproles:
+        fails(FAILED_VALIDATION, collection.insert_one, boss | {"_id": 1})
+        fails(FAILED_VALIDATION, collection.replace_one, {"_id": 2}, boss | {"_id": 2}, upsert=True)
+        for stage in "$out", "$merge":
+            fails(FAILED_VALIDATION, keeper.admin.others.aggregate, [{stage: collection.name}])
+    merge = {"_mergeAuthzCollections": 1, "tempUsersCollection": "admin.tempusers"}
+    assert "administrator" in keeper.admin.command(merge)["note"]
+    same(root.admin.command(merge)["note"], "2 users or roles are not restored")
     same(user_names(), ["$external.robot", "admin.keeper", "admin.root", "shop.ada", "shop.bob"])
-    same(root.admin.command("_mergeAuthzCollections", tempUsersCollection="admin.others")["note"],
-         "2 users or roles are not restored")
-    assert "admin.boss" in user_names()

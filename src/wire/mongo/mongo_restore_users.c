@@ -8,6 +8,7 @@
  * oplog nor builds the indexes. It does print a document that fails validation, and goes on. So each is already tried when it is
  * inserted, and fails validation there with the reason. */
 #include "base/diag.h"
+#include "document/user_dumps.h"
 #include "wire/mongo/mongo_users_internal.h"
 
 static const char *text_of(struct bson document, const char *field) { return bson_text(bson_get(document, field)); }
@@ -133,6 +134,10 @@ static struct doc_list read_dumped(struct mongo_command *command, const char *fi
     }
     if (*database != 0) doc_put_text(&filter, "db", database);
     struct collection *collection = collection_open(context, command->table, "admin", name + strlen("admin."), false);
+    if (!user_dump_is_in(collection))
+        doc_fail(context, DOC_BAD_VALUE,
+                 "%s must be admin.tempusers or admin.temproles, which only administrators write", field);
+    if (!collection_require_stored(collection)) return (struct doc_list){0};
     return collection_find(collection, (struct selection){.filter = filter_parse(context, doc_end(&filter))});
 }
 
