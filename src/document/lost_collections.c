@@ -115,6 +115,18 @@ void lost_collections_list(struct doc_context *context, uint32_t table, struct b
     buf_deinit(&all);
 }
 
+bool lost_collections_exist(struct doc_context *context, uint32_t table, const char *database)
+{
+    struct buf all = {0};
+    bool found = false;
+    for (size_t i = 0, count = read_records(context, table, &all); i < count && !found && doc_poll(context); i++) {
+        const struct lost_collection *lost = &BUF_ITEMS(all, struct lost_collection)[i];
+        found = strcmp(lost->database, database) == 0 && !is_beyond_history(context, table, lost);
+    }
+    buf_deinit(&all);
+    return found;
+}
+
 void lost_collections_sweep(struct doc_context *context, uint32_t table)
 {
     struct buf all = {0};

@@ -20,6 +20,8 @@ struct lost_collection {
 void lost_collection_note(struct collection *collection, const char *command);
 /* Appends a struct lost_collection for each that the session's user administers, the newest first. Not in a transaction. */
 void lost_collections_list(struct doc_context *context, uint32_t table, struct buf *out);
+/* Whether the database has any, whoever administers it. Not in a transaction. */
+bool lost_collections_exist(struct doc_context *context, uint32_t table, const char *database);
 /* Makes `target`, which was opened for writing, a copy of the collection as it was just before its loss. */
 void lost_collection_return(const struct lost_collection *lost, struct collection *target);
 /* Forgets those whose history is gone. Not in a transaction. */

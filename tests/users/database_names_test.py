@@ -53,6 +53,33 @@ def check_rename(root, owner, app):
     assert owner.psql("DROP DATABASE store") == "DROP DATABASE\n"
 
 
+def check_dropped_namesakes(root, owner):
+    """CREATEDB gives a grant on a name, but not on what others have dropped under it."""
+    undo = "SELECT cairn.undo_database('{}', '{}')".format
+    for name in "payroll", "ledger":
+        root.psql(f"CREATE DATABASE {name}", f"DROP DATABASE {name}")
+    has("CREATE DATABASE", owner.psql("CREATE DATABASE spare"))
+    with owner.mongo() as documents:
+        documents.spare.own.insert_one({})
+        documents.drop_database("spare")
+    has("DROP DATABASE", owner.psql("DROP DATABASE spare"))  # its dropped collection keeps the name for it
+    assert owner.psql("CREATE DATABASE payroll", "CREATE DATABASE mine", "ALTER DATABASE mine RENAME TO ledger") \
+        == "CREATE DATABASE\nCREATE DATABASE\nALTER DATABASE\n"
+    for name in "payroll", "ledger":
+        has("another user has taken the name", owner.psql(undo(name, "spare")))
+        assert root.psql(undo(name, f"old_{name}")) == "\n"
+    assert owner.psql(undo("spare", "spare")) == "\n"
+    answers = owner.psql("CREATE DATABASE own", "DROP DATABASE own", "CREATE DATABASE own", "DROP DATABASE spare",
+                         undo("own", "spare"))
+    assert "ERROR" not in answers, answers
+
+    with root.mongo() as documents:
+        documents.crm.people.insert_one({})
+        documents.drop_database("crm")
+    for statement in "CREATE DATABASE crm", "ALTER DATABASE ledger RENAME TO crm":
+        has("Dropped ones count", owner.psql(statement))
+
+
 with Cluster(CAIRN, 3) as cluster:
     first, second, third = cluster.nodes
     run(CAIRN, "user", "create", "root", "--role", "admin", "--password-stdin", "--address", first.address,
@@ -66,3 +93,4 @@ with Cluster(CAIRN, 3) as cluster:
         wait_until(lambda: other.psql("SELECT 1", database="shop") == "1\n", "its node knows the grants")
     check_verifiers(administrator, *others)
     check_rename(administrator, *others)
+    check_dropped_namesakes(administrator, others[0])

@@ -17,6 +17,8 @@
 #include "model/catalog/catalog_standby.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/database_registry.h"
+#include "sql/catalog/defaults.h"
+#include "sql/catalog/privileges.h"
 #include "sql/catalog/slots.h"
 
 #define LAST_DROP_SETTING "database-dropped"
@@ -127,6 +129,66 @@ enum status dropped_databases_list(struct data_session *s, struct arena *arena, 
     if (out->n != 0)
         qsort(out->p, BUF_COUNT(*out, struct dropped_database), sizeof(struct dropped_database), newest_first);
     return st;
+}
+
+/* ---- those whose name another user has taken ---- */
+
+/* In PUBLIC's entry among the grants on a database. No privilege on a database has this bit. */
+enum { UNDO_RESERVED = 1 << 15 };
+
+static struct stored_grant *public_grant(struct sql_txn *txn, struct default_list *grants, uint32_t oid)
+{
+    return &defaults_entry(txn, grants, (struct default_entry){oid, {0, ""}, .name = ""})->grant;
+}
+
+bool dropped_databases_reserve(struct sql_txn *txn, const char *name, const char *new_owner, struct sql_error *err)
+{
+    struct buf all = {0};
+    struct default_list grants = {0};
+    bool is_read = false, is_changed = false;
+    if (!gate_has_feature(data_gate(data_of(txn->data)), FEATURE_DATABASE_RENAMES)) return true;
+    bool ok = sql_txn_ok(txn, dropped_databases_list(txn->side, &txn->arena, &all, &txn->data_error), err);
+    for (size_t i = 0; ok && i < BUF_COUNT(all, struct dropped_database); i++) {
+        const struct dropped_database *dropped = &BUF_ITEMS(all, struct dropped_database)[i];
+        if (strcmp(dropped->name, name) != 0) continue;
+        ok = is_read = is_read || defaults_read(txn, DEFAULT_DATABASE_GRANTS, true, &grants, err);
+        const struct stored_grant *owner = defaults_database_owner(txn, grants, dropped->oid);
+        if (!ok || (owner != NULL && new_owner != NULL && strcmp(owner->role_name, new_owner) == 0)) continue;
+        public_grant(txn, &grants, dropped->oid)->privileges |= UNDO_RESERVED;
+        is_changed = true;
+    }
+    buf_deinit(&all);
+    return ok && (!is_changed || defaults_write(txn, DEFAULT_DATABASE_GRANTS, grants, err));
+}
+
+/* Not at the transaction's snapshot, which may be older than the grant that the user relies on. */
+static bool read_newest_grants(struct sql_txn *txn, struct default_list *out, struct sql_error *err)
+{
+    struct catalog_key slot;
+    struct bytes key = catalog_key(&slot, PREFIX_DEFAULTS, DEFAULT_DATABASE_GRANTS);
+    struct data_value stored = {0};
+    uint32_t registry;
+    enum status st = database_registry_open(txn->side, &registry, &txn->data_error);
+    if (st == ST_OK) st = data_get(txn->side, registry, &key, 1, DATA_NO_LOCK, DATA_LATEST, &stored, &txn->data_error);
+    if (!sql_txn_ok(txn, st, err)) return false;
+    *out = defaults_decode(&txn->arena, stored.value);
+    return true;
+}
+
+bool dropped_database_check_unreserved(struct sql_txn *txn, const struct dropped_database *database,
+                                       struct sql_error *err)
+{
+    struct default_list grants;
+    struct sql_error ignored;
+    if (privileges_check_cluster(txn, MAY_ADMINISTER, &ignored)) return true;
+    if (!read_newest_grants(txn, &grants, err)) return false;
+    if ((public_grant(txn, &grants, database->oid)->privileges & UNDO_RESERVED) == 0) return true;
+    const struct stored_grant *owner = defaults_database_owner(txn, grants, database->oid);
+    return (owner != NULL && privileges_include_role(txn, owner->role_name)) ||
+           sql_fail(err, "42501",
+                    "permission denied: another user has taken the name \"%s\", so only the dropped database's owner "
+                    "or an administrator of the cluster can bring it back",
+                    database->name);
 }
 
 /* ---- removing them ---- */

@@ -25,6 +25,14 @@ enum status dropped_databases_list(struct data_session *s, struct arena *arena, 
 enum status dropped_database_return(struct data_session *s, uint32_t oid, const char *name, struct error *err);
 void dropped_databases_sweep(struct data_session *s);
 
+/* Grants go by name, and CREATEDB gives one on any free name. It must not open the dropped databases of that name to their new
+ * namesake's administrators. Call this in the transaction that gives such a grant, once the name is taken. It reserves those databases
+ * for their own owners and the cluster's administrators, except those that `new_owner` owns, which may be NULL. */
+bool dropped_databases_reserve(struct sql_txn *txn, const char *name, const char *new_owner, struct sql_error *err);
+/* Fails with 42501 if the database is reserved for others than the current user. */
+bool dropped_database_check_unreserved(struct sql_txn *txn, const struct dropped_database *database,
+                                       struct sql_error *err);
+
 /* Fails with 3D000 if the session's database is among them. It reads the list only after some database was added to it. */
 bool dropped_database_refuse(struct sql_txn *txn, struct sql_error *err);
 

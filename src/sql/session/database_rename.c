@@ -8,6 +8,7 @@
 #include "data/audited.h"
 #include "sql/branch/branch.h"
 #include "sql/catalog/database_registry.h"
+#include "sql/catalog/dropped_databases.h"
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/role_drafts.h"
 #include "sql/distribute/survey.h"
@@ -157,7 +158,7 @@ void database_rename_respond(struct sql_engine *engine, struct bytes question)
     buf_deinit(&late);
 }
 
-bool database_rename(struct sql_txn *txn, const char *from, const char *to, struct sql_error *err)
+bool database_rename(struct sql_txn *txn, const char *from, const char *to, bool takes_name, struct sql_error *err)
 {
     struct sql_database *database;
     if (!database_open(txn, from, &database, err)) return false;
@@ -169,7 +170,9 @@ bool database_rename(struct sql_txn *txn, const char *from, const char *to, stru
     if (!wait_for_clients(txn, from, oid, err) || !check_no_jobs(txn, from, database, err) ||
         !check_no_branches(txn, from, err))
         return false;
-    if (!change_name(txn, from, to, oid, err) || !move_grants(txn, from, to, err)) return false;
+    if (!change_name(txn, from, to, oid, err) || (takes_name && !dropped_databases_reserve(txn, to, NULL, err)) ||
+        !move_grants(txn, from, to, err))
+        return false;
     bool has_committed = sql_txn_restart(txn, err);
     if (!has_committed && strcmp(err->sqlstate, "40003") != 0) return false;
     audit_object(data_audited_user(txn->data), has_committed ? ST_OK : ST_OUTCOME_UNKNOWN, "rename", "database",

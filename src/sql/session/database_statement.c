@@ -2,8 +2,10 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/access/role_options.h"
 #include "document/collection.h"
+#include "document/lost_collections.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/defaults.h"
+#include "sql/catalog/dropped_databases.h"
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/predefined_roles.h"
 #include "sql/catalog/project_scope.h"
@@ -85,6 +87,8 @@ struct collection_search {
     bool found;
 };
 
+enum collections_sought { LIVE_COLLECTIONS, ALSO_DROPPED_COLLECTIONS /* that an undo can bring back */ };
+
 static enum status search_collections(struct data_session *data, void *ctx, struct error *err)
 {
     struct collection_search *search = ctx;
@@ -94,7 +98,8 @@ static enum status search_collections(struct data_session *data, void *ctx, stru
 }
 
 /* A grant on a database also covers MongoDB's database of that name. */
-static bool has_collections(struct sql_txn *txn, const char *name, bool *out, struct sql_error *err)
+static bool has_collections(struct sql_txn *txn, const char *name, enum collections_sought sought, bool *out,
+                            struct sql_error *err)
 {
     *out = false;
     if (strchr(name, '.') != NULL) return true;
@@ -103,6 +108,10 @@ static bool has_collections(struct sql_txn *txn, const char *name, bool *out, st
                                        .database = name};
     enum status st = data_internal_table_open(data, DOCUMENT_TABLE, &search.table, &txn->data_error);
     if (st == ST_OK) st = txn_run(data, TXN_REPEATABLE_READ, search_collections, &search, &txn->data_error);
+    if (st == ST_OK && !search.found && sought == ALSO_DROPPED_COLLECTIONS) {
+        search.found = lost_collections_exist(&search.context, search.table, name);
+        st = doc_status(&search.context, &txn->data_error);
+    }
     data_session_close(data);
     arena_deinit(&search.context.arena);
     *out = search.found;
@@ -110,13 +119,17 @@ static bool has_collections(struct sql_txn *txn, const char *name, bool *out, st
 }
 
 /* CREATEDB gives a grant on the name, so nothing may go by that name yet. */
-static bool check_name_is_free(struct sql_txn *txn, const char *name, struct sql_error *err)
+static bool check_name_is_free(struct sql_txn *txn, const char *name, enum collections_sought sought,
+                               struct sql_error *err)
 {
     bool taken;
     if (strcmp(name, "template0") == 0 || strcmp(name, "template1") == 0)
         return sql_fail(err, "42P04", "database \"%s\" already exists", name);
-    return has_collections(txn, name, &taken, err) &&
-           (!taken || sql_fail(err, "42P04", "database \"%s\" already exists, with MongoDB's collections", name));
+    if (!has_collections(txn, name, sought, &taken, err)) return false;
+    if (!taken) return true;
+    sql_error_set(err, "42P04", "database \"%s\" already exists, with MongoDB's collections", name);
+    return sought == ALSO_DROPPED_COLLECTIONS &&
+           sql_detail(err, "Dropped ones count while an undo can bring them back.");
 }
 
 /* The owner of a database is one of its administrators, whom the catalogs name. */
@@ -180,12 +193,13 @@ bool database_statement_create(struct role_statement *statement, PgQuery__Node *
     if (by_option && owner == NULL) owner = arena_strdup(&txn->arena, sql_txn_user(txn));
     if (by_option && !privileges_include_role(txn, owner))
         return sql_fail(statement->err, "42501", "permission denied: must be member of role \"%s\"", owner);
-    if (by_option && !check_name_is_free(txn, create->dbname, statement->err)) return false;
+    if (by_option && !check_name_is_free(txn, create->dbname, ALSO_DROPPED_COLLECTIONS, statement->err)) return false;
     if (!ddl_run(txn, node, tag, statement->err)) return false;
     if (owner == NULL) return true;
     txn->run->irrevocable = true;
     statement->is_authorized = by_option;
     return sql_txn_restart(txn, statement->err) &&
+           (!by_option || dropped_databases_reserve(txn, create->dbname, owner, statement->err)) &&
            (by_option ? store_database_owner : database_statement_set_owner)(statement, create->dbname, owner);
 }
 
@@ -199,17 +213,23 @@ bool database_statement_rename(struct role_statement *statement, const char *fro
                                           "ALTER DATABASE RENAME", &txn->data_error);
     if (!sql_txn_ok(txn, st, err) || !sql_txn_check_alone(txn, "ALTER DATABASE RENAME", err) ||
         !sql_txn_check_writable(txn, statement->tag, err) || !role_statement_catch_up(statement) ||
-        !privileges_check(txn, (struct access_object){ON_DATABASE, from}, MAY_ADMINISTER, err) ||
-        (!user_has_role_option(txn, ROLE_OPTION_CREATEDB) &&
-         !privileges_check(txn, (struct access_object){ON_DATABASE, to}, MAY_ADMINISTER, err)))
+        !privileges_check(txn, (struct access_object){ON_DATABASE, from}, MAY_ADMINISTER, err))
         return false;
+    struct sql_error refusal;
+    bool takes_name = !privileges_check(txn, (struct access_object){ON_DATABASE, to}, MAY_ADMINISTER, &refusal);
+    if (takes_name && !user_has_role_option(txn, ROLE_OPTION_CREATEDB)) {
+        *err = refusal;
+        return false;
+    }
     if (strchr(to, '*') != NULL || strchr(from, '*') != NULL) /* a grant on it would be one on a prefix */
         return sql_unsupported(err, "renaming a database from or to a name with an asterisk");
-    if (!check_name_is_free(txn, to, err) || !has_collections(txn, from, &is_shared, err)) return false;
+    if (!check_name_is_free(txn, to, takes_name ? ALSO_DROPPED_COLLECTIONS : LIVE_COLLECTIONS, err) ||
+        !has_collections(txn, from, LIVE_COLLECTIONS, &is_shared, err))
+        return false;
     if (is_shared)
         return sql_fail(err, "55006", "database \"%s\" shares its name and its grants with MongoDB's collections",
                         from);
-    return database_rename(txn, from, to, err);
+    return database_rename(txn, from, to, takes_name, err);
 }
 
 /* Tools drop a database before they create it. The statement keeps its refusal if the database exists. */
@@ -256,7 +276,8 @@ bool database_statement_drop(struct role_statement *statement, PgQuery__Node *no
                     role_holds_in_policy(statement, change.role, change.object) != 0;
     bool still_used = false;
     if (!find_database_owner(txn, change.object.name, &oid, &owner, statement->err) ||
-        (gives_up && !has_collections(txn, change.object.name, &still_used, statement->err)) ||
+        (gives_up &&
+         !has_collections(txn, change.object.name, ALSO_DROPPED_COLLECTIONS, &still_used, statement->err)) ||
         !ddl_run(txn, node, tag, statement->err))
         return false;
     if (owner != NULL && !privileges_role_administers(txn, owner) &&

@@ -205,7 +205,7 @@ bool undo_database(struct call *call, const struct value *args, struct value *ou
     struct sql_error *err = call->context->error;
     const char *name = NULL, *new_name = NULL;
     struct buf all = {0};
-    uint32_t oid = 0;
+    struct dropped_database newest = {0};
     if (!read_names(call, args, &name, &new_name) || !administers(txn, name, err) || !administers(txn, new_name, err))
         return false;
     if (new_name[0] == 0 || strlen(new_name) > NAME_BYTES_MAX)
@@ -213,8 +213,10 @@ bool undo_database(struct call *call, const struct value *args, struct value *ou
     enum status st = dropped_databases_list(txn->side, call->context->arena, &all, &txn->data_error);
     for (size_t left = BUF_COUNT(all, struct dropped_database); left-- != 0 && name[0] != 0;)
         if (strcmp(BUF_ITEMS(all, struct dropped_database)[left].name, name) == 0)
-            oid = BUF_ITEMS(all, struct dropped_database)[left].oid;
+            newest = BUF_ITEMS(all, struct dropped_database)[left];
     buf_deinit(&all);
+    uint32_t oid = newest.oid;
+    if (st == ST_OK && oid != 0 && !dropped_database_check_unreserved(txn, &newest, err)) return false;
     if (st == ST_OK) st = oid != 0 ? dropped_database_return(txn->side, oid, new_name, &txn->data_error) : ST_NOT_FOUND;
     if (st == ST_NOT_FOUND) return refuse_unknown("database", name, err);
     audit_object(data_audited_user(txn->data), st, "create", "database", new_name);
