@@ -106,6 +106,7 @@ def check_ends_of_sessions(cairn, port):
     spared.rows("SET transaction_timeout = '1h'; RESET ALL")
     assert spared.rows("SHOW transaction_timeout") == [("0",)]
     spared.rows("BEGIN; SET LOCAL transaction_timeout = '1s'; COMMIT")
+    spared.rows("DO $$ BEGIN SET LOCAL transaction_timeout = '1s'; COMMIT; PERFORM pg_sleep(1.1); END $$")
     idle.rows("BEGIN; DELETE FROM positions; SET transaction_timeout = '1s'")
     busy.connection.pgconn.send_query(b"SET transaction_timeout = 20; SELECT pg_sleep(600)")
     _, ended = (busy.connection.pgconn.get_result() for _ in range(2))

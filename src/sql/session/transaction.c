@@ -202,6 +202,9 @@ bool transaction_end_in_routine(struct sql_session *session, bool commit, struct
     sql_settings_end_transaction(&session->settings);
     advisory_end_transaction(session);
     descriptors_close_all(session);
+    env_timer_stop(&session->transaction_timer); /* the next transaction gets the whole of transaction_timeout */
+    session->transaction.limited = false;
+    session_apply_settings(session);
     session->txn->context.transaction_time_us = sql_txn_clock_us(session->txn);
     for (struct sql_run *run = session->txn->run; run != NULL; run = run->outer) run->fresh = false;
     if (!transaction_enter_without_snapshot(session, err)) return false;
