@@ -119,7 +119,7 @@ static void tell_cut(struct demo *d)
     printf("The minority: one table refuses, one answers what it has, one takes writes, too:\n");
     ask(d, 3, CP, "GET balance", "UNAVAILABLE");
     ask(d, 3, STALE, "GET balance", "100");
-    ask(d, 3, STALE, "SET balance 50", "UN");
+    ask(d, 3, STALE, "SET balance 50", "UNAVAILABLE not executed");
     ask(d, 3, AP, "SADD cart plums", "1");
     ask(d, 3, AP, "SMEMBERS cart", "apples plums");
     ask(d, 3, AP, "SET address Rome", "OK");
@@ -132,10 +132,8 @@ static void tell_after(struct demo *d)
     settle(d);
     world_run(d->w, 10 * NS_PER_S);
     ask(d, 3, CP, "GET balance", "70");
-    printf("A write whose outcome was unknown may have arrived since, so this is 70 or 50:\n");
-    ask(d, 3, STALE, "GET balance", "");
-    const char *balance = d->clients[2][STALE].replies[0];
-    d->surprises += strstr(balance, "70") == NULL && strstr(balance, "50") == NULL;
+    printf("The minority's write of 50 was not executed, so it never arrives:\n");
+    ask(d, 3, STALE, "GET balance", "70");
     printf("Both sides have all that either has added:\n");
     ask(d, 1, AP, "SMEMBERS cart", "apples pears plums");
     ask(d, 3, AP, "SMEMBERS cart", "apples pears plums");

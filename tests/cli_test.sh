@@ -514,7 +514,7 @@ fi
 
 # ---- demonstrations: real nodes on a simulated network ----
 expect 2 'cairn demo cap, cairn demo distance' demo
-says 'GET balance +UNAVAILABLE not executed.*SMEMBERS cart +apples pears plums.*CONFLICTS address .*Oslo' demo cap
+says 'GET balance +UNAVAILABLE not executed.*never arrives.*SMEMBERS cart +apples pears plums.*CONFLICTS address .*Oslo' demo cap
 says 'classic.* = 2\.0 round trips.*fast.* = 1\.0 round trips' demo distance
 says 'goal zone .* 0 messages.*nothing lost; writes after' demo regions
 
