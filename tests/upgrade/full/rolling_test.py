@@ -62,14 +62,18 @@ def versions(cluster):
 
 def check_new_features_wait(cluster, node, version):
     """If a newer workload got past a missing check, replicas of the older binary would stop at what it logged."""
+    wrong = {}
     for workload in all_workloads():
         if workload.cluster_version == version + 1:
             steps = workload.steps("setup") + workload.steps("write")
             outcomes = [run_step(node, step) for step in steps if not step.startswith(("until ", "as "))]
             if workload.refusal == "none":
-                assert not any(outcome.failed for outcome in outcomes), (workload.name, outcomes)
+                is_right = not any(outcome.failed for outcome in outcomes)
             else:
-                assert any(workload.refusal in str(outcome.output) for outcome in outcomes), (workload.name, outcomes)
+                is_right = any(workload.refusal in f"{outcome.status} {outcome.output}" for outcome in outcomes)
+            if not is_right:
+                wrong[workload.name] = outcomes
+    assert not wrong, wrong
     cluster.wait_healthy()
 
 
