@@ -18,6 +18,7 @@
 #include "data/txn/prefetch.h"
 #include "data/txn/reclaim.h"
 #include "data/txn/regional_internal.h"
+#include "data/txn/snapshot.h"
 #include "data/txn/waits.h"
 #include "data/txn/writers.h"
 #include "model/txn/txn_reclaim.h"
@@ -557,6 +558,7 @@ static enum status get(struct data_session *s, uint32_t table_id, const struct b
                                        (flags & GET_ADVISORY ? TXN_FLAG_ADVISORY : 0),
                               .skip_locked = (flags & DATA_SKIP_LOCKED) != 0,
                               .unguarded = (flags & DATA_PREFETCH) != 0,
+                              .above = flags & DATA_AFTER_TOKEN ? s->token : 0,
                               .fields = fields,
                               .results = &results},
                     .flags = flags | (implicit && count == 1 ? DATA_LATEST : 0),

@@ -7,6 +7,10 @@
 
 #include "data/data.h"
 
+/* A flag of data_get, with DATA_LATEST. The newest state lacks a commit that is still in flight, although a snapshot that was taken
+ * meanwhile holds it. With this flag, the read waits until it has all commits up to the session's token. */
+enum { DATA_AFTER_TOKEN = 1 << 21 };
+
 /* Whether a snapshot is right for all tables, also for those that txn_snapshot was not told of. From cluster version 3. */
 bool data_snapshots_cover_all_tables(const struct data *d);
 

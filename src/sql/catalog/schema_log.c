@@ -25,6 +25,7 @@
 #include "base/mutation.h"
 #include "data/txn/regional.h"
 #include "data/txn/retake.h"
+#include "data/txn/snapshot.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/regional.h"
@@ -336,7 +337,9 @@ bool schema_log_follow(struct sql_txn *txn, struct sql_error *err)
     hlc_t heard = data_guarded_changed(txn->engine->options.data, database->table);
     uint64_t sent_ns = sql_txn_clock_ns(txn);
     data_see(txn->side, MAX(heard, data_token(txn->data)));
-    enum status st = data_get(txn->side, database->table, &version_key, 1, DATA_NO_LOCK, DATA_LATEST, &current,
+    /* A view that is not newer than the transaction's snapshot counts as that snapshot's, so it must not be older either. */
+    unsigned flags = DATA_LATEST | (txn_snapshot_time(txn->data) != 0 ? DATA_AFTER_TOKEN : 0);
+    enum status st = data_get(txn->side, database->table, &version_key, 1, DATA_NO_LOCK, flags, &current,
                               &txn->data_error);
     if (!sql_txn_ok(txn, st, err)) return false;
     bool leased = is_leased(current.value);

@@ -88,10 +88,12 @@ bool transaction_enter(struct sql_session *session, struct sql_error *err)
     if (!(covers_all ? catalog_begin_statement : catalog_refresh)(session->txn, err)) return false;
     const struct schema_view *view = session->txn->names.view;
     snapshot_schema_guess(session->txn);
-    if (storage_snapshot_all(session->txn, err)) return true;
-    /* A placed table may have been dropped since. */
-    if (!catalog_refresh(session->txn, err) || view == session->txn->names.view) return false;
-    return storage_snapshot_all(session->txn, err);
+    /* If that fails, a placed table may have been dropped since. */
+    bool ok = storage_snapshot_all(session->txn, err) ||
+              (catalog_refresh(session->txn, err) && view != session->txn->names.view &&
+               storage_snapshot_all(session->txn, err));
+    session->txn->run->fresh = false; /* the snapshot may hold DDL that has followed the last refresh */
+    return ok;
 }
 
 /* Leaves the session's own part of the transaction open: its block, settings and portals. */
