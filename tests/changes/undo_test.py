@@ -203,7 +203,7 @@ def check_a_database(sql, port, still_open):
     run(sql, "CREATE DATABASE archive")
     assert "already exists" in undo(port, "archive").stderr
     assert undo(port, "archive", "--as", "old").stdout == "archive is back as old.\n"
-    assert run(connect(port, "old"), "SELECT * FROM kept") == [(1,)]
+    assert run(connect(port, "old"), "SELECT *, current_setting('timezone') FROM kept") == [(1, "Japan")]
     assert fails(sql, "SELECT cairn.undo_database('archive', 'older')") == "3D000"
     assert fails(sql, "SELECT cairn.undo_database('archive', '')") == "42602"
     assert undo(port, "--kind", "view").returncode == 2 and undo(port, "nothing").returncode == 1
@@ -239,6 +239,7 @@ def main():
         sql = connect(cluster.nodes[0].port)
         wait_until(lambda: run(sql, "SELECT state FROM cairn.holds") == [("active",)], "the retention has begun")
         run(sql, "CREATE DATABASE archive")
+        run(sql, "ALTER DATABASE archive SET timezone = 'Japan'")
         still_open = connect(cluster.port, "archive")
         run(still_open, "CREATE TABLE kept (k int PRIMARY KEY) WITH (partitioning = 'hash', partitions = 1)")
         run(still_open, "INSERT INTO kept VALUES (1)")
@@ -279,8 +280,10 @@ def main():
         check_a_database(sql, port, still_open)
         check_refusals(sql)
         check_a_parent(sql)
+        run(sql, "DROP DATABASE old")
         run(sql, "SELECT cairn.set_retention('0'), cairn.set_retention('0'), cairn.set_retention('1 second')")
         wait_until(lambda: fails(sql, f"SELECT * FROM cairn.past(NULL::log, '{before}')") == "72000", "history goes")
+        wait_until(lambda: run(sql, "TABLE pg_db_role_setting") == [], "a dropped database's settings go")
 
 
 main()

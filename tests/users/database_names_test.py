@@ -80,6 +80,18 @@ def check_dropped_namesakes(root, owner):
         has("Dropped ones count", owner.psql(statement))
 
 
+def check_nothing_is_left(port):
+    """Test suites make and drop databases without end. The settings of all databases together have 256 KiB."""
+    connection = psycopg2.connect(host="127.0.0.1", port=port, user="cairn", dbname="cairn")
+    connection.autocommit = True
+    for statement in 40 * ["CREATE DATABASE test", f"ALTER DATABASE test SET app.text = '{'x' * 8000}'",
+                           "DROP DATABASE test"]:
+        connection.cursor().execute(statement)
+
+
+with Cluster(CAIRN, options=["--undo-retention", "0s"], aged=False) as cluster:
+    check_nothing_is_left(cluster.port)
+
 with Cluster(CAIRN, 3) as cluster:
     first, second, third = cluster.nodes
     run(CAIRN, "user", "create", "root", "--role", "admin", "--password-stdin", "--address", first.address,

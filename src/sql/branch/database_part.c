@@ -112,65 +112,27 @@ static enum status probe_database(struct branching *b, struct branch_part *part)
     return st;
 }
 
-/* ---- its settings, its owner, and the grants that SQL stores on it ---- */
-
-struct defaults_change {
-    struct branch_work *work;
-    uint32_t from, to; /* oids; the entries of the second are replaced by those of the first, if that is not 0 */
-};
-
-static enum status change_list(struct data_session *s, const struct defaults_change *change, uint32_t registry,
-                               enum default_kind kind, struct error *err)
-{
-    struct catalog_key space;
-    struct bytes key = catalog_key(&space, PREFIX_DEFAULTS, kind);
-    struct data_value stored;
-    struct buf changed = {0};
-    enum status st = data_get(s, registry, &key, 1, DATA_UPDATE, DATA_LATEST, &stored, err);
-    if (st != ST_OK) return st;
-    struct default_list list = defaults_decode(&change->work->arena, stored.value);
-    for (size_t i = 0; i < list.count; i++) {
-        struct default_entry entry = list.entries[i];
-        if (entry.scope != change->to) defaults_encode((struct default_list){&entry, 1}, &changed);
-        if (change->from == 0 || entry.scope != change->from) continue;
-        entry.scope = change->to;
-        defaults_encode((struct default_list){&entry, 1}, &changed);
-    }
-    if (changed.n > DEFAULTS_BYTES_MAX)
-        st = error_set(err, ST_TOO_LARGE, "there are too many settings and grants of databases");
-    if (st == ST_OK && changed.n != stored.value.n) st = data_put(s, registry, key, buf_view(&changed), err);
-    buf_deinit(&changed);
-    return st;
-}
-
-static enum status change_defaults(struct data_session *s, void *change, struct error *err)
-{
-    uint32_t registry;
-    enum status st = database_registry_open(s, &registry, err);
-    if (st == ST_OK) st = change_list(s, change, registry, DEFAULT_SETTINGS, err);
-    return st == ST_OK ? change_list(s, change, registry, DEFAULT_DATABASE_GRANTS, err) : st;
-}
-
 /* ---- its name ---- */
 
 static enum status publish_database(struct branching *b, struct branch_part *part)
 {
-    struct defaults_change change = {b->work, (uint32_t)part->source_id, (uint32_t)part->id};
-    enum status st = database_registry_name(b->publisher, part->name, change.to, &b->work->err);
-    return st == ST_OK && !branch_is_template(b->branch) ? change_defaults(b->publisher, &change, &b->work->err) : st;
+    enum status st = database_registry_name(b->publisher, part->name, (uint32_t)part->id, &b->work->err);
+    if (st != ST_OK || branch_is_template(b->branch)) return st;
+    return defaults_copy_database(b->publisher, (uint32_t)part->source_id, (uint32_t)part->id, &b->work->err);
 }
 
 static enum status remove_database(struct branch_work *work, const struct branch *branch,
                                    const struct branch_part *part)
 {
-    struct defaults_change change = {work, 0, (uint32_t)part->id};
-    uint32_t named;
-    ASSERT(change.to >= OID_FIRST_USER);
-    if (branch->state == BRANCH_ABANDONED) return database_drop_tables(work->session, change.to, &work->err);
+    uint32_t oid = (uint32_t)part->id, named;
+    ASSERT(oid >= OID_FIRST_USER);
+    if (branch->state == BRANCH_ABANDONED) return database_drop_tables(work->session, oid, &work->err);
     enum status st = database_registry_find(work->session, part->name, &named, &work->err);
-    if (st == ST_OK && named == change.to) st = database_remove(work->session, part->name, named, &work->err);
+    if (st == ST_OK && named == oid) st = database_remove(work->session, part->name, named, &work->err);
     if (st != ST_OK && st != ST_NOT_FOUND) return st;
-    return txn_run(work->session, TXN_READ_COMMITTED, change_defaults, &change, &work->err);
+    /* Branches come and go too quickly to leave this to the end of the retention, except after a failure. */
+    (void)!defaults_forget_database(data_of(work->session), oid, &(struct error){0});
+    return ST_OK;
 }
 
 static bool has_database(const struct branch *branch, uint32_t oid)

@@ -7,6 +7,7 @@
 #ifndef CAIRN_SQL_CATALOG_DEFAULTS_H
 #define CAIRN_SQL_CATALOG_DEFAULTS_H
 
+#include "data/data.h"
 #include "sql/catalog/schema.h"
 
 /* These numbers are stored. The last five are no such lists: see files/outside.c, branch_names.c, past_grants.c,
@@ -54,8 +55,14 @@ bool defaults_write(struct sql_txn *txn, enum default_kind kind, struct default_
 /* Finds the entry that differs at most in its privileges and value, or adds one without either. */
 struct default_entry *defaults_entry(struct sql_txn *txn, struct default_list *list, struct default_entry like);
 
-/* In the list of DEFAULT_DATABASE_GRANTS; NULL if the database has no owner. The entry outlasts a drop of the database. */
+/* In the list of DEFAULT_DATABASE_GRANTS; NULL if the database has no owner. The entry stays while a drop can be undone. */
 struct stored_grant *defaults_database_owner(const struct sql_txn *txn, struct default_list grants, uint32_t oid);
+
+/* In a transaction: gives the database `to` the settings, the owner and the stored grants of `from`, in place of its own. */
+enum status defaults_copy_database(struct data_session *s, uint32_t from, uint32_t to, struct error *err);
+/* Removes those of a database that is gone for good, or the lists would fill up with them. It runs a transaction of its own, and gives
+ * up after a second if another has locked a list. */
+enum status defaults_forget_database(struct data *data, uint32_t oid, struct error *err);
 
 /* The connection limit of a role or of a database is among the settings, under a name that no setting can have. */
 #define CONNECTION_LIMIT_ENTRY "connection limit"

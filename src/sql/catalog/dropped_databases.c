@@ -63,7 +63,10 @@ static enum status take_name(struct data_session *s, void *ctx, struct error *er
 
 enum status dropped_database_forget(struct data_session *s, const char *name, uint32_t oid, struct error *err)
 {
-    return change_list(s, oid, name, take_name, err);
+    enum status st = change_list(s, oid, name, take_name, err);
+    /* The database is gone by now, so a failure must not fail its drop. No database ever gets that oid again. */
+    if (st == ST_OK) (void)!defaults_forget_database(data_of(s), oid, &(struct error){0});
+    return st;
 }
 
 static enum status move_to_list(struct data_session *s, void *ctx, struct error *err)
@@ -226,6 +229,7 @@ static enum status remove_if_due(struct data_session *s, const struct dropped_da
     if (st == ST_OK || st == ST_NOT_FOUND) st = database_registry_open(s, &claim.registry, err);
     if (st == ST_OK) st = txn_run(s, TXN_READ_COMMITTED, claim_row, &claim, err);
     if (st == ST_OK) st = database_drop_tables(s, database->oid, err);
+    if (st == ST_OK) st = defaults_forget_database(data_of(s), database->oid, err);
     if (st != ST_OK) return st;
     return data_delete(s, claim.registry, catalog_key(&key, PREFIX_DROPPED_DATABASE, database->oid), err);
 }

@@ -17,7 +17,7 @@ struct dropped_database {
 
 /* ST_NOT_FOUND: another session was quicker. */
 enum status dropped_database_add(struct data_session *s, const char *name, uint32_t oid, struct error *err);
-/* Likewise for one whose tables are gone: it only loses its name. */
+/* Likewise for one whose tables are gone: it loses its name, its settings and its stored grants. */
 enum status dropped_database_forget(struct data_session *s, const char *name, uint32_t oid, struct error *err);
 /* Appends a struct dropped_database for each, the newest first. The names are in the arena. */
 enum status dropped_databases_list(struct data_session *s, struct arena *arena, struct buf *out, struct error *err);
