@@ -106,6 +106,8 @@ def check_ends_of_sessions(cairn, port):
     spared.rows("SET transaction_timeout = '1h'; RESET ALL")
     assert spared.rows("SHOW transaction_timeout") == [("0",)]
     spared.rows("BEGIN; SET LOCAL transaction_timeout = '1s'; COMMIT")
+    failed = Server(port)
+    assert failed.ask("BEGIN; SET transaction_timeout = '1s'; SELECT 1 / 0").sqlstate == "22012"
     spared.rows("DO $$ BEGIN SET LOCAL transaction_timeout = '1s'; COMMIT; PERFORM pg_sleep(1.1); END $$")
     idle.rows("BEGIN; DELETE FROM positions; SET transaction_timeout = '1s'")
     busy.connection.pgconn.send_query(b"SET transaction_timeout = 20; SELECT pg_sleep(600)")
@@ -113,6 +115,8 @@ def check_ends_of_sessions(cairn, port):
     assert ended.error_field(ord("C")) == b"25P04"
     wait_until(lambda: count("sessions_fatal") == "2", "the idle transaction has ended")
     assert spared.rows("SELECT count(*) FROM positions") == [("3",)]
+    failed.rows("ROLLBACK")
+    assert failed.rows("SHOW transaction_timeout") == [("0",)]
     pid = spared.connection.info.backend_pid
     assert cairn.rows(f"SELECT pg_terminate_backend({pid}, 600000)") == [("t",)]
     assert cairn.rows(f"SELECT FROM pg_stat_activity WHERE pid = {pid}") == []

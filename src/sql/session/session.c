@@ -180,10 +180,13 @@ static void on_transaction_timeout(struct env_timer *timer)
     terminate(CONTAINER_OF(timer, struct sql_session, transaction_timer), "25P04", "transaction timeout");
 }
 
-/* As in PostgreSQL, the time counts from the start of the transaction, or from the SET that gave it a limit. */
+/* As in PostgreSQL, the time counts from the start of the transaction, or from the SET that gave it a limit. A block that has failed
+ * holds nothing any more, unless it can return to a savepoint. */
 static void limit_transaction(struct sql_session *session)
 {
-    bool is_open = session->transaction.timed || session->transaction.block != BLOCK_NONE;
+    bool is_open = session->transaction.block == BLOCK_FAILED
+                       ? session->transaction.savepoints.n != 0
+                       : session->transaction.timed || session->transaction.block != BLOCK_NONE;
     uint64_t timeout_ns = is_open && serves_client(session)
                               ? sql_settings_timeout_ns(&session->settings, "transaction_timeout")
                               : 0;
