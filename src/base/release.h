@@ -3,6 +3,6 @@
 #ifndef CAIRN_BASE_RELEASE_H
 #define CAIRN_BASE_RELEASE_H
 
-#define CAIRN_VERSION "0.4.0"
+#define CAIRN_VERSION "0.5.0"
 
 #endif
