@@ -280,6 +280,7 @@ def main():
         check_a_database(sql, port, still_open)
         check_refusals(sql)
         check_a_parent(sql)
+        run(connect(port, "old"), "SELECT cairn.set_retention('1 second')")
         run(sql, "DROP DATABASE old")
         run(sql, "SELECT cairn.set_retention('0'), cairn.set_retention('0'), cairn.set_retention('1 second')")
         wait_until(lambda: fails(sql, f"SELECT * FROM cairn.past(NULL::log, '{before}')") == "72000", "history goes")

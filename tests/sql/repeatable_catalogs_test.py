@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A REPEATABLE READ transaction sees one state of the catalogs, also if DDL is committing while it takes its snapshot."""
+"""A REPEATABLE READ transaction sees one state of the catalogs, even if DDL is committing as it begins."""
 # SPDX-License-Identifier: Apache-2.0
 # test-retry: no, it checks invariants or a model
 # test-cluster: default
@@ -48,7 +48,8 @@ def read(port, choice, stop):
 def main(cluster):
     choice, stop = random.Random(int(sys.argv[2]) if sys.argv[2:] else 1), threading.Event()
     migrator = connect(choice.choice(cluster.nodes).port)
-    migrator.execute("CREATE SCHEMA app; CREATE TABLE t0 AS SELECT 't0' AS name; CREATE VIEW shown AS SELECT 't0' AS name")
+    migrator.execute("CREATE SCHEMA app; CREATE TABLE t0 AS SELECT 't0' AS name; "
+                     "CREATE VIEW shown AS SELECT 't0' AS name")
     with ThreadPoolExecutor(len(cluster.nodes)) as pool:
         readers = [pool.submit(read, node.port, random.Random(choice.random()), stop) for node in cluster.nodes]
         try:
