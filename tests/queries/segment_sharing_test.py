@@ -88,7 +88,9 @@ def writing_transactions_use_and_keep_segments(session, other, work):
         assert counted(session, join, "Rows From Cache") == 2 * (ROWS - 1)
         assert run(session, join) == by_rows(session, join)
         run(session, "ROLLBACK")
-    assert "compared" not in work.take()
+        # The leader begins to list written keys after the first scan has taken its snapshot. Any write in between,
+        # also one of background work, leaves a gap that costs one comparison.
+        assert "compared" not in work.take() or step == 0
     assert run(other, join) == by_rows(other, join)
 
 

@@ -5,7 +5,7 @@ import re
 import sys
 from pathlib import Path
 
-from cluster import Cluster
+from cluster import Cluster, wait_until
 from oracle import ask, connect
 from reads import count_table_reads, run
 
@@ -46,13 +46,15 @@ def check_changes(node, cairn):
     def requests(sql):
         before = node.metric("cairn_transaction_reads_total")
         run(cairn, f"BEGIN; {sql}; ROLLBACK")
-        return node.metric("cairn_transaction_reads_total") - before
+        asked = node.metric("cairn_transaction_reads_total") - before
+        print(f"{sql}: {asked} requests")
+        return asked
 
     for sql, changed in CHANGES:
         read, _ = count_table_reads(cairn, "BEGIN", sql, "ROLLBACK")
-        asked = min(requests(sql) for _ in range(2))  # statistics are sampled in the background
-        print(f"{sql}: read {read} rows in {asked} requests")
-        assert changed <= read <= 1.4 * changed and asked <= changed / ROWS_PER_REQUEST, (sql, read, asked)
+        assert changed <= read <= 1.4 * changed, (sql, read)
+        # The metric also counts the reads of background work, such as sampling statistics. That only adds, and ends.
+        wait_until(lambda: requests(sql) <= changed / ROWS_PER_REQUEST, "the statement takes few requests")
 
 
 def check_caught_duplicates(node, cairn):
