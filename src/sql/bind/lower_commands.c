@@ -109,7 +109,7 @@ static void lower_set_expression(struct cursor *c)
 static void lower_setting(struct cursor *c)
 {
     if (take(c, "statistics default")) replace_taken(c, "STATISTICS -1");
-    else if (take(c, "storage default")) replace_taken(c, "STORAGE \"default\" ");
+    else if (take(c, "storage default")) replace_taken(c, "STORAGE extended"); /* none has an effect */
     else if (take(c, "access method default")) replace_taken(c, "ACCESS METHOD heap");
     else if (take(c, "expression as")) lower_set_expression(c);
 }
