@@ -19,5 +19,8 @@ grep -q 'libc6 .*GNU C Library' "$roots/run.log"
 cairn=$(wrapper_in_root "$root" /cairn/build/cairn)
 /usr/bin/python3 tests/portable/icu_test.py "$1" "$cairn"
 /usr/bin/python3 tests/portable/newer_rocksdb_test.py "$1" "$cairn"
-# Not upgrade/collated_keys, which writes to indexes that the ICU of Debian 12 has made.
-quick_tests "$cairn" upgrade/{fixtures,stored_sql,transcript} sql sql_values sql_catalog redis mongo cql dynamo kafka files
+"${inside[@]}" apt-get install -y -q --no-install-recommends postgresql-client # for the commands that 'cairn run' starts
+# Not upgrade/collated_keys, which writes to indexes that the ICU of Debian 12 has made. And not sql_values/regex_classes, which
+# compares every character with this machine's PostgreSQL, whose Unicode is older than that of the root's PCRE2.
+mapfile -t values < <(./dev test --quick --list sql_values | awk '$1 != "sql_values/regex_classes" { print $1 }')
+quick_tests "$cairn" upgrade/{fixtures,stored_sql,transcript} sql "${values[@]}" sql_catalog redis mongo cql dynamo kafka files
