@@ -485,20 +485,25 @@ static struct replica *replica_of_database(struct sim_server *server, bool of_ne
     return chosen;
 }
 
+/* These two run on the replica's loop, whose time may be ahead of the world's. */
+static void delete_rows(void *replica)
+{
+    struct replica *r = replica;
+    host_delete_rows(r, &r->lo, &r->hi);
+    replica_fence(r, "the test has deleted its rows");
+}
+
+static void stop_replica(void *replica) { replica_stop(replica, "the test has stopped it"); }
+
 static void lose_source(struct sim_server *server, struct replica *source)
 {
-    world_enter(server->machine);
-    host_delete_rows(source, &source->lo, &source->hi);
-    replica_fence(source, "the test has deleted its rows");
-    world_leave(run.world);
+    world_call(source->host->loop, delete_rows, source);
 }
 
 /* For longer than a clone waits. */
 static void stop_source(struct sim_server *server, struct replica *source)
 {
-    world_enter(server->machine);
-    replica_stop(source, "the test has stopped it");
-    world_leave(run.world);
+    world_call(source->host->loop, stop_replica, source);
     world_at(run.world, world_now_ns(run.world) + 6 * NS_PER_S, kill_server, server);
 }
 
