@@ -17,4 +17,5 @@ fi
 "$cairn" sim --profile tables --seed 74 # rows of a dropped table are swept while a worker has the engine
 "$cairn" sim --profile paxos --seed 5   # a replica moves for its zone while another of its set is about to leave
 "$cairn" sim --profile levels --seed 79 # a write error is planted just before a node is lost
+"$cairn" sim --scenario branches --seed 100 --seeds 2 --seconds 2 # states of string_agg are sent, and two runs must be the same
 "$cairn" sim --scenario one-commit --seed 2 --seconds 5 # the unit tests run the scenarios at length

@@ -240,7 +240,8 @@ static const struct aggregate exact_average = {2, exact_sum_step, exact_sum_comb
 
 /* ---- aggregates that gather bytes ---- */
 
-/* BYTES has room up to the next power of two, but only while it is at ADDRESS: a copy of a state has no spare room. */
+/* BYTES has room up to the next power of two, but only while it is at ADDRESS: a copy of a state has no spare room.
+ * That value is a NULL, so a state that is sent or stored loses the address. Otherwise it could be read back to the same place. */
 enum { BYTES = 1, ADDRESS, FIRST_SEPARATOR_SIZE };
 
 static size_t capacity_for(size_t size) { return size <= 64 ? 64 : (size_t)1 << (64 - __builtin_clzll(size - 1)); }
@@ -262,12 +263,12 @@ static bool append(struct call *call, struct value *state, struct bytes more)
     size_t size = bytes->n + more.n;
     if (more.n == 0) return true;
     if (size > VALUE_BYTES_MAX) return value_check_size(call->context, size);
-    if (bytes->n == 0 || bytes->i != state[ADDRESS].i || size > capacity_for(bytes->n)) {
+    if (bytes->n == 0 || !state[ADDRESS].null || bytes->p != state[ADDRESS].p || size > capacity_for(bytes->n)) {
         if (!arena_check(call->state_arena, capacity_for(size), call->context->error)) return false;
         uint8_t *larger = arena_alloc(call->state_arena, capacity_for(size));
         if (!copy_yielding(call->context, larger, value_view(*bytes))) return false;
         bytes->p = larger;
-        state[ADDRESS].i = bytes->i;
+        state[ADDRESS] = (struct value){.p = larger, .null = true};
     }
     if (!copy_yielding(call->context, (uint8_t *)bytes->p + bytes->n, more)) return false;
     bytes->n = (uint32_t)size;

@@ -182,7 +182,7 @@ static void put_untyped(struct value value, struct buf *out)
     buf_put_varint(out, (uint64_t)value.n << 1 | value.null);
     buf_put_varint(out, (uint16_t)value.scale);
     if (value.n != 0) buf_put(out, value.p, value.n);
-    else buf_put_varint(out, (uint64_t)value.i);
+    else buf_put_varint(out, value.null ? 0 : (uint64_t)value.i);
 }
 
 static struct value take_untyped(struct reader *in, struct arena *arena)

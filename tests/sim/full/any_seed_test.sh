@@ -13,7 +13,7 @@ one_of() { # OPTION
 }
 
 case $((seed % 6)) in
-0) options=(--seeds 1 --scenario "$(one_of --scenario)") ;;
+0) options=(--seeds 2 --scenario "$(one_of --scenario)") ;;
 1) options=(--seeds 4 --stores 3) ;;
 2 | 3) options=(--seeds 4 --profile "$(one_of --profile)") ;;
 *) options=(--seeds 4) ;;
