@@ -63,7 +63,7 @@ static struct workload {
     bool is_writing;
     uint64_t acknowledged[WRITERS];
 
-    enum { UNSENT, SENT, SUCCEEDED } asking;
+    enum { HANGING_UP, UNSENT, SENT, SUCCEEDED } asking;
     char database[32], answer[ANSWER_BYTES], sqlstate[6], error[200];
 
     struct known_branch branches[BRANCHES_MAX];
@@ -135,6 +135,7 @@ static void clients_main(void *ctx, struct env *env, struct env_loop **loops, un
 static void hang_up(void *ctx)
 {
     if (run.driver.stream != NULL) pg_client_disconnect(&run.driver);
+    run.asking = UNSENT; /* only now, or the statement could go out on the old connection */
 }
 
 /* One attempt, on a new connection to any node. */
@@ -147,8 +148,8 @@ __attribute__((format(printf, 2, 3))) static bool ask(const char *database, cons
     world_call(run.driver.loop, hang_up, NULL);
     snprintf(run.database, sizeof run.database, "%s", database);
     run.answer[0] = run.sqlstate[0] = run.error[0] = 0;
-    run.asking = UNSENT;
-    for (int i = 0; i < 4000 && (run.asking == UNSENT || run.driver.waiting); i++) world_run(run.world, 10 * NS_PER_MS);
+    run.asking = HANGING_UP;
+    for (int i = 0; i < 4000 && (run.asking <= UNSENT || run.driver.waiting); i++) world_run(run.world, 10 * NS_PER_MS);
     if (run.asking == UNSENT) run.asking = SENT;
     return run.asking == SUCCEEDED;
 }
