@@ -55,6 +55,16 @@ static bool find_elements(const struct engine_iter *it, struct buf *out_lo, stru
     return true;
 }
 
+/* The engine counts whole blocks, and takes a block to end somewhere between its last key and the next. So a value that has one block
+ * to itself is counted only by a range that goes on to the next key. */
+static uint64_t bytes_of_elements(struct engine *engine, struct engine_iter *elements, struct bytes lo, struct bytes hi)
+{
+    uint64_t bytes = engine_range_bytes(engine, lo, hi);
+    if (bytes != 0) return bytes;
+    engine_iter_seek(elements, hi);
+    return engine_iter_valid(elements) ? engine_range_bytes(engine, lo, engine_iter_key(elements)) : 0;
+}
+
 /* A long value that is replaced stays among the elements, and a garbage row names it. Both spaces are in the same order. So if there
  * are many such rows, the elements up to the last one that was read stand for those up to the very last. */
 static uint64_t bytes_of_garbage(struct stored_table table, unsigned slot)
@@ -62,12 +72,14 @@ static uint64_t bytes_of_garbage(struct stored_table table, unsigned slot)
     if (bytes_of_space(table, slot, SPACE_ELEMENT) == 0) return 0;
     struct bound first = bound_of(table, slot, SPACE_GARBAGE), end = bound_of(table, slot, SPACE_GARBAGE + 1);
     struct engine_iter *it = engine_iter_new(table.engine, NULL, key_of(&first), key_of(&end), ENGINE_DISK);
+    struct bound space = bound_of(table, slot, SPACE_ELEMENT), space_end = bound_of(table, slot, SPACE_ELEMENT + 1);
+    struct engine_iter *elements = engine_iter_new(table.engine, NULL, key_of(&space), key_of(&space_end), ENGINE_DISK);
     struct buf from = {0}, lo = {0}, hi = {0};
     uint64_t bytes = 0;
     engine_iter_first(it);
     for (unsigned i = 0; i < SAMPLED_GARBAGE && find_elements(it, &lo, &hi); i++, engine_iter_next(it)) {
         if (i == 0) buf_put_bytes(&from, buf_view(&lo));
-        bytes += engine_range_bytes(table.engine, buf_view(&lo), buf_view(&hi));
+        bytes += bytes_of_elements(table.engine, elements, buf_view(&lo), buf_view(&hi));
     }
     if (bytes != 0 && engine_iter_valid(it)) {
         uint64_t sampled = engine_range_bytes(table.engine, buf_view(&from), buf_view(&hi));
@@ -75,6 +87,7 @@ static uint64_t bytes_of_garbage(struct stored_table table, unsigned slot)
         if (find_elements(it, &lo, &hi))
             bytes = scaled(engine_range_bytes(table.engine, buf_view(&from), buf_view(&hi)), bytes, sampled);
     }
+    engine_iter_free(elements);
     engine_iter_free(it);
     buf_deinit(&from);
     buf_deinit(&lo);
