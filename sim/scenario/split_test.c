@@ -61,6 +61,44 @@ static void test_power_lost_before_it_is_durable(void **state)
     assert_true(found != 0 || !mutations_compiled);
 }
 
+/* ---- a log that was torn before its node started ---- */
+
+/* It loses power until the header of its last batch is garbled, so that its log can't say whose records are gone. */
+static void tear_log(struct rig *g, unsigned node)
+{
+    struct sim_server *s = &g->c->servers[node];
+    sim_disk_options(s->machine)->garbage_one_in = 1;
+    for (int i = 0; i < 20 && log_replica(host_of(g, node)->log, 0) == NULL; i++) {
+        for (int k = 0; k < 10000 && sim_disk_in_doubt(s->machine) == 0; k++) world_run(g->w, 20 * NS_PER_US);
+        server_crash(s, SIM_POWER_LOSS);
+        server_restart_later(s, 100 * NS_PER_MS);
+        world_run(g->w, 5 * NS_PER_S);
+    }
+    assert_non_null(log_replica(host_of(g, node)->log, 0));
+}
+
+/* The log can't have lost anything of a replica whose id was given later. A suspect child would need the vote of the node that is down. */
+static void test_child_is_no_suspect_for_an_earlier_loss(void **state)
+{
+    struct rig g;
+    rig_init(&g, 1, 20 * NS_PER_MS, 100);
+    const unsigned torn = 0;
+    struct sim_server *down = &g.c->servers[1];
+    tear_log(&g, torn);
+    server_crash(down, SIM_KILL);
+    server_restart_later(down, 12 * NS_PER_S);
+    world_run(g.w, 5 * NS_PER_S);
+    assert_true(admin_split_at(g.c, PARENT, SLOT));
+    world_run(g.w, 5 * NS_PER_S);
+    assert_true(has_child(&g, torn));
+    struct raft_view view;
+    raft_view(host_replica(host_of(&g, torn), CHILD)->raft, &view);
+    assert_true(!view.suspect && view.leader != 0);
+    world_run(g.w, 5 * NS_PER_S);
+    assert_true(ends_well(&g));
+    rig_deinit(&g);
+}
+
 /* ---- a leader that does not apply ---- */
 
 /* The twin says at times that rows are not in memory. A worker would read them; this does the same at once. */
@@ -390,6 +428,7 @@ int main(void)
         cmocka_unit_test(test_barrier_is_what_prevents_it),
 #endif
         cmocka_unit_test(test_power_lost_before_it_is_durable),
+        cmocka_unit_test(test_child_is_no_suspect_for_an_earlier_loss),
         cmocka_unit_test(test_leader_that_does_not_apply),
         cmocka_unit_test(test_child_begins_at_the_present),
         cmocka_unit_test(test_a_retry_is_known_to_the_child),

@@ -206,6 +206,7 @@ void node_fence(struct node *n,
 /* shard.c and the other files of shard_internal.h */
 enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct env_loop *loop, struct error *err);
 void shard_open_doors(struct shard *s);                                        /* once the port is known */
+bool shard_replica_is_new(void *shard, uint64_t replica_id);                   /* host_options.is_new */
 enum status shard_replaceable(void *shard, uint16_t store, struct error *err); /* host_options.replaceable */
 void shard_open_stores(struct shard *s, void *unused);                         /* once the node has its id */
 void shard_go(struct shard *s,

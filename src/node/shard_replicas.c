@@ -95,6 +95,12 @@ static bool may_be_taken_over(const struct host *h, const struct catalog_partiti
     return p->merge.epoch != 0 && !p->merge.takes && host_replica(h, p->merge.with) == NULL;
 }
 
+bool shard_replica_is_new(void *shard, uint64_t replica_id)
+{
+    const struct shard *s = shard;
+    return s->new_replicas != 0 && replica_id >= s->new_replicas;
+}
+
 /* False: ask again. */
 static bool open_wanted(struct shard *s, struct host *h, const struct catalog *c, const struct catalog_partition *p,
                         const struct catalog_replica *m)
@@ -113,7 +119,7 @@ static bool open_wanted(struct shard *s, struct host *h, const struct catalog *c
                                 .reshaped = p->gained != 0,
                                 .answers_ahead = table != NULL && table->is.acks == RAFT_ACKS_LEADER};
     if (catalog_first_config(p, m->replica_id, &first)) spec.first_config = &first;
-    spec.is_new = s->new_replicas != 0 && m->replica_id >= s->new_replicas;
+    spec.is_new = shard_replica_is_new(s, m->replica_id);
     /* Somebody waits for a new table. But one may start with thousands of partitions, and their timeouts spread the elections. */
     spec.campaigns = spec.first_config != NULL && !spec.from_split && m->replica_id == first.members[0].replica_id &&
                      table != NULL && table->is.partitions == 1;

@@ -144,6 +144,7 @@ static enum status open_store(struct shard *s, uint16_t store, struct host **out
                                    .term_ended = on_term_ended,
                                    .abandoned = on_abandoned,
                                    .wanted = on_wanted,
+                                   .is_new = shard_replica_is_new,
                                    .replaceable = shard_replaceable,
                                    .catalog_row = store == 0 ? on_catalog_row : NULL, /* meta's replicas are there */
                                    .ctx = s,

@@ -111,6 +111,7 @@ struct host_options {
     void (*abandoned)(void *ctx, uint32_t rows, const struct point *at, const struct txn_record *record);
     /* A split is applied: may this replica be here, as far as is known? NULL: always. */
     bool (*wanted)(void *ctx, uint64_t partition_id, uint64_t replica_id);
+    bool (*is_new)(void *ctx, uint64_t replica_id); /* replica_spec.is_new of that split's child. NULL: never */
     /* By the catalog, can other replicas give this store all its rows anew? If not, the text says what to do. */
     enum status (*replaceable)(void *ctx, uint16_t store, struct error *err);
     /* A row of the catalog was written here, or (value.p NULL) removed; row.n 0: any may have been. NULL: nobody asks. */

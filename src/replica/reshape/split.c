@@ -503,6 +503,7 @@ static enum status make_child(struct replica *r, const struct entry *e, const st
                                 .lo = s->at,
                                 .hi = *hi,
                                 .first_config = &s->child};
+    spec.is_new = h->options.is_new != NULL && h->options.is_new(h->options.ctx, here->replica_id);
     /* Timestamps of the two partitions mean nothing to one another from here on: so what a gate was told by the one (op.since)
      * counts for the other only up to here. */
     struct replica begins = {.applied_ts = MAX(r->applied_ts, e->ts),
