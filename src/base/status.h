@@ -75,10 +75,19 @@ extern void (*assert_hook)(const char *file, int line, const char *condition);
 
 #define ARRAY_COUNT(a)               (sizeof(a) / sizeof((a)[0]))
 #define CONTAINER_OF(p, type, field) ((type *)(void *)((char *)(p)-offsetof(type, field)))
-#ifndef MIN /* <sys/param.h> has the same two */
-#define MIN(a, b) ((a) < (b) ? (a) : (b))
-#define MAX(a, b) ((a) > (b) ? (a) : (b))
-#endif
+
+/* These evaluate each argument once, unlike those of <sys/param.h>: a second look at a clock could give a result that is not the smaller.
+ * They are no constant expressions. Each use names its variables by a number of its own, so that they can be nested. */
+#undef MIN
+#undef MAX
+#define MIN(a, b)                  CHOOSE_BY(<, a, b, __COUNTER__)
+#define MAX(a, b)                  CHOOSE_BY(>, a, b, __COUNTER__)
+#define CHOOSE_BY(order, a, b, id) CHOOSE_NUMBERED(order, a, b, id)
+#define CHOOSE_NUMBERED(order, a, b, id)                             \
+    __extension__({                                                  \
+        __typeof__(1 ? (a) : (b)) left_##id = (a), right_##id = (b); \
+        left_##id order right_##id ? left_##id : right_##id;         \
+    })
 
 #define NS_PER_US 1000ull
 #define NS_PER_MS 1000000ull

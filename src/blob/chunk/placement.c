@@ -39,7 +39,7 @@ void members_follow_layout(struct members *m, struct layout layout)
 
 size_t members_region_share(const struct members *m, struct layout layout)
 {
-    return !m->by_region ? layout_slots(layout) : layout_is_coded(layout) ? layout.parity : MAX(layout.parity / 2, 1);
+    return !m->by_region ? layout_slots(layout) : layout_is_coded(layout) ? layout.parity : MAX(layout.parity / 2u, 1u);
 }
 
 struct candidate {

@@ -37,7 +37,8 @@ static bool may_replace(const struct plan_input *in, const struct catalog_set *s
         if (set->replicas[i].count != 1) return false;
         sound += is_sound(in, &set->replicas[i]);
     }
-    return definition_agrees(&set->table->is) ? sound >= MAX(sizes.prepare, sizes.accept) : 2 * sound >= set->count;
+    return definition_agrees(&set->table->is) ? sound >= (unsigned)MAX(sizes.prepare, sizes.accept)
+                                              : 2 * sound >= set->count;
 }
 
 bool plan_multi_is_away(const struct plan_input *in, const struct catalog_partition *q)
