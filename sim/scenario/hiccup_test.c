@@ -318,6 +318,8 @@ static bool answer_outlasts_a_reset(uint64_t seed)
     struct actor reader = {0}, writer = {0};
     bool good = true;
     start(seed, 3);
+    /* The writer's first run may need the link that is cut. TCP would back off while it waits, and delay the answer. */
+    actor_run(&now.g, now.leader, &writer, write_key);
     for (unsigned round = 0; round < 30 && good; round++) {
         start_reader(&reader);
         world_run(now.g.w, NS_PER_S);
