@@ -36,6 +36,7 @@ struct held {
     uint64_t token;
     unsigned lock;
     uint64_t sure_ns; /* until then its lease can't be over */
+    bool has_left;    /* it has sent an UNLOCK, which without an answer may take effect at any later time */
 };
 
 struct written {
@@ -125,7 +126,7 @@ static void on_renewed(struct worker *w, bool kept)
 {
     struct held *h = held_by(w);
     if (kept) {
-        h->sure_ns = MAX(h->sure_ns, sure_until(w));
+        if (!h->has_left) h->sure_ns = MAX(h->sure_ns, sure_until(w));
         w->all->counters.renewed++;
         return;
     }
@@ -245,6 +246,7 @@ static void send_step(struct worker *w)
     case RENEW: buf_printf(&b, "RENEW %s %" PRIu64, key, w->token); break;
     case LEAVE:
         held_by(w)->sure_ns = now(w);
+        held_by(w)->has_left = true;
         buf_printf(&b, "UNLOCK %s %" PRIu64, key, w->token);
         break;
     case READ: buf_printf(&b, "GET %s", logs[w->audit - ARRAY_COUNT(locks)]); break;
