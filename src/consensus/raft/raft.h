@@ -110,7 +110,7 @@ struct raft_message {
     uint64_t log_term;  /* term of `index` */
     uint64_t commit;    /* leader: its own; replies: the follower's, so that the leader knows who knows */
     uint64_t hint;      /* append reply, rejected: where to try next; with CONFIRM: how far its log must reach */
-    uint64_t hint_term; /* append reply, rejected: the term there (so the leader skips a whole term at a time) */
+    uint64_t hint_term; /* append reply, rejected: the term there, to skip whole terms. Requests: raft_retention.c */
     uint64_t
         read_seq; /* beat: the read round; echoed. Replies with FLAG_SUSPECT that are no beat's: the store's boot count */
     uint64_t

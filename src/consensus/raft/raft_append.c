@@ -128,6 +128,7 @@ static void send_append(struct raft *r, struct raft_peer *p, struct entry *const
     m.index = p->next - 1;
     m.log_term = raft_log_term(&r->log, m.index);
     m.commit = r->commit;
+    m.hint_term = raft_retention_first_needed(r);
     m.entry_count = count;
     m.bulk = bulk || bulk_under_way(p);
     if (raft_peer_confirmable(r, p)) {
@@ -521,7 +522,7 @@ void raft_become_leader(struct raft *r)
     r->leader_store = r->store;
     r->term_durable = !raft_sole_voter(r); /* votes of others came after the disk had our own (see raft_vote.c) */
     r->own_first = r->log.last_index + 1;
-    r->uncommitted_bytes = 0;
+    r->uncommitted_bytes = r->needless_through = 0;
     r->lease_void = r->confirm_wanted = false;
     r->transfer_to = 0;
     r->release_term = 0;
@@ -664,6 +665,7 @@ static void answer(struct raft *r, const struct raft_message *m, struct raft_mes
 void raft_append_on_request(struct raft *r, const struct raft_message *m)
 {
     if (!raft_heard_leader(r, m)) return;
+    raft_retention_on_request(r, m);
     struct raft_message reply = raft_message_to(r, RAFT_APPEND_REPLY, m->from, m->from_store);
     bool below = m->index < r->commit; /* committed entries match any leader's */
     if (!below && (m->index > r->log.last_index || raft_log_term(&r->log, m->index) != m->log_term)) {

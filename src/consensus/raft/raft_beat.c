@@ -69,6 +69,7 @@ void raft_beat_send_asking(struct raft *r, struct raft_peer *p, uint64_t applied
 {
     struct raft_message m = raft_message_to(r, RAFT_BEAT, p->id, p->store);
     m.hint = applied;
+    m.hint_term = raft_retention_first_needed(r);
     m.commit = MIN(r->commit, p->match);
     m.read_seq = r->read_seq;
     p->sent_commit = MAX(p->sent_commit, m.commit);
@@ -157,6 +158,7 @@ void raft_beat_flush(struct raft *r)
 void raft_beat_on_request(struct raft *r, const struct raft_message *m)
 {
     if (!raft_heard_leader(r, m)) return;
+    raft_retention_on_request(r, m);
     raft_commit_to(r, MAX(r->commit, MIN(m->commit, r->verified)));
     struct raft_message reply = raft_message_to(r, RAFT_BEAT_REPLY, m->from, m->from_store);
     reply.index = r->verified;

@@ -168,8 +168,9 @@ struct raft {
 
     struct raft_log log;
     uint64_t commit, applied, persisted;
-    uint64_t persist_next; /* the first index not yet handed to the driver */
-    uint64_t verified;     /* follower: up to here the log is known to match this term's leader's */
+    uint64_t persist_next;     /* the first index not yet handed to the driver */
+    uint64_t verified;         /* follower: up to here the log is known to match this term's leader's */
+    uint64_t needless_through; /* follower: all running voters had the log up to here, by a leader's last message */
     bool suspect, damaged;
     bool split_off; /* raft_state.split_off */
 
@@ -324,6 +325,10 @@ void raft_release_on(struct raft *r, const struct raft_message *m);
 /* ---- raft_successor.c ---- */
 void raft_successor_answer(const struct raft *r, const struct raft_message *beat, struct raft_message *reply);
 void raft_successor_on_reply(struct raft *r, struct raft_peer *p, const struct raft_message *reply);
+
+/* ---- raft_retention.c ---- */
+uint64_t raft_retention_first_needed(const struct raft *r);
+void raft_retention_on_request(struct raft *r, const struct raft_message *m); /* an append or a heartbeat */
 
 /* ---- raft_change.c ---- */
 void raft_change_committed(struct raft *r);                    /* leader: the commit index rose */

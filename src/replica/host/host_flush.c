@@ -5,6 +5,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "consensus/raft/raft_retention.h"
 #include "model/catalog/catalog_family.h"
 #include "replica/host/host_internal.h"
 #include "store/log/log_tail.h"
@@ -112,12 +113,14 @@ static bool spares_a_branch_its_snapshot(const struct replica *r, uint64_t match
 
 /* The log may lose what the engine has on disk and no follower needs from it. A voter that has not answered this leader may need all:
  * else a node that restarts would get a snapshot of each partition that it led, for want of one entry. A follower whose disk is
- * exhausted can't take the entries that lie before a drop, but a snapshot from after it. */
+ * exhausted can't take the entries that lie before a drop, but a snapshot from after it. A replica that does not lead keeps what it
+ * would have to send if it took over. */
 static uint64_t needless_through(const struct replica *r, const struct raft_view *view)
 {
     uint64_t through = MIN(MIN(r->durable_applied, r->applied), snapshot_retained(r));
-    if (view->role != RAFT_LEADER) return through;
     bool is_pressed = host_log_pressed(r->host);
+    if (view->role != RAFT_LEADER)
+        return is_pressed ? through : MIN(through, raft_needless_through(r->raft, r->host->ticked_ns));
     if (is_pressed && !is_branch(r)) return through;
     for (const struct raft_member *m = view->config->members; m < view->config->members + view->config->count; m++) {
         struct raft_progress p;
