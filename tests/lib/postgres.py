@@ -15,6 +15,8 @@ from cluster import free_port, wait_until
 
 BIN = Path("/usr/lib/postgresql/15/bin")
 ACCOUNT = "postgres" if os.geteuid() == 0 else None  # PostgreSQL refuses to run as root
+# Cairn has these, but whether a PostgreSQL does depends on its minor release. 15.19 and 15.20 each brought one.
+SETTINGS_OF_MINOR_RELEASES = ("output_plugin_libraries", "composite_type_mismatch")
 
 
 class Postgres:

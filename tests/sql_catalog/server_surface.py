@@ -90,6 +90,8 @@ FILTERS = {"pg_attribute": "WHERE attnum > 0",
            "pg_depend": """WHERE classid NOT IN (826, 6106) AND NOT (classid = 2620 AND refobjsubid > 0)
                AND (classid, refclassid) NOT IN ((2604, 1247), (1255, 2612)) AND NOT (objsubid > 0 AND deptype = 'i')
                AND (objid, refobjid, deptype::text) NOT IN (SELECT oid, ev_class, 'n' FROM pg_rewrite)"""}
+# Since 15.20, PostgreSQL keeps a private version number among the options of every column.
+COLUMN_VERSION = re.compile(r"pg_attver=\d+,?|,pg_attver=\d+")
 # Other tests compare the rows of built-in objects in these.
 OF_VALUES = ("pg_proc", "pg_type", "pg_cast", "pg_operator", "pg_aggregate")
 
@@ -113,6 +115,9 @@ class SampleReader:
     def value(self, relation: str, column: str, type_oid: int, row: dict[str, Any]) -> str | None:
         if not row[column]:
             return None if row[column] is None else ""
+        if column == "attoptions":
+            options = COLUMN_VERSION.sub("", row[column])
+            return None if options == "{}" else options
         if type_oid == NODE_TREE or (column == "relfilenode" and row[column] != "0"):
             return "present"
         if type_oid in OID_TYPES:

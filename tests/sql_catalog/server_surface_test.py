@@ -7,7 +7,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 
 from cluster import Cluster
-from postgres import Postgres
+from postgres import SETTINGS_OF_MINOR_RELEASES, Postgres
 from server_surface import Server, compare_functions, compare_relations, compare_settings
 
 HERE = Path(__file__).parent
@@ -18,8 +18,14 @@ def read_explanations():
     return {(words[0], pattern) for words in lines for pattern in words[1:]}
 
 
-def check(differences):
-    explanations, used, unexplained = read_explanations(), set(), []
+def explanations_for(postgres):
+    """A difference in a setting can't be seen beside a minor release that lacks the setting."""
+    lacking = [name for name in SETTINGS_OF_MINOR_RELEASES if postgres.ask(f"SHOW {name}").sqlstate == "42704"]
+    return {(kind, pattern) for kind, pattern in read_explanations() if pattern.split(".")[0] not in lacking}
+
+
+def check(explanations, differences):
+    used, unexplained = set(), []
     for kind, name, seen in differences:
         fitting = {(listed, pattern) for listed, pattern in explanations
                    if listed.replace("varies", "value") == kind and fnmatchcase(name, pattern)}
@@ -37,7 +43,8 @@ def main():
         for statement in (HERE / "server_surface.sql").read_text().split(";\n")[:-1]:
             for server in servers:
                 server.rows(statement)
-        check([*compare_relations(*servers), *compare_settings(*servers), *compare_functions(*servers)])
+        check(explanations_for(servers[1]),
+              [*compare_relations(*servers), *compare_settings(*servers), *compare_functions(*servers)])
 
 
 if __name__ == "__main__":

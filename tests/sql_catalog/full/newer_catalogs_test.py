@@ -11,7 +11,7 @@ from pathlib import Path
 
 from cluster import Cluster, wait_until
 from conda import conda_environment
-from postgres import Postgres
+from postgres import SETTINGS_OF_MINOR_RELEASES, Postgres
 
 SCHEMA = (Path(__file__).resolve().parents[1] / "schema.sql").read_text() + """
 CREATE ROLE team;
@@ -32,8 +32,9 @@ COLUMNS = """SELECT relname, relkind, string_agg(attname || ' ' || format_type(a
   FROM pg_class c JOIN pg_attribute ON attrelid = c.oid WHERE relnamespace = 11 AND relkind IN ('r', 'v') AND attnum > 0
   AND relname NOT IN ('pg_stat_statements') GROUP BY 1, 2"""
 # Cairn lists five more in every version.
-SETTINGS = """SELECT name, vartype, unit, context FROM pg_settings WHERE name NOT LIKE '%.%'
-  AND name NOT IN ('transaction_timeout', 'role', 'is_superuser', 'default_with_oids', 'session_authorization')"""
+SETTINGS = f"""SELECT name, vartype, unit, context FROM pg_settings WHERE name NOT LIKE '%.%'
+  AND name NOT IN ('transaction_timeout', 'role', 'is_superuser', 'default_with_oids', 'session_authorization')
+  AND name NOT IN {SETTINGS_OF_MINOR_RELEASES}"""
 LISTINGS = """d da dA dAc dAf dAo dAp db dc dconfig dC dd dD ddp dE des det deu dew df dF dFd dFp dFt dg di dl dL dm dn
   do dO dp dP dPi dPt drds drg dRp dRs ds dt dT du dv dx dX dy l""".split()
 COMPARED = [r"\d", r"\di", r"\d+ extra", r"\d+ extra_low", r"\d book", r"\d author", r"\dD", r"\dO", r"\dX", r"\dp",
