@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A policy holds on every way to a table's rows, for a user who has logged in, on each of three nodes."""
+"""Policies and views hide a table's rows on every way to them, from a user who has logged in, on three nodes."""
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
 import os
@@ -46,6 +46,37 @@ def a_plan_follows_memberships(root, ann):
         assert rows() == [("secret",)]
         root.psql("DROP POLICY open ON notes")
         assert rows() == []
+
+
+def an_upsert_reaches_no_row_that_its_view_hides(root, ann):
+    """PostgreSQL before 15.20 updates and returns such a row, so this is no comparison with the installed one."""
+    views = {"own": "AS SELECT * FROM cards WHERE holder = current_user",
+             "own_again": "AS SELECT * FROM own",
+             "own_checked": "AS SELECT * FROM cards WHERE holder = current_user WITH CHECK OPTION",
+             "own_listed": "AS SELECT * FROM cards WHERE EXISTS (SELECT FROM pg_roles WHERE rolname = holder AND "
+                           "rolname = current_user) WITH CHECK OPTION",
+             "own_barred": "WITH (security_barrier) AS SELECT * FROM cards WHERE holder = current_user",
+             "own_numbers": "AS SELECT * FROM own_barred WHERE pin::int > 0"}
+    done = root.psql("CREATE TABLE cards (id int PRIMARY KEY, holder text, pin text)",
+                     "INSERT INTO cards VALUES (1, 'ann', '1'), (2, 'bob', 'secret'), (3, NULL, 'secret')",
+                     *(f"CREATE VIEW {name} {definition}" for name, definition in views.items()),
+                     f"GRANT ALL ON {', '.join(views)} TO ann")
+    assert "ERROR" not in done, done
+    wait_until(lambda: ann.psql("SELECT pin FROM own_numbers") == "1\n", "the grants are known")
+
+    def upsert(view, key, change):
+        return ann.psql(f"INSERT INTO {view} AS card VALUES ({key}, 'ann', '1') ON CONFLICT (id) DO {change}")
+
+    for view in views:
+        for key in (2, 3):
+            for change in ("holder = 'ann' RETURNING *", "pin = card.pin::int", "pin = '1' WHERE card.pin::int > 0",
+                           "pin = '1' WHERE false", "pin = (SELECT card.pin::int FROM own)"):
+                answer = upsert(view, key, f"UPDATE SET {change}")
+                assert "55000" in answer and "secret" not in answer, (view, key, change, answer)
+            assert upsert(view, key, "NOTHING") == "INSERT 0 0\n"
+        assert upsert(view, 1, "UPDATE SET pin = card.pin::int + 1") == "INSERT 0 1\n"
+        assert upsert(view, 1, "UPDATE SET pin = '9' WHERE card.pin = ''") == "INSERT 0 0\n"
+    assert root.psql("SELECT string_agg(concat(holder, pin), ' ' ORDER BY id) FROM cards") == "ann7 bobsecret secret\n"
 
 
 def another_protocol_is_closed(root):
@@ -123,6 +154,7 @@ def main():
             policies_hold_in_sql(root, ann)
             root.http("DELETE", "/exports/notes.csv")
         a_plan_follows_memberships(root, ann)
+        an_upsert_reaches_no_row_that_its_view_hides(root, ann)
         another_protocol_is_closed(root)
         a_dump_has_the_policies(root)
         a_view_belongs_to_its_creator(root, ann)

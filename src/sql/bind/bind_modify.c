@@ -569,9 +569,6 @@ static bool bind_on_conflict(struct binder *binder, const PgQuery__OnConflictCla
         for (size_t k = 0; k < insert->arbiters[i]->key_count; k++)
             if (insert->arbiters[i]->keys[k].column >= 0)
                 *table->columns.items[insert->arbiters[i]->keys[k].column].used = true;
-    if (table->view_barriers.count != 0)
-        return bind_false(binder, -1, "0A000",
-                          "ON CONFLICT DO UPDATE on a view with security_barrier is not supported");
     if (syntax->infer == NULL) {
         bind_error(binder, syntax->location, "42601",
                    "ON CONFLICT DO UPDATE requires inference specification or constraint name");
@@ -594,7 +591,7 @@ static bool bind_on_conflict(struct binder *binder, const PgQuery__OnConflictCla
     if (syntax->where_clause != NULL) insert->filter = bind_condition(binder, syntax->where_clause, "WHERE");
     struct expr_list requirements = {0};
     bind_require_old_row(binder, table, POLICY_UPDATE, true, &requirements);
-    insert->filter = bind_in_order(binder, requirements, insert->filter);
+    insert->filter = bind_in_order(binder, requirements, bind_require_row_in_view(binder, table, insert->filter));
     binder->scope->item_count--;
     return !binder->builder->failed;
 }

@@ -190,6 +190,19 @@ void bind_require_new_row(struct binder *binder, const struct from_item *table, 
     target->check_option = all_of(binder, table->view_checks);
 }
 
+/* The innermost view's condition is the first, so no condition is computed on a row that a view below it hides. */
+struct expr *bind_require_row_in_view(struct binder *binder, const struct from_item *table, struct expr *then)
+{
+    for (size_t i = table->view_conditions.count; i-- > 0;) {
+        struct expr *shown = requirement(binder, table->view_conditions.items[i], "55000",
+                                         arena_printf(binder->arena,
+                                                      "conflicting row is not visible through view \"%s\"",
+                                                      table->view->relation->name));
+        then = bind_in_order(binder, (struct expr_list){&shown, 1}, then);
+    }
+    return then;
+}
+
 struct expr *bind_view_requirement(struct binder *binder, const struct relation *view, struct expr *condition)
 {
     return requirement(binder, condition, "44000",

@@ -25,6 +25,9 @@ void bind_require_new_row(struct binder *binder, const struct from_item *table, 
                           struct plan_target *target);
 /* `first`, and only where those hold `then`, which may be NULL. */
 struct expr *bind_in_order(struct binder *binder, struct expr_list first, struct expr *then);
+/* For the row that an INSERT conflicts with: an error unless the written view shows that row, and only then `then`. Both
+ * `then` and the result may be NULL. */
+struct expr *bind_require_row_in_view(struct binder *binder, const struct from_item *table, struct expr *then);
 /* For a CHECK OPTION. */
 struct expr *bind_view_requirement(struct binder *binder, const struct relation *view, struct expr *condition);
 

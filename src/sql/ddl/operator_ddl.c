@@ -181,6 +181,12 @@ static bool set_cast_function(struct ddl *ddl, struct relation *object, const Pg
            sql_fail(ddl->err, "42P17", "return data type of cast function must match the target data type");
 }
 
+/* PostgreSQL's to_json and its kin call such a cast for these types: those that are not built in, except rows and arrays. */
+static bool would_change_to_json(uint32_t source, uint32_t target)
+{
+    return target == TYPE_JSON && source >= TYPE_CITEXT && type_category(source) != 'A' && type_category(source) != 'C';
+}
+
 static bool create_cast(struct ddl *ddl, const PgQuery__CreateCastStmt *node)
 {
     struct user_operator cast = {
@@ -201,6 +207,8 @@ static bool create_cast(struct ddl *ddl, const PgQuery__CreateCastStmt *node)
          cast_method_of(cast.right, cast.result) != CAST_NOT_LISTED))
         return sql_fail(ddl->err, "42710", "%s already exists", operator_signature(&ddl->txn->context, object));
     if (node->func == NULL && !node->inout) return sql_unsupported(ddl->err, "a cast WITHOUT FUNCTION");
+    if (node->func != NULL && would_change_to_json(cast.right, cast.result))
+        return sql_unsupported(ddl->err, "a cast function to json from an enum, a user's range or an extension's type");
     /* INOUT is run as a cast to text and one from it. These types are cast to another text than they print. */
     if (node->inout && (cast.right == TYPE_BOOL || cast.right == TYPE_INET))
         return sql_unsupported(ddl->err, "a cast WITH INOUT from boolean or inet");

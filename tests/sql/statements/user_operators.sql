@@ -127,11 +127,21 @@ CREATE FUNCTION selected() RETURNS varchar LANGUAGE sql AS 'SELECT m FROM t WHER
 CREATE FUNCTION converted() RETURNS text LANGUAGE plpgsql AS $$DECLARE v varchar := 'sad'::mood::varchar;
     explicit_only text := 'sad'::mood; BEGIN RETURN v || explicit_only; END$$;
 SELECT converted();
+
+-- to_json calls no cast of a row or an array. One of an enum is refused below.
+CREATE TYPE pair AS (a int, b int);
+CREATE FUNCTION pair_json(pair) RETURNS json LANGUAGE sql AS $$SELECT '"pair"'::json$$;
+CREATE FUNCTION moods_json(mood[]) RETURNS json LANGUAGE sql AS $$SELECT '"moods"'::json$$;
+CREATE FUNCTION mood_json(mood) RETURNS json LANGUAGE sql AS $$SELECT '"mood"'::json$$;
+CREATE CAST (pair AS json) WITH FUNCTION pair_json(pair);
+CREATE CAST (mood[] AS json) WITH FUNCTION moods_json(mood[]);
+SELECT (1, 2)::pair::json, to_json((1, 2)::pair), '{sad}'::mood[]::json, to_json('{sad}'::mood[]);
 -- refused
 SELECT returned();
 SELECT selected();
 DO $$DECLARE v varchar; BEGIN SELECT m INTO v FROM t WHERE id = 1; END$$;
 CREATE CAST (varchar AS jsonb) WITHOUT FUNCTION;
+CREATE CAST (mood AS json) WITH FUNCTION mood_json(mood);
 SELECT ARRAY[m]::mood[]::text[] FROM t;
 CREATE VIEW listed AS SELECT j IN ('1', '2') FROM t;
 ALTER OPERATOR *** (text, int) SET SCHEMA public;
