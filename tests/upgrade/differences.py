@@ -12,14 +12,15 @@ from typing import Callable, Iterator, Sequence
 
 LIST = Path(__file__).resolve().parent / "differences.toml"
 LINES_MAX = 12  # of the text that one difference replaces
-HANGS = "(it hangs)"  # such an edit is made from the first run on
+# A run can't be relied on to show these differences, so their edits are made from the first run on.
+HANGS, AT_TIMES = "(it hangs)", "(at times)"
 
 
 @dataclass(frozen=True)
 class Difference:
     reason: str
     tests: list[str]
-    fails: str  # what the output of each of these tests has without the edit, or HANGS
+    fails: str  # what the output of each of these tests has without the edit, or HANGS or AT_TIMES
     file: str
     old: str
     new: str
@@ -53,7 +54,7 @@ def problem_of(tree: Path, differences: Sequence[Difference], run: Callable[[], 
     """Runs one test until it has shown each of its differences, and has then passed with all their edits.
 
     `run` returns the test's output if it fails. One run may show several differences."""
-    shown = [each for each in differences if each.fails == HANGS]
+    shown = [each for each in differences if each.fails in (HANGS, AT_TIMES)]
     while True:
         with edited(tree, shown):
             output = run()
