@@ -439,7 +439,9 @@ static void make_backups(void)
         enum status st = backup_create(&run, (struct create_options){.keep = 1}, name);
         now.backup = NULL;
         if (st == ST_OK) {
-            check_backup(&run, name, acknowledged);
+            struct backup_run check = {run.options}; /* `run` may have been given up after it stored the manifest */
+            check_backup(&check, name, acknowledged);
+            backup_run_deinit(&check);
             made++;
         } else if (++now.failed_attempts == ATTEMPTS_MAX) {
             FIND("no backup: %s", run.err.text);

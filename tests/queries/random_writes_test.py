@@ -67,6 +67,7 @@ class Waiter:
     meets_reused_keys: bool = False
     contested: bool = False  # other statements have run meanwhile
     has_begun: bool = True  # else it waits for its table's lock, and in Cairn too has done nothing yet
+    takes_snapshot: bool = False  # that of its whole transaction
 
 
 @dataclass
@@ -210,6 +211,7 @@ class Author:
     def run(self, session, statement):
         if not self.may_run(session, statement):
             return
+        takes_snapshot = self.transaction(session).repeatable and not self.transaction(session).has_snapshot
         self.transaction(session).has_snapshot |= statement.kind not in ("LOCK", "savepoint")
         self.postgres.begin(session, statement.sql)
         blockers = self.postgres.blockers(session)
@@ -225,7 +227,7 @@ class Author:
                 self.withdraw(session, statement)
         elif self.may_wait(session, statement, blockers) and not self.is_deadlocked(session, blockers):
             self.transaction(session).has_locks = True
-            self.waiters[session] = Waiter(statement, len(self.script.steps), blockers,
+            self.waiters[session] = Waiter(statement, len(self.script.steps), blockers, takes_snapshot=takes_snapshot,
                                            has_begun=not (self.locked_table and self.reads_first(statement)))
             self.script.add(Step(session, statement.sql, True), WAITS)
         else:
@@ -266,6 +268,8 @@ class Author:
                 self.note_locks(session, waiter.statement, answer)
             elif waiter.contested or self.waiters:
                 raise EndOfScript(waiter.position)
+            elif waiter.takes_snapshot and self.transaction(session).savepoints:
+                raise EndOfScript(waiter.position)  # it would go on with a later snapshot, that of the plain error
             else:
                 steps = self.script.steps
                 self.script.remove([at for at in range(waiter.position, len(steps)) if steps[at].session == session])
@@ -327,6 +331,8 @@ class Author:
                    and self.status(other) != TRANSACTION_STATUS_INERROR]
         writer, table = writes.pick(*writers) if writers else (None, writes.pick(*writes.tables))
         self.end_all(but=[session, writer])
+        if self.waiters:  # a COMMIT, whose deferred check waits for one of the two
+            return
         if session not in self.transactions:
             self.begin(session)
         if writes.chance(0.3):
