@@ -17,7 +17,8 @@
 #define CLUSTER_VERSION_4      4u
 #define CLUSTER_VERSION_5      5u
 #define CLUSTER_VERSION_6      6u
-#define CLUSTER_VERSION_NEWEST CLUSTER_VERSION_6 /* the newest that this binary knows; new clusters start at it */
+#define CLUSTER_VERSION_7      7u
+#define CLUSTER_VERSION_NEWEST CLUSTER_VERSION_7 /* the newest that this binary knows; new clusters start at it */
 
 /* What code asks for, with gate_has_feature or gate_require_version. A feature's value is the version that brings it. */
 enum cluster_feature {

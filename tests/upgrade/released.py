@@ -5,7 +5,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-RELEASE_COMMITS = {1: "c9b2dbe4", 2: "07b2f0bd", 3: "2156bafc", 4: "e1803af2", 5: "28657e19"}  # by cluster version
+# By cluster version.
+RELEASE_COMMITS = {1: "c9b2dbe4", 2: "07b2f0bd", 3: "2156bafc", 4: "e1803af2", 5: "28657e19", 6: "d55c72f2"}
 
 
 def extract_tree(commit: str, tree: Path) -> None:
