@@ -10,7 +10,7 @@
 #include "sql/catalog/spill_limit.h"
 #include "sql/catalog/txn.h"
 #include "sql/distribute/service.h"
-#include "sql/storage/storage.h"
+#include "sql/storage/storage_internal.h"
 
 struct query_service *sql_txn_service(struct sql_txn *txn) { return txn->engine->service; }
 
@@ -29,7 +29,7 @@ static bool share_table(struct sql_txn *txn, const struct relation *table, bool 
                   table->version <= txn_snapshot_time(txn->data);
     struct data_range rows = range_without_marker(table, catalog_rows_range(&key, table));
     return !*out_shared ||
-           (table_attach_to_read(txn, table, &rows_table, err) &&
+           (scan_check_snapshot(txn, table, err) && table_attach_to_read(txn, table, &rows_table, err) &&
             sql_txn_ok(txn, txn_share_range(txn->data, rows_table, rows, out_shared, &txn->data_error), err));
 }
 

@@ -287,11 +287,18 @@ static bool fail_old_snapshot(const struct relation *relation, struct sql_error 
                     relation->name);
 }
 
+/* A worker has no catalog. Its gather has checked the table. */
+static bool check_table(struct sql_txn *txn, const struct relation *relation, bool *out_own_rows_only,
+                        struct sql_error *err)
+{
+    *out_own_rows_only = false;
+    return txn->catalog.base == NULL || snapshot_check_table(txn, relation, out_own_rows_only, err);
+}
+
 bool scan_check_snapshot(struct sql_txn *txn, const struct relation *relation, struct sql_error *err)
 {
     bool own_rows_only;
-    return snapshot_check_table(txn, relation, &own_rows_only, err) &&
-           (!own_rows_only || fail_old_snapshot(relation, err));
+    return check_table(txn, relation, &own_rows_only, err) && (!own_rows_only || fail_old_snapshot(relation, err));
 }
 
 /* The planner has chosen among these already. Other front ends name their indexes themselves. */
@@ -309,7 +316,7 @@ bool table_scan_open(struct sql_txn *txn, const struct table_scan_options *optio
     if (!options->authorized && !privileges_check_open(txn, options->relation, false, err)) return false;
     const struct relation *relation = options->relation;
     bool own_rows_only;
-    if (!snapshot_check_table(txn, relation, &own_rows_only, err)) return false;
+    if (!check_table(txn, relation, &own_rows_only, err)) return false;
     if (relation_is_partitioned(relation)) {
         struct table_scan *scan = mem_zalloc(sizeof *scan);
         bool ok = routed_scan_open(txn, options, &scan->routed, err);
