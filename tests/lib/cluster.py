@@ -97,6 +97,11 @@ def is_failure(error: BaseException | None) -> bool:
     return bool(error.code) if isinstance(error, SystemExit) else error is not None
 
 
+def is_distributed_test() -> bool:
+    """The runner repeats SQL's tests on three nodes, with every query sent to workers."""
+    return "cairn.distribute=always" in os.environ.get("PGOPTIONS", "")
+
+
 def free_port() -> int:
     first, last = map(int, os.environ.get("CAIRN_TEST_PORTS", "20000-32000").split("-"))
     for port in random.SystemRandom().sample(range(first, last + 1), last + 1 - first):
@@ -237,7 +242,7 @@ class Cluster:
         self.options = list(options)
         self.aged = aged and is_quick_test()
         self.variables = variables  # called for each new node
-        self.initial_nodes = nodes
+        self.initial_nodes = 3 if nodes == 1 and is_distributed_test() else nodes
         self.directory = Path(tempfile.mkdtemp(prefix="cairn-test-"))
         self.nodes: list[Node] = []
 

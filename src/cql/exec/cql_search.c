@@ -74,7 +74,7 @@ static bool read_entries(struct search *search, struct bytes low, struct bytes h
         for (size_t i = 0; ok && i < count; i++) ok = add_entry(search, &entries[i]);
     }
     data_cursor_close(cursor);
-    usage_add_reading(txn, search->table->relation, search->index->stored,
+    usage_add_reading(&txn->runtime, search->table->relation, search->index->stored,
                       (struct usage_reading){1, search->entries - entries_before});
     return ok;
 }

@@ -46,7 +46,7 @@ static bool topology_uses(struct sql_txn *txn, const struct stream_guard *guard,
     for (size_t i = 0; ok && !*out && i < stored.spec.stage_count; i++) {
         struct stream_name name = stored.spec.stages[i].stream;
         if (stored.spec.stages[i].role != READS_STREAM && stored.spec.stages[i].role != WRITES_STREAM) continue;
-        ok = branch_resolve(txn, BRANCH_TABLE, BRANCH_READS, &name.table, err);
+        ok = branch_resolve(&txn->runtime, BRANCH_TABLE, BRANCH_READS, &name.table, err);
         *out = ok && bytes_equal(name.table, bytes_str(guard->change->definition.name)) &&
                (key.p == NULL || bytes_equal(name.key, key));
     }

@@ -10,10 +10,11 @@
 #include "job/topology/submit_internal.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/object.h"
+#include "sql/catalog/txn.h"
 
 static bool check_stream(struct sql_session *session, struct stream_name name, struct sql_error *err)
 {
-    struct stream_reader reader = {.txn = sql_session_txn(session), .name = name};
+    struct stream_reader reader = {.runtime = &sql_session_txn(session)->runtime, .name = name};
     bool ok = stream_read_page(&reader, 1, err);
     stream_reader_deinit(&reader);
     return ok;

@@ -64,15 +64,15 @@ static bool start_at(struct topic_reader *reader, uint64_t partition, int64_t of
 
 static bool find_start(struct topic_reader *reader, const struct topic_start *start, struct sql_error *err)
 {
-    struct sql_txn *txn = reader->txn;
-    if (start->kind == START_AT_TIME && (uint64_t)start->number > env_wall_ms(txn->engine->env))
+    struct sql_runtime *runtime = reader->runtime;
+    if (start->kind == START_AT_TIME && (uint64_t)start->number > env_wall_ms(runtime->engine->env))
         return sql_fail(err, "22023", "a topic can't be read from a time that has not come yet");
     for (uint32_t i = 0; start->kind != START_EARLIEST && i < reader->topic.partition_count; i++) {
         int64_t end = reader->places[i].end, offset = start->kind == START_AT_OFFSET ? start->number : end;
         if (start->kind == START_AT_TIME) {
-            enum status st = topic_log_find_time(&(struct topic_log){txn->side, &reader->topic, i},
-                                                 &(int64_t){start->number}, &offset, &txn->data_error);
-            if (!topic_status_ok(txn, st, err)) return false;
+            enum status st = topic_log_find_time(&(struct topic_log){runtime->side, &reader->topic, i},
+                                                 &(int64_t){start->number}, &offset, runtime->data_error);
+            if (!topic_status_ok(runtime, st, err)) return false;
             offset = offset < 0 ? end : MIN(offset, end);
         }
         if (!start_at(reader, i, offset, err)) return false;
@@ -228,7 +228,7 @@ static bool resume_reading(struct reading *reading)
 static bool read_round(struct reading *reading)
 {
     struct topic_reader *reader = &reading->reader;
-    struct sql_txn *txn = reader->txn;
+    struct sql_runtime *runtime = reader->runtime;
     struct sql_error *err = reading->batch->topology->err;
     for (uint32_t i = 0; i < reader->topic.partition_count; i++) {
         struct topic_place *place = &reader->places[i];
@@ -236,8 +236,8 @@ static bool read_round(struct reading *reading)
         if (place->next + BATCH_RECORDS >= place->end) continue;
         enum status st = topic_log_peek(&(struct topic_log){reader->session, &reader->topic, i},
                                         place->next + BATCH_RECORDS, place->end, &(uint64_t){0}, &place->end,
-                                        &txn->data_error);
-        if (!topic_status_ok(txn, st, err)) return false;
+                                        runtime->data_error);
+        if (!topic_status_ok(runtime, st, err)) return false;
     }
     reader->partition = 0;
     for (bool found = true; found;) {
@@ -267,7 +267,7 @@ static void await_records(const struct topic_reader *reader, struct wakeup *wake
         topic_log_await(&(struct topic_log){reader->session, &reader->topic, i}, reader->places[i].head_version,
                         wakeup);
     if (reader->stable_ms != UINT64_MAX) wakeup_poll(wakeup); /* it is a reader that ends an abandoned transaction */
-    if (wakeup_may_rest(wakeup)) topic_await_definition(reader->txn->side, &reader->topic, wakeup);
+    if (wakeup_may_rest(wakeup)) topic_await_definition(reader->runtime->side, &reader->topic, wakeup);
 }
 
 static bool suspend_reading(struct reading *reading)
@@ -342,13 +342,13 @@ bool topic_stage_prepare(struct sql_txn *txn, const struct stage_spec *stage, st
 {
     struct bytes name = bytes_str(stage->topic);
     struct topic topic;
-    if (!branch_resolve(txn, BRANCH_TOPIC, BRANCH_WRITES, &name, err)) return false;
+    if (!branch_resolve(&txn->runtime, BRANCH_TOPIC, BRANCH_WRITES, &name, err)) return false;
     enum status st = open_for_writing(txn, name, &topic);
     if (st == ST_NOT_FOUND) {
         topic = (struct topic){.partition_count = 1};
         st = topic_create(txn->side, name, &topic, &txn->data_error);
     }
-    return st == ST_EXISTS || (topic_status_ok(txn, st, err) && check_keys(&topic, stage, err));
+    return st == ST_EXISTS || (topic_status_ok(&txn->runtime, st, err) && check_keys(&topic, stage, err));
 }
 
 static bool open_writer(struct topology *topology, size_t stage)
@@ -357,8 +357,8 @@ static bool open_writer(struct topology *topology, size_t stage)
     struct sql_txn *txn = topology->state.txn;
     struct bytes name = bytes_str(spec->topic);
     struct topic topic;
-    if (!branch_resolve(txn, BRANCH_TOPIC, BRANCH_WRITES, &name, topology->err) ||
-        !topic_status_ok(txn, open_for_writing(txn, name, &topic), topology->err) ||
+    if (!branch_resolve(&txn->runtime, BRANCH_TOPIC, BRANCH_WRITES, &name, topology->err) ||
+        !topic_status_ok(&txn->runtime, open_for_writing(txn, name, &topic), topology->err) ||
         !check_keys(&topic, spec, topology->err))
         return false;
     struct topic_writer *writer = topology->writers[stage] = mem_alloc(sizeof *writer);
@@ -405,7 +405,8 @@ static bool flush_writer(struct topology *topology, size_t stage)
     }
     arena_reset(&writer->arena);
     writer->bytes = 0;
-    return topic_status_ok(txn, st, topology->err) || topology_blame(&topology->spec.stages[stage], topology->err);
+    return topic_status_ok(&txn->runtime, st, topology->err) ||
+           topology_blame(&topology->spec.stages[stage], topology->err);
 }
 
 /* A text is the key as it is, and any other value as JSON. A null, or a member that is missing, is no key. */

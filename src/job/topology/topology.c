@@ -182,8 +182,8 @@ static bool read_stream(struct source_batch *batch)
 {
     struct topology *topology = batch->topology;
     struct position *position = &topology->checkpoint.positions[batch->stage];
-    struct stream_reader reader = {sql_session_txn(topology->session), topology->spec.stages[batch->stage].stream,
-                                   .position = *position};
+    struct stream_reader reader = {&sql_session_txn(topology->session)->runtime,
+                                   topology->spec.stages[batch->stage].stream, .position = *position};
     struct stream_entry entry;
     uint64_t deadline_ns = sql_txn_clock_ns(sql_session_txn(topology->session)) + READING_NS;
     uint64_t missed;

@@ -37,35 +37,36 @@ bool branch_alias_get(struct reader *in, struct branch_alias *out)
 }
 
 /* The row never changes. But a restore may add it to a database that is open, which then gets another version. */
-static bool load_names(struct sql_txn *txn, struct sql_error *err)
+static bool load_names(struct sql_runtime *runtime, struct sql_database *database, struct sql_error *err)
 {
-    struct sql_database *database = txn->database;
     uint64_t version = database->version + 1;
     if (database->branch_names.n != 0 || database->branch_names_version == version) return true;
     struct catalog_key space;
     struct bytes key = catalog_key(&space, PREFIX_DEFAULTS, DEFAULT_BRANCH_NAMES);
     struct data_value row;
-    struct data_session *s = data_session_open(data_of(txn->data), PRINCIPAL_NODE);
-    enum status st = data_get(s, database->table, &key, 1, DATA_NO_LOCK, DATA_LATEST, &row, &txn->data_error);
+    struct data_session *s = data_session_open(data_of(runtime->data), PRINCIPAL_NODE);
+    enum status st = data_get(s, database->table, &key, 1, DATA_NO_LOCK, DATA_LATEST, &row, runtime->data_error);
     if (st == ST_OK && database->branch_names.n == 0) buf_put_bytes(&database->branch_names, row.value);
     if (st == ST_OK) database->branch_names_version = version;
     data_session_close(s);
-    return sql_txn_ok(txn, st, err);
+    return runtime_ok(runtime, st, err);
 }
 
 bool database_is_branch(struct sql_txn *txn, bool *out, struct sql_error *err)
 {
-    bool ok = load_names(txn, err);
+    bool ok = load_names(&txn->runtime, txn->database, err);
     *out = txn->database->branch_names.n != 0;
     return ok;
 }
 
-bool branch_resolve(struct sql_txn *txn, enum branch_kind kind, enum branch_use use, struct bytes *name,
+bool branch_resolve(struct sql_runtime *runtime, enum branch_kind kind, enum branch_use use, struct bytes *name,
                     struct sql_error *err)
 {
     struct branch_alias alias;
-    if (!load_names(txn, err)) return false;
-    struct reader in = reader_of(buf_view(&txn->database->branch_names));
+    struct sql_database *database = database_at(runtime->engine, runtime_database_oid(runtime),
+                                                runtime_database_table(runtime));
+    if (!load_names(runtime, database, err)) return false;
+    struct reader in = reader_of(buf_view(&database->branch_names));
     if (reader_left(&in) == 0 || (use == BRANCH_WRITES && MUTATION("branch_writes_to_its_parent"))) return true;
     while (branch_alias_get(&in, &alias)) {
         if (alias.kind != kind || !(bytes_equal(alias.name, *name) || bytes_equal(alias.meaning, *name))) continue;
@@ -75,16 +76,18 @@ bool branch_resolve(struct sql_txn *txn, enum branch_kind kind, enum branch_use 
     }
     if (in.failed) return sql_fail(err, "XX001", "the names of the branch's parts can't be decoded");
     if (use == BRANCH_READS) return true;
+    struct sql_txn *txn;
+    if (!runtime_require_txn(runtime, "write", &txn, err)) return false;
     sql_error_set(err, "42501", "database \"%s\" is a branch, and can't write to %s \"%.*s\", which is no part of it",
                   sql_txn_database(txn), branch_kind_name(kind), (int)MIN(name->n, 300), (const char *)name->p);
     return sql_hint(err, "Name the %s when you create the branch.", branch_kind_name(kind));
 }
 
-bool branch_resolve_text(struct sql_txn *txn, enum branch_kind kind, enum branch_use use, const char **name,
+bool branch_resolve_text(struct sql_runtime *runtime, enum branch_kind kind, enum branch_use use, const char **name,
                          struct sql_error *err)
 {
     struct bytes resolved = bytes_str(*name);
-    if (!branch_resolve(txn, kind, use, &resolved, err)) return false;
+    if (!branch_resolve(runtime, kind, use, &resolved, err)) return false;
     *name = (const char *)resolved.p;
     return true;
 }

@@ -10,6 +10,7 @@
 #include "base/arena.h"
 #include "scalar/value/error.h"
 
+struct sql_runtime;
 struct sql_txn;
 
 /* These numbers are stored. A branch's parts are copied in this order. */
@@ -20,9 +21,9 @@ enum branch_use { BRANCH_READS, BRANCH_WRITES };
 
 /* Replaces the name by that of the branch's copy, if there is one. That name ends with a zero, and lives as long as the engine.
  * Error 42501: a write would leave the branch. */
-bool branch_resolve(struct sql_txn *txn, enum branch_kind kind, enum branch_use use, struct bytes *name,
+bool branch_resolve(struct sql_runtime *runtime, enum branch_kind kind, enum branch_use use, struct bytes *name,
                     struct sql_error *err);
-bool branch_resolve_text(struct sql_txn *txn, enum branch_kind kind, enum branch_use use, const char **name,
+bool branch_resolve_text(struct sql_runtime *runtime, enum branch_kind kind, enum branch_use use, const char **name,
                          struct sql_error *err);
 
 bool database_is_branch(struct sql_txn *txn, bool *out,

@@ -149,11 +149,13 @@ bool model_reads_begin(struct sql_txn *txn, const struct query_description *desc
     return (reads->kinds == 0 || reads_only_keys || take_snapshot(txn, reads, err)) && keep_history_of_files(txn, err);
 }
 
-struct data_session *model_session_open(struct sql_txn *txn)
+struct data_session *model_session_open(struct sql_runtime *runtime)
 {
-    bool has_snapshot = txn_snapshot_time(txn->data) != 0 && (!txn->preparing || has_fixed_snapshot(txn)) &&
-                        (txn->historic || data_snapshots_cover_all_tables(data_of(txn->data)));
-    return has_snapshot ? data_session_at_snapshot(txn->data) : data_session_fork(txn->data);
+    struct sql_txn *txn = runtime_txn(runtime);
+    bool is_planning = txn != NULL && txn->preparing && !has_fixed_snapshot(txn);
+    bool has_snapshot = txn_snapshot_time(runtime->data) != 0 && !is_planning &&
+                        ((txn != NULL && txn->historic) || data_snapshots_cover_all_tables(data_of(runtime->data)));
+    return has_snapshot ? data_session_at_snapshot(runtime->data) : data_session_fork(runtime->data);
 }
 
 /* ---- key-value tables ---- */
@@ -171,12 +173,14 @@ bool model_listing_moment(struct sql_txn *txn, const char *reader, uint32_t tabl
     return true;
 }
 
-bool model_keys_ok(struct sql_txn *txn, const char *reader, uint32_t table, enum status st, struct sql_error *err)
+bool model_keys_ok(struct sql_runtime *runtime, const char *reader, uint32_t table, enum status st,
+                   struct sql_error *err)
 {
-    const struct catalog_table *known = gate_table(data_gate(data_of(txn->data)), table);
-    if (st != ST_TOO_OLD || known == NULL) return sql_txn_ok(txn, st, err);
-    if (!reads_past(txn)) {
-        txn->run->conflicted = true;
+    const struct catalog_table *known = gate_table(data_gate(data_of(runtime->data)), table);
+    if (st != ST_TOO_OLD || known == NULL) return runtime_ok(runtime, st, err);
+    struct sql_txn *txn = runtime_txn(runtime);
+    if (txn == NULL || !reads_past(txn)) {
+        runtime_may_retry(runtime);
         sql_error_set(err, "40001", "could not serialize access: key-value table \"%s\" has changed since the snapshot",
                       known->is.name);
         return sql_hint(err, "The transaction might succeed if retried. A table with a retention is read as it was.");

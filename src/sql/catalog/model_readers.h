@@ -12,6 +12,7 @@
 #include "data/data.h"
 #include "sql/catalog/branch_names.h"
 #include "sql/catalog/description.h"
+#include "sql/catalog/runtime.h"
 
 struct function;
 
@@ -39,13 +40,14 @@ bool model_reads_begin(struct sql_txn *txn, const struct query_description *desc
 
 /* Opens a read-only session at the statement's snapshot, for the models in internal tables. The caller closes it. If there is no
  * snapshot, as while a READ COMMITTED statement is planned, the session reads the newest state. */
-struct data_session *model_session_open(struct sql_txn *txn);
+struct data_session *model_session_open(struct sql_runtime *runtime);
 
 /* For cairn.entries and read_stream, which at READ COMMITTED read the newest keys. Says whether to read the table at the snapshot. */
 bool model_listing_moment(struct sql_txn *txn, const char *reader, uint32_t table, bool *out_at_snapshot,
                           struct sql_error *err);
-/* As sql_txn_ok, after a read of a key-value table at the snapshot. */
-bool model_keys_ok(struct sql_txn *txn, const char *reader, uint32_t table, enum status st, struct sql_error *err);
+/* As runtime_ok, after a read of a key-value table at the snapshot. */
+bool model_keys_ok(struct sql_runtime *runtime, const char *reader, uint32_t table, enum status st,
+                   struct sql_error *err);
 
 /* Error 0A000 under cairn.as_of. `why` completes the message. */
 bool model_check_present(struct sql_txn *txn, const char *reader, const char *why, struct sql_error *err);

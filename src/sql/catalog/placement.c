@@ -118,12 +118,19 @@ enum status placement_find_statistics(struct data_session *data, const struct sq
     return table_has_home(relation) ? placement_find(data, database, &relation->placement, out, err) : ST_OK;
 }
 
+enum status placement_find_cached(struct sql_runtime *runtime, const struct relation *relation, uint32_t *out)
+{
+    *out = relation->placement.kind == PLACED_IN_DATABASE ? runtime_database_table(runtime) : relation->cache->table;
+    if (*out != 0) return ST_OK;
+    struct sql_database database = {.oid = runtime_database_oid(runtime)};
+    enum status st = placement_find(runtime->side, &database, &relation->placement, out, runtime->data_error);
+    if (st == ST_OK) relation->cache->table = *out;
+    return st;
+}
+
 bool placement_table(struct sql_txn *txn, const struct relation *relation, uint32_t *out, struct sql_error *err)
 {
-    *out = relation->placement.kind == PLACED_IN_DATABASE ? txn->database->table : relation->cache->table;
-    if (*out != 0) return true;
-    enum status st = placement_find(txn->side, txn->database, &relation->placement, out, &txn->data_error);
-    if (st == ST_OK) relation->cache->table = *out;
+    enum status st = placement_find_cached(&txn->runtime, relation, out);
     return st == ST_NOT_FOUND && txn->catalog.pinned == NULL ? sql_txn_stale(txn, err) : sql_txn_ok(txn, st, err);
 }
 

@@ -11,6 +11,7 @@
 #define CAIRN_SQL_CATALOG_PLACEMENT_H
 
 #include "data/data.h"
+#include "sql/catalog/runtime.h"
 #include "sql/catalog/schema.h"
 
 struct sql_database;
@@ -28,6 +29,8 @@ bool placement_create(struct sql_txn *txn, const struct relation *relation, stru
 bool placement_join(struct sql_txn *txn, const struct relation *relation, struct sql_error *err);
 /* The Cairn table that holds the rows of any SQL table. */
 bool placement_table(struct sql_txn *txn, const struct relation *relation, uint32_t *out, struct sql_error *err);
+/* The same, with any error in runtime->data_error. */
+enum status placement_find_cached(struct sql_runtime *runtime, const struct relation *relation, uint32_t *out);
 enum status placement_find(struct data_session *data, const struct sql_database *database,
                            const struct placement *placement, uint32_t *out, struct error *err);
 /* Whether it is a placed table that is known to be unavailable. That must not hold up work on other tables, nor its DROP. */

@@ -11,7 +11,7 @@ struct sql_engine *engine_of_shard(struct sql_engine *engine)
     return data_project(data) == PROJECT_DEFAULT ? engine : data_servers(data_of_default_project(data))->sql;
 }
 
-uint32_t sql_txn_project(const struct sql_txn *txn) { return data_project(txn->engine->options.data); }
+uint32_t sql_txn_project(const struct sql_txn *txn) { return runtime_project(&txn->runtime); }
 bool sql_txn_is_in_project(const struct sql_txn *txn) { return sql_txn_project(txn) != PROJECT_DEFAULT; }
 
 const char *sql_txn_project_name(const struct sql_txn *txn)
@@ -29,10 +29,10 @@ bool project_refuse(struct sql_txn *txn, const char *what, struct sql_error *err
 }
 
 /* A node may reach servers that trust it, such as its own cluster while that has no users. A project must not borrow that trust. */
-bool project_check_host(struct sql_txn *txn, const char *address, struct sql_error *err)
+bool project_check_host(struct sql_runtime *runtime, const char *address, struct sql_error *err)
 {
-    if (!sql_txn_is_in_project(txn)) return true;
-    for (const char *rest = data_servers(txn->engine->options.data)->outside_hosts; *rest != 0;
+    if (runtime_project(runtime) == PROJECT_DEFAULT) return true;
+    for (const char *rest = data_servers(runtime->engine->options.data)->outside_hosts; *rest != 0;
          rest += strspn(rest, ", ")) {
         struct bytes allowed = bytes_of(rest, strcspn(rest, ", "));
         if (bytes_equal(allowed, bytes_str(address))) return true;

@@ -19,7 +19,7 @@ const char *sql_txn_project_name(const struct sql_txn *txn); /* NULL: it is the 
 
 /* These two return true in the default project. */
 bool project_refuse(struct sql_txn *txn, const char *what, struct sql_error *err);
-bool project_check_host(struct sql_txn *txn, const char *address, struct sql_error *err); /* by project-hosts */
+bool project_check_host(struct sql_runtime *runtime, const char *address, struct sql_error *err); /* by project-hosts */
 
 /* The role that a statement means by a name, which may be its login: "app~shop" is "app" in the project shop. The result lasts
  * as long as the name and the transaction's arena do. NULL is fine. */

@@ -24,6 +24,7 @@ struct sql_txn *sql_txn_new(struct sql_engine *engine, struct sql_settings *sett
     txn->names.settings = settings;
     txn->data = data_session_open(engine->options.data, (struct principal){0});
     txn->side = data_session_open(engine->options.data, (struct principal){0});
+    txn->runtime = (struct sql_runtime){engine, txn->data, txn->side, &txn->data_error, &txn->context};
     txn->run = &txn->bottom;
     txn->context = (struct sql_context){
         .arena = &txn->arena, .time_zone = &settings->time_zone, .hooks = hooks, .txn = txn, .heavy = engine->heavy};
@@ -132,7 +133,7 @@ void sql_txn_random(struct sql_context *context, void *out, size_t size)
 
 int64_t sql_txn_context_clock_us(struct sql_context *context) { return sql_txn_clock_us(context->txn); }
 
-uint64_t sql_txn_clock_ns(struct sql_txn *txn) { return env_now_ns(txn->engine->env); }
+uint64_t sql_txn_clock_ns(struct sql_txn *txn) { return runtime_clock_ns(&txn->runtime); }
 
 size_t sql_txn_node_count(struct sql_txn *txn)
 {
@@ -150,10 +151,7 @@ bool sql_txn_poll(struct sql_txn *txn, struct sql_error *err)
 
 struct sql_context sql_txn_local_context(const struct sql_txn *txn, struct arena *arena, struct sql_error *err)
 {
-    struct sql_context context = txn->context;
-    context.arena = arena;
-    context.error = err;
-    return context;
+    return runtime_local_context(&txn->runtime, arena, err);
 }
 
 int64_t sql_txn_clock_us(const struct sql_txn *txn)
@@ -166,7 +164,7 @@ int64_t sql_txn_clock_us(const struct sql_txn *txn)
 bool sql_txn_stale(struct sql_txn *txn, struct sql_error *err)
 {
     txn->run->stale = true;
-    return sql_fail(err, "40001", "could not serialize access due to a concurrent schema change");
+    return sql_data_ok(txn->data, ST_STALE, &txn->data_error, err);
 }
 
 static const char *sqlstate_of(enum status st)
@@ -204,40 +202,50 @@ static bool fail_dropped_storage(struct sql_txn *txn, struct sql_error *err)
 }
 
 /* A timeout or a cancel makes a request give up sooner, so they are the cause if it then found no leader. Either way it had no effect. */
-static enum status cause_of_giving_up(struct sql_txn *txn)
+static enum status cause_of_giving_up(struct data_session *session)
 {
     struct error ignored;
-    enum status st = data_yield(txn->data, &ignored);
+    enum status st = data_yield(session, &ignored);
     return st == ST_TIMEOUT || st == ST_CANCELLED ? st : ST_UNAVAILABLE;
 }
 
-bool sql_txn_ok(struct sql_txn *txn, enum status st, struct sql_error *err)
+bool sql_data_ok(struct data_session *session, enum status st, const struct error *cause, struct sql_error *err)
 {
-    if (st == ST_UNAVAILABLE) st = cause_of_giving_up(txn);
-    if (st == ST_TOO_OLD && !txn->historic) txn->run->conflicted = true; /* a new snapshot helps */
-    if (st == ST_DEADLOCK) usage_add_to_database(txn, USAGE_DEADLOCKS);
+    if (st == ST_UNAVAILABLE) st = cause_of_giving_up(session);
     switch (st) {
     case ST_OK: return true;
-    case ST_STALE: return sql_txn_stale(txn, err);
-    case ST_EXISTS: return txn->engine->callbacks->report_duplicate(txn, txn_failed_key(txn->data), err);
+    case ST_STALE: return sql_fail(err, "40001", "could not serialize access due to a concurrent schema change");
     case ST_DEADLOCK: return sql_fail(err, "40P01", "deadlock detected");
     case ST_LOCKED: return sql_fail(err, "55P03", "canceling statement due to lock timeout");
     case ST_CANCELLED: return sql_fail(err, "57014", "canceling statement due to user request");
     case ST_TIMEOUT: return sql_fail(err, "57014", "canceling statement due to statement timeout");
-    case ST_STOPPED: return sql_fail(err, "57P01", "%s", stop_reason(txn->engine->options.data));
+    case ST_STOPPED: return sql_fail(err, "57P01", "%s", stop_reason(data_of(session)));
+    case ST_CONFLICT:
+        sql_error_set(err, "40001", "could not serialize access due to concurrent update");
+        /* A lost lock looks like any other conflict to a program, but an operator must be able to tell them apart. */
+        if (cause->status == ST_CONFLICT) sql_error_detail(err, "Reason: %s.", cause->text);
+        return sql_hint(err, "The transaction might succeed if retried.");
+    default: return sql_fail(err, sqlstate_of(st), "%s", cause->text);
+    }
+}
+
+bool sql_txn_ok(struct sql_txn *txn, enum status st, struct sql_error *err)
+{
+    switch (st) {
+    case ST_OK: return true;
+    case ST_STALE: return sql_txn_stale(txn, err);
+    case ST_EXISTS: return txn->engine->callbacks->report_duplicate(txn, txn_failed_key(txn->data), err);
     case ST_NOT_FOUND:
         if (gate_table(data_gate(data_of(txn->data)), txn->database != NULL ? txn->database->table : UINT32_MAX) !=
             NULL)
             return fail_dropped_storage(txn, err);
         return sql_fail(err, "3D000", "database \"%s\" does not exist", txn->names.database_name);
-    case ST_CONFLICT:
-        txn->run->conflicted = true;
-        sql_error_set(err, "40001", "could not serialize access due to concurrent update");
-        /* A lost lock looks like any other conflict to a program, but an operator must be able to tell them apart. */
-        if (txn->data_error.status == ST_CONFLICT) sql_error_detail(err, "Reason: %s.", txn->data_error.text);
-        return sql_hint(err, "The transaction might succeed if retried.");
-    default: return sql_fail(err, sqlstate_of(st), "%s", txn->data_error.text);
+    case ST_DEADLOCK: usage_add_to_database(txn, USAGE_DEADLOCKS); break;
+    case ST_TOO_OLD: txn->run->conflicted |= !txn->historic; break; /* a new snapshot helps */
+    case ST_CONFLICT: txn->run->conflicted = true; break;
+    default: break;
     }
+    return sql_data_ok(txn->data, st, &txn->data_error, err);
 }
 
 void sql_txn_notice(struct sql_txn *txn, const char *severity, const char *sqlstate, const char *format, ...)

@@ -3,7 +3,7 @@
  *
  * Purpose:   holds the data transaction, the names that its statements see, and the stack of statements that run in it.
  *            It knows nothing of clients, portals or transaction blocks. One struct serves transaction after transaction.
- * Ownership: a session has one, and so has each worker of a distributed query.
+ * Ownership: a session has one. A worker of a distributed query has none: see runtime.h.
  * Threading: one shard. Calls that take `err` may block the fiber. */
 #ifndef CAIRN_SQL_CATALOG_TXN_H
 #define CAIRN_SQL_CATALOG_TXN_H
@@ -15,6 +15,7 @@
 #include "scalar/value/error_class.h"
 #include "sql/catalog/catalog.h"
 #include "sql/catalog/engine.h"
+#include "sql/catalog/runtime.h"
 #include "sql/catalog/sql_settings.h"
 
 enum { COMMAND_TAG_BYTES = 64, STATEMENT_DEPTH_MAX = 1000 };
@@ -47,6 +48,7 @@ struct sql_run {
     bool gave_way;
     bool shares_snapshot; /* with the statement that it runs inside */
     bool switched_view;   /* it has failed with the definitions of its first choice (session/definitions.h) */
+    bool lost_worker;     /* of the client's statement: it sends no more tasks (distribute/repeat.c) */
     bool is_concurrent;   /* DDL with CONCURRENTLY, behind which writers must not queue for long */
     enum ddl_reach ddl_reach;
 };
@@ -76,8 +78,9 @@ struct txn_ids {
 };
 
 struct sql_txn {
+    struct sql_runtime runtime; /* the part that plans run in */
     struct sql_engine *engine;
-    struct sql_session *session; /* opaque below session/; NULL on a worker of a distributed query */
+    struct sql_session *session; /* opaque below session/; NULL for the node's own readers */
     uint32_t process_id;         /* the session's; 0 if it has no client */
     struct sql_database *database;
     struct sql_settings *settings; /* the owner's */
@@ -141,6 +144,8 @@ enum retry_cause idempotent_retry_cause(const struct sql_error *err);
 
 /* True for ST_OK. Otherwise turns the status and txn->data_error into a SQL error. */
 bool sql_txn_ok(struct sql_txn *txn, enum status st, struct sql_error *err);
+/* The same without a transaction, and so without what only that can say. */
+bool sql_data_ok(struct data_session *session, enum status st, const struct error *cause, struct sql_error *err);
 bool sql_txn_stale(struct sql_txn *txn, struct sql_error *err); /* fails, asking for another attempt */
 void sql_txn_notice(struct sql_txn *txn, const char *severity, const char *sqlstate, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
@@ -162,10 +167,7 @@ static inline const struct query_settings *sql_txn_query_settings(const struct s
 {
     return &txn->settings->query;
 }
-static inline struct query_budget *sql_txn_budget(struct sql_txn *txn)
-{
-    return share_budget(txn->engine->options.budget);
-} /* or NULL */
+static inline struct query_budget *sql_txn_budget(struct sql_txn *txn) { return runtime_budget(&txn->runtime); }
 static inline struct data_session *sql_txn_data(struct sql_txn *txn) { return txn->data; }
 static inline const char *sql_txn_user(const struct sql_txn *txn) { return txn->names.user; }
 static inline const char *sql_txn_database(const struct sql_txn *txn) { return txn->names.database_name; }

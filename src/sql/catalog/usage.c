@@ -12,26 +12,27 @@ static void note_new_entry(struct sql_engine *engine)
         engine->callbacks->sweep_usage(engine);
 }
 
-static struct database_usage *database_of(struct sql_txn *txn)
+static struct database_usage *database_of(struct sql_runtime *runtime)
 {
-    struct map *databases = &txn->engine->usage->databases;
-    struct database_usage *database = map_get(databases, txn->database->oid);
+    struct map *databases = &runtime->engine->usage->databases;
+    struct database_usage *database = map_get(databases, runtime_database_oid(runtime));
     if (database != NULL) return database;
     database = mem_zalloc(sizeof *database);
-    database->table = txn->database->table;
-    map_set(databases, txn->database->oid, database);
-    note_new_entry(txn->engine);
+    database->table = runtime_database_table(runtime);
+    map_set(databases, runtime_database_oid(runtime), database);
+    note_new_entry(runtime->engine);
     return database;
 }
 
-static struct object_usage *object_of(struct sql_txn *txn, struct database_usage *database, uint32_t oid)
+static struct object_usage *object_of(struct sql_runtime *runtime, struct database_usage *database, uint32_t oid)
 {
     struct object_usage *object = map_get(&database->objects, oid);
     if (object != NULL) return object;
     object = mem_zalloc(sizeof *object);
-    object->first_user = txn->process_id;
+    const struct sql_txn *txn = runtime_txn(runtime);
+    object->first_user = txn != NULL ? txn->process_id : 0;
     map_set(&database->objects, oid, object);
-    note_new_entry(txn->engine);
+    note_new_entry(runtime->engine);
     return object;
 }
 
@@ -42,19 +43,19 @@ static void add(struct database_usage *database, struct object_usage *object, en
     database->counts[which] += amount;
 }
 
-void usage_add(struct sql_txn *txn, uint32_t oid, enum usage_count which, uint64_t amount)
+void usage_add(struct sql_runtime *runtime, uint32_t oid, enum usage_count which, uint64_t amount)
 {
     if (amount == 0) return;
-    struct database_usage *database = database_of(txn);
-    add(database, object_of(txn, database, oid), which, amount);
+    struct database_usage *database = database_of(runtime);
+    add(database, object_of(runtime, database, oid), which, amount);
 }
 
-void usage_add_reading(struct sql_txn *txn, const struct relation *table, const struct index *index,
+void usage_add_reading(struct sql_runtime *runtime, const struct relation *table, const struct index *index,
                        struct usage_reading reading)
 {
     if (reading.scans == 0 && reading.read == 0) return;
-    struct database_usage *database = database_of(txn);
-    struct object_usage *object = object_of(txn, database, index != NULL ? index->oid : table->oid);
+    struct database_usage *database = database_of(runtime);
+    struct object_usage *object = object_of(runtime, database, index != NULL ? index->oid : table->oid);
     add(database, object, USAGE_SCANS, reading.scans);
     add(database, object, USAGE_READ, reading.read);
     if (index != NULL) add(database, object, USAGE_FETCHED, reading.fetched);
@@ -62,12 +63,12 @@ void usage_add_reading(struct sql_txn *txn, const struct relation *table, const 
 
 void usage_add_to_database(struct sql_txn *txn, enum usage_count which)
 {
-    if (txn->database != NULL) database_of(txn)->counts[which]++;
+    if (txn->database != NULL) database_of(&txn->runtime)->counts[which]++;
 }
 
-uint64_t *usage_database_counts(struct sql_txn *txn) { return database_of(txn)->counts; }
+uint64_t *usage_database_counts(struct sql_txn *txn) { return database_of(&txn->runtime)->counts; }
 
-struct write_sample *usage_write_sample(struct sql_txn *txn) { return &database_of(txn)->sample; }
+struct write_sample *usage_write_sample(struct sql_txn *txn) { return &database_of(&txn->runtime)->sample; }
 
 void usage_forget_object(struct usage *usage, uint32_t database_oid, uint32_t oid)
 {

@@ -54,8 +54,8 @@ struct usage {
     bool sweeping;
 };
 
-/* `oid` is that of a table or an index of the transaction's database. */
-void usage_add(struct sql_txn *txn, uint32_t oid, enum usage_count which, uint64_t amount);
+/* `oid` is that of a table or an index of the runtime's database. */
+void usage_add(struct sql_runtime *runtime, uint32_t oid, enum usage_count which, uint64_t amount);
 void usage_add_to_database(struct sql_txn *txn, enum usage_count which);
 uint64_t *usage_database_counts(struct sql_txn *txn); /* by enum usage_count */
 
@@ -63,7 +63,7 @@ uint64_t *usage_database_counts(struct sql_txn *txn); /* by enum usage_count */
 struct usage_reading {
     uint64_t scans, read, fetched;
 };
-void usage_add_reading(struct sql_txn *txn, const struct relation *table, const struct index *index,
+void usage_add_reading(struct sql_runtime *runtime, const struct relation *table, const struct index *index,
                        struct usage_reading reading);
 
 struct write_sample *usage_write_sample(struct sql_txn *txn); /* of its database */

@@ -119,7 +119,8 @@ struct flow_operator *flow_collection(struct dataflow *flow, const char *databas
     struct error refusal;
     source->base.row_columns = columns;
     source->base.place = FLOW_IN_ALL_TASKS;
-    if (!branch_resolve_text(flow->state.txn, BRANCH_DOCUMENTS, BRANCH_READS, &database, flow->state.err)) return NULL;
+    if (!branch_resolve_text(&flow->state.txn->runtime, BRANCH_DOCUMENTS, BRANCH_READS, &database, flow->state.err))
+        return NULL;
     source->database = database;
     source->name = name;
     source->id_column = id_column;

@@ -249,7 +249,7 @@ struct flow_operator *flow_stream(struct dataflow *flow, struct bytes descriptio
     if (!stream_description_decode(description, &flow->arena, &rows->description, flow->state.err) ||
         !stream_check_privilege(flow->state.txn, rows->description.name, flow->state.err))
         return NULL;
-    rows->reader = (struct stream_reader){.txn = flow->state.txn, .name = rows->description.name};
+    rows->reader = (struct stream_reader){.runtime = &flow->state.txn->runtime, .name = rows->description.name};
     source->base.log = &log;
     source->base.source_name = arena_string(&flow->arena, rows->description.name.key);
     if (!bytes_equal(rows->description.name.table, BYTES_LIT(STREAM_DEFAULT_TABLE)))

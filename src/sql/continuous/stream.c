@@ -22,50 +22,51 @@ enum { PAGE_BYTES = 1 << 20, APPEND_ENTRIES = 256, SHOWN_BYTES = 100 };
 /* A key-value table belongs to no database, so the user needs the grant itself, also through a view. */
 bool stream_check_privilege(struct sql_txn *txn, struct stream_name name, struct sql_error *err)
 {
-    if (!branch_resolve(txn, BRANCH_TABLE, BRANCH_READS, &name.table, err)) return false;
+    if (!branch_resolve(&txn->runtime, BRANCH_TABLE, BRANCH_READS, &name.table, err)) return false;
     struct access_object table = {ON_TABLE, arena_string(&txn->arena, name.table)};
     struct error refusal;
     enum status st = data_authorize(txn->data, table, MAY_READ, &refusal);
     return st == ST_OK || sql_fail(err, st == ST_DENIED ? "42501" : "57P03", "permission denied: %s", refusal.text);
 }
 
-static bool run_op(struct sql_txn *txn, struct stream_name name, uint16_t opcode, uint8_t flags, struct bytes body,
-                   struct buf *out_answer, struct sql_error *err)
+static bool run_op(struct sql_runtime *runtime, struct stream_name name, uint16_t opcode, uint8_t flags,
+                   struct bytes body, struct buf *out_answer, struct sql_error *err)
 {
     uint32_t table;
     buf_clear(out_answer);
-    if (!branch_resolve(txn, BRANCH_TABLE, flags & OP_READ ? BRANCH_READS : BRANCH_WRITES, &name.table, err))
+    if (!branch_resolve(runtime, BRANCH_TABLE, flags & OP_READ ? BRANCH_READS : BRANCH_WRITES, &name.table, err))
         return false;
-    enum status st = data_table(txn->side, name.table, &table, &txn->data_error);
-    if (st == ST_OK) st = data_run(txn->side, table, opcode, flags, body, out_answer, &txn->data_error);
+    enum status st = data_table(runtime->side, name.table, &table, runtime->data_error);
+    if (st == ST_OK) st = data_run(runtime->side, table, opcode, flags, body, out_answer, runtime->data_error);
     if (st == ST_NOT_FOUND)
         return sql_fail(err, "42P01", "key-value table \"%.*s\" does not exist", SHOWN_TEXT(name.table));
-    return sql_txn_ok(txn, st, err);
+    return runtime_ok(runtime, st, err);
 }
 
-static bool find_table(struct sql_txn *txn, struct stream_name name, uint32_t *out, struct sql_error *err)
+static bool find_table(struct sql_runtime *runtime, struct stream_name name, uint32_t *out, struct sql_error *err)
 {
-    if (!branch_resolve(txn, BRANCH_TABLE, BRANCH_READS, &name.table, err)) return false;
-    enum status st = data_table(txn->side, name.table, out, &txn->data_error);
+    if (!branch_resolve(runtime, BRANCH_TABLE, BRANCH_READS, &name.table, err)) return false;
+    enum status st = data_table(runtime->side, name.table, out, runtime->data_error);
     if (st == ST_NOT_FOUND)
         return sql_fail(err, "42P01", "key-value table \"%.*s\" does not exist", SHOWN_TEXT(name.table));
-    return sql_txn_ok(txn, st, err);
+    return runtime_ok(runtime, st, err);
 }
 
-static bool read_at_snapshot(struct sql_txn *txn, struct stream_name name, uint16_t opcode, struct bytes body,
+static bool read_at_snapshot(struct sql_runtime *runtime, struct stream_name name, uint16_t opcode, struct bytes body,
                              struct buf *out_answer, struct sql_error *err)
 {
     struct key_op op = {0, name.key, opcode, body};
     buf_clear(out_answer);
-    return find_table(txn, name, &op.table, err) &&
-           model_keys_ok(txn, "read_stream", op.table, txn_read_key(txn->data, &op, out_answer, &txn->data_error), err);
+    return find_table(runtime, name, &op.table, err) &&
+           model_keys_ok(runtime, "read_stream", op.table,
+                         txn_read_key(runtime->data, &op, out_answer, runtime->data_error), err);
 }
 
 bool stream_choose_moment(struct sql_txn *txn, struct stream_name name, bool *out_at_snapshot, struct sql_error *err)
 {
     uint32_t table = 0;
     struct buf type = {0};
-    bool ok = find_table(txn, name, &table, err) &&
+    bool ok = find_table(&txn->runtime, name, &table, err) &&
               model_listing_moment(txn, "read_stream", table, out_at_snapshot, err);
     const struct catalog *catalog = gate_catalog(data_gate(data_of(txn->data)));
     const struct catalog_table *known = gate_table(data_gate(data_of(txn->data)), table);
@@ -73,7 +74,7 @@ bool stream_choose_moment(struct sql_txn *txn, struct stream_name name, bool *ou
         *out_at_snapshot = false;
         return model_check_present(txn, "read_stream", "the key is salted", err);
     }
-    ok = ok && (!*out_at_snapshot || read_at_snapshot(txn, name, KV_TYPE, name.key, &type, err));
+    ok = ok && (!*out_at_snapshot || read_at_snapshot(&txn->runtime, name, KV_TYPE, name.key, &type, err));
     buf_deinit(&type);
     return ok;
 }
@@ -100,9 +101,9 @@ static bool ask_for_next_page(struct stream_reader *reader, size_t count_max, st
     uint32_t table = 0;
     for (struct stream_entry entry; stream_next_entry(&later, &entry);) {
     }
-    if (!find_table(reader->txn, reader->name, &table, err)) return false;
+    if (!find_table(reader->runtime, reader->name, &table, err)) return false;
     if (build_page_request(&later, count_max, &body))
-        reader->ahead = read_ahead_start(reader->txn->side, table, KV_XPART, buf_view(&body));
+        reader->ahead = read_ahead_start(reader->runtime->side, table, KV_XPART, buf_view(&body));
     buf_deinit(&body);
     return true;
 }
@@ -110,15 +111,15 @@ static bool ask_for_next_page(struct stream_reader *reader, size_t count_max, st
 bool stream_read_page(struct stream_reader *reader, size_t count_max, struct sql_error *err)
 {
     struct buf body = {0};
-    bool has_page = reader->ahead != NULL && read_ahead_finish(reader->ahead, reader->txn->data, &reader->page);
+    bool has_page = reader->ahead != NULL && read_ahead_finish(reader->ahead, reader->runtime->data, &reader->page);
     reader->ahead = NULL;
     reader->entries_left = 0;
     reader->at_end = true;
     if (!build_page_request(reader, count_max, &body)) return true;
     bool ok = has_page ||
               (reader->at_snapshot
-                   ? read_at_snapshot(reader->txn, reader->name, KV_XPART, buf_view(&body), &reader->page, err)
-                   : run_op(reader->txn, reader->name, KV_XPART, OP_READ, buf_view(&body), &reader->page, err));
+                   ? read_at_snapshot(reader->runtime, reader->name, KV_XPART, buf_view(&body), &reader->page, err)
+                   : run_op(reader->runtime, reader->name, KV_XPART, OP_READ, buf_view(&body), &reader->page, err));
     buf_deinit(&body);
     if (!ok) return false;
     struct result head = {0}, skipped, more, list;
@@ -181,7 +182,7 @@ bool stream_summarize(struct stream_reader *reader, struct stream_summary *out, 
     buf_put_lp(&body, reader->name.key);
     buf_put_u8(&body, false); /* not FULL */
     buf_put_u64(&body, 1);
-    bool ok = run_op(reader->txn, reader->name, KV_XINFO_STREAM, OP_READ, buf_view(&body), &reader->page, err);
+    bool ok = run_op(reader->runtime, reader->name, KV_XINFO_STREAM, OP_READ, buf_view(&body), &reader->page, err);
     buf_deinit(&body);
     struct reader in = reader_of(buf_view(&reader->page));
     struct result map, name, value;
@@ -218,8 +219,8 @@ static bool await_entries(const struct stream_reader *reader, const struct state
     uint32_t table = 0;
     struct error ignored;
     if (state->wakeup == NULL) return true;
-    if (!find_table(reader->txn, reader->name, &table, state->err)) return false;
-    if (wakeup_on_next_write(state->wakeup, reader->txn->side, table, reader->name.key, &ignored) != ST_OK)
+    if (!find_table(reader->runtime, reader->name, &table, state->err)) return false;
+    if (wakeup_on_next_write(state->wakeup, reader->runtime->side, table, reader->name.key, &ignored) != ST_OK)
         wakeup_poll(state->wakeup);
     return true;
 }
@@ -311,7 +312,7 @@ bool stream_append(struct sql_txn *txn, struct stream_name name, const struct by
             ok = build_entry(&context, name.key, objects[i], &entry);
             kv_build_multi_op(&body, KV_XADD, 0, buf_view(&entry));
         }
-        ok = ok && run_op(txn, name, KV_MULTI, 0, buf_view(&body), &answer, err) &&
+        ok = ok && run_op(&txn->runtime, name, KV_MULTI, 0, buf_view(&body), &answer, err) &&
              check_appended(name, buf_view(&answer), err);
         arena_reset(&scratch);
     }

@@ -9,6 +9,7 @@
 #define CAIRN_SQL_CONTINUOUS_STREAM_H
 
 #include "model/result.h"
+#include "sql/catalog/runtime.h"
 #include "sql/continuous/state.h"
 #include "sql/plan/stream_description.h"
 
@@ -21,7 +22,7 @@ struct stream_entry {
 
 /* Zero it, and set the first three members. */
 struct stream_reader {
-    struct sql_txn *txn;
+    struct sql_runtime *runtime;
     struct stream_name name;
     bool at_snapshot;
     struct position position; /* the id of the last entry that was taken */

@@ -186,7 +186,7 @@ static void close_reader(void *ctx)
     mem_free(reader);
 }
 
-static bool open_reader(struct sql_txn *txn, struct bytes encoded, struct bytes split, const bool *wanted,
+static bool open_reader(struct sql_runtime *runtime, struct bytes encoded, struct bytes split, const bool *wanted,
                         void **out_reader, struct sql_error *err)
 {
     struct query_reader *reader = mem_zalloc(sizeof *reader);
@@ -195,7 +195,7 @@ static bool open_reader(struct sql_txn *txn, struct bytes encoded, struct bytes 
         return false;
     }
     reader->rows.reader = (struct stream_reader){
-        .txn = txn, .name = reader->rows.description.name, .at_snapshot = split.n != 0};
+        .runtime = runtime, .name = reader->rows.description.name, .at_snapshot = split.n != 0};
     *out_reader = reader;
     return true;
 }
@@ -204,14 +204,14 @@ static bool next_rows(void *ctx, const struct value **columns, size_t *out_count
 {
     struct query_reader *reader = ctx;
     struct stream_rows *rows = &reader->rows;
-    struct sql_context context = sql_txn_local_context(rows->reader.txn, &reader->page_arena, err);
+    struct sql_context context = runtime_local_context(rows->reader.runtime, &reader->page_arena, err);
     for (*out_count = 0; *out_count == 0 && !rows->reader.at_end;) {
         arena_reset(&reader->page_arena);
         if (!stream_rows_next(rows, &context, columns, out_count)) return false;
     }
     if (rows->reader.at_end && rows->skipped != 0) {
-        sql_txn_notice(rows->reader.txn, "NOTICE", "00000", "malformed entries of the stream were skipped: %" PRIu64,
-                       rows->skipped);
+        runtime_notice(rows->reader.runtime, "NOTICE", "00000",
+                       "malformed entries of the stream were skipped: %" PRIu64, rows->skipped);
         rows->skipped = 0;
     }
     return true;

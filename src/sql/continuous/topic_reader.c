@@ -10,30 +10,30 @@
 
 enum { PAGE_BYTES = 1 << 20 };
 
-bool topic_status_ok(struct sql_txn *txn, enum status st, struct sql_error *err)
+bool topic_status_ok(struct sql_runtime *runtime, enum status st, struct sql_error *err)
 {
-    if (st == ST_NOT_FOUND || st == ST_INVALID) return sql_fail(err, "42P01", "%s", txn->data_error.text);
-    if (st == ST_DENIED) return sql_fail(err, "42501", "permission denied: %s", txn->data_error.text);
-    return sql_txn_ok(txn, st, err);
+    if (st == ST_NOT_FOUND || st == ST_INVALID) return sql_fail(err, "42P01", "%s", runtime->data_error->text);
+    if (st == ST_DENIED) return sql_fail(err, "42501", "permission denied: %s", runtime->data_error->text);
+    return runtime_ok(runtime, st, err);
 }
 
 /* A topic belongs to no database, so the user needs the grant itself, also through a view. */
 bool topic_check_readable(struct sql_txn *txn, struct bytes name, struct topic *out, struct sql_error *err)
 {
-    return branch_resolve(txn, BRANCH_TOPIC, BRANCH_READS, &name, err) &&
-           topic_status_ok(txn, topic_open(txn->side, name, MAY_READ, out, &txn->data_error), err);
+    return branch_resolve(&txn->runtime, BRANCH_TOPIC, BRANCH_READS, &name, err) &&
+           topic_status_ok(&txn->runtime, topic_open(txn->side, name, MAY_READ, out, &txn->data_error), err);
 }
 
 bool topic_open_at_snapshot(struct sql_txn *txn, struct bytes name, struct topic *out, struct sql_error *err)
 {
-    struct data_session *then = model_session_open(txn);
+    struct data_session *then = model_session_open(&txn->runtime);
     enum status st = topic_open(then, name, MAY_READ, out, &txn->data_error);
     data_session_close(then);
     /* Like a new table in PostgreSQL, it is empty at the snapshot. */
     if (st == ST_NOT_FOUND && txn->settings->as_of[0] == 0)
         st = topic_open(txn->side, name, MAY_READ, out, &txn->data_error);
     if (st == ST_OK) st = topic_authorize(txn->data, name, MAY_READ, &txn->data_error);
-    return topic_status_ok(txn, st, err);
+    return topic_status_ok(&txn->runtime, st, err);
 }
 
 static struct topic_place place_of_head(const struct topic_head *head)
@@ -54,8 +54,8 @@ static enum status read_heads(struct topic_reader *reader, struct data_session *
     reader->stable_ms = UINT64_MAX;
     for (uint32_t i = 0; st == ST_OK && i < count; i++) {
         struct topic_head newer = heads[i];
-        topic_log_end_overdue(&(struct topic_log){reader->txn->side, &reader->topic, i}, &newer);
-        if (s == reader->txn->side) heads[i] = newer;
+        topic_log_end_overdue(&(struct topic_log){reader->runtime->side, &reader->topic, i}, &newer);
+        if (s == reader->runtime->side) heads[i] = newer;
         reader->places[i] = place_of_head(&heads[i]);
         reader->places[i].head_version = heads[i].version;
         if (heads[i].open_count != 0) reader->stable_ms = MIN(reader->stable_ms, heads[i].oldest_open.appended_ms - 1);
@@ -68,9 +68,9 @@ static enum status read_heads(struct topic_reader *reader, struct data_session *
 
 static void read_newest_batches(struct topic_reader *reader)
 {
-    struct data_session *session = data_session_fork(reader->txn->side);
+    struct data_session *session = data_session_fork(reader->runtime->side);
     data_set_level(session, (struct level){LEVEL_SESSION});
-    data_see(session, data_token(reader->txn->side));
+    data_see(session, data_token(reader->runtime->side));
     data_session_close(reader->session);
     reader->session = session;
     reader->at_snapshot = false;
@@ -78,11 +78,11 @@ static void read_newest_batches(struct topic_reader *reader)
 
 bool topic_reader_open(struct topic_reader *reader, struct sql_txn *txn, struct bytes name, struct sql_error *err)
 {
-    *reader = (struct topic_reader){.txn = txn, .round_ms = UINT64_MAX};
+    *reader = (struct topic_reader){.runtime = &txn->runtime, .round_ms = UINT64_MAX};
     if (!topic_check_readable(txn, name, &reader->topic, err)) return false;
     enum status st = read_heads(reader, txn->side, &txn->data_error);
     read_newest_batches(reader);
-    return topic_status_ok(txn, st, err);
+    return topic_status_ok(&txn->runtime, st, err);
 }
 
 /* A transaction keeps the history of topics only once it has read one, since all the records that retention deletes would stay for as
@@ -90,19 +90,19 @@ bool topic_reader_open(struct topic_reader *reader, struct sql_txn *txn, struct 
  * newest rows then still have those of the snapshot, less what retention has taken. Returns ST_TOO_OLD if they do not serve. */
 static enum status do_without_history(struct topic_reader *reader, bool knows_ends, struct error *err)
 {
-    struct sql_txn *txn = reader->txn;
+    struct sql_runtime *runtime = reader->runtime;
     struct topic now;
     struct error cause;
     if (reader->needs_history) return ST_TOO_OLD;
-    enum status st = topic_open(txn->side, bytes_str(reader->topic.name), MAY_READ, &now, &cause);
+    enum status st = topic_open(runtime->side, bytes_str(reader->topic.name), MAY_READ, &now, &cause);
     if (st == ST_NOT_FOUND || (st == ST_OK && (now.id != reader->topic.id ||
                                                topic_setting_has(&now.settings, TOPIC_CLEANUP_POLICY, "compact"))))
         return ST_TOO_OLD;
     if (st != ST_OK) return error_set(err, st, "%s", cause.text);
     hlc_t snapshot = txn_snapshot_time(reader->session);
-    data_see(txn->side, snapshot);
+    data_see(runtime->side, snapshot);
     for (uint32_t i = reader->partition; st == ST_OK && i < reader->topic.partition_count; i++) {
-        struct topic_log log = {txn->side, &reader->topic, i};
+        struct topic_log log = {runtime->side, &reader->topic, i};
         struct topic_place *place = &reader->places[i];
         struct topic_head head;
         st = topic_log_head(&log, &head, err);
@@ -119,17 +119,17 @@ static enum status do_without_history(struct topic_reader *reader, bool knows_en
     return st;
 }
 
-bool topic_reader_open_at_snapshot(struct topic_reader *reader, struct sql_txn *txn, const struct topic *topic,
+bool topic_reader_open_at_snapshot(struct topic_reader *reader, struct sql_runtime *runtime, const struct topic *topic,
                                    bool needs_history, struct sql_error *err)
 {
     *reader = (struct topic_reader){
-        .txn = txn, .needs_history = needs_history, .topic = *topic, .round_ms = UINT64_MAX};
-    reader->session = MUTATION("topic_read_passes_its_snapshot") ? data_session_fork(txn->data)
-                                                                 : model_session_open(txn);
+        .runtime = runtime, .needs_history = needs_history, .topic = *topic, .round_ms = UINT64_MAX};
+    reader->session = MUTATION("topic_read_passes_its_snapshot") ? data_session_fork(runtime->data)
+                                                                 : model_session_open(runtime);
     reader->at_snapshot = txn_active(reader->session);
-    enum status st = read_heads(reader, reader->session, &txn->data_error);
-    if (st == ST_TOO_OLD) st = do_without_history(reader, false, &txn->data_error);
-    return topic_status_ok(txn, st, err);
+    enum status st = read_heads(reader, reader->session, runtime->data_error);
+    if (st == ST_TOO_OLD) st = do_without_history(reader, false, runtime->data_error);
+    return topic_status_ok(runtime, st, err);
 }
 
 void topic_reader_close(struct topic_reader *reader)
@@ -171,7 +171,7 @@ static enum status read_page(struct topic_reader *reader, const struct topic_log
 
 bool topic_reader_next(struct topic_reader *reader, struct topic_record *out, bool *out_found, struct sql_error *err)
 {
-    struct sql_txn *txn = reader->txn;
+    struct sql_runtime *runtime = reader->runtime;
     enum status st = ST_OK;
     *out_found = false;
     while (st == ST_OK && !*out_found && reader->partition < reader->topic.partition_count) {
@@ -180,11 +180,11 @@ bool topic_reader_next(struct topic_reader *reader, struct topic_record *out, bo
         struct record_batch batch;
         if (record_cursor_next(&reader->cursor, out)) *out_found = out->offset >= reader->page_from;
         else if (reader_left(&reader->page_rest) != 0 && record_batch_parse(reader_lp(&reader->page_rest), &batch))
-            st = topic_log_open_batch(&log, &batch, &reader->cursor, &txn->data_error);
+            st = topic_log_open_batch(&log, &batch, &reader->cursor, runtime->data_error);
         else if (place->next < place->end && place->next_ms <= reader->round_ms)
-            st = read_page(reader, &log, &txn->data_error);
+            st = read_page(reader, &log, runtime->data_error);
         else reader->partition++;
-        if (st == ST_OK) st = data_yield(txn->side, &txn->data_error);
+        if (st == ST_OK) st = data_yield(runtime->side, runtime->data_error);
     }
-    return topic_status_ok(txn, st, err);
+    return topic_status_ok(runtime, st, err);
 }

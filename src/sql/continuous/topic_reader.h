@@ -12,6 +12,7 @@
 #include "scalar/value/value.h"
 #include "topic/topic_log.h"
 
+struct sql_runtime;
 struct sql_txn;
 
 struct topic_place {
@@ -23,7 +24,7 @@ struct topic_place {
 };
 
 struct topic_reader {
-    struct sql_txn *txn;
+    struct sql_runtime *runtime;
     struct data_session *session; /* reads batches from any replica that is as new as the heads */
     bool at_snapshot;             /* that session is in a transaction at the snapshot */
     bool needs_history;           /* the client has asked for a past time, so retention must not take records from it */
@@ -40,13 +41,14 @@ struct topic_reader {
     struct record_cursor cursor;
 };
 
-bool topic_status_ok(struct sql_txn *txn, enum status st, struct sql_error *err); /* sql_txn_ok for calls on topics */
+bool topic_status_ok(struct sql_runtime *runtime, enum status st,
+                     struct sql_error *err); /* runtime_ok for calls on topics */
 bool topic_check_readable(struct sql_txn *txn, struct bytes name, struct topic *out, struct sql_error *err);
 /* The same at the snapshot, for a resolved name. A topic that was created after the snapshot is an error only under cairn.as_of. */
 bool topic_open_at_snapshot(struct sql_txn *txn, struct bytes name, struct topic *out, struct sql_error *err);
 /* Close it whatever these return. */
 bool topic_reader_open(struct topic_reader *reader, struct sql_txn *txn, struct bytes name, struct sql_error *err);
-bool topic_reader_open_at_snapshot(struct topic_reader *reader, struct sql_txn *txn, const struct topic *topic,
+bool topic_reader_open_at_snapshot(struct topic_reader *reader, struct sql_runtime *runtime, const struct topic *topic,
                                    bool needs_history, struct sql_error *err);
 void topic_reader_close(struct topic_reader *reader);
 

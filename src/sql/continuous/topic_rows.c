@@ -261,7 +261,7 @@ struct query_reader {
 static bool read_heads_for_commit(struct sql_txn *txn, const struct topic *topic, struct sql_error *err)
 {
     struct topic_reader reader;
-    bool ok = topic_reader_open_at_snapshot(&reader, txn, topic, false, err);
+    bool ok = topic_reader_open_at_snapshot(&reader, &txn->runtime, topic, false, err);
     topic_reader_close(&reader);
     return ok;
 }
@@ -276,7 +276,7 @@ static bool list_splits(struct sql_txn *txn, struct bytes encoded, struct arena 
     (*out)->node_id = engine_node_id(txn->engine);
     *out_count = 1;
     if (!stream_description_decode(encoded, arena, &description, err) ||
-        !branch_resolve(txn, BRANCH_TOPIC, BRANCH_READS, &description.name.key, err) ||
+        !branch_resolve(&txn->runtime, BRANCH_TOPIC, BRANCH_READS, &description.name.key, err) ||
         !topic_open_at_snapshot(txn, description.name.key, &topic, err))
         return false;
     struct buf split = {0};
@@ -290,7 +290,7 @@ static bool list_splits(struct sql_txn *txn, struct bytes encoded, struct arena 
     return txn->settings->isolation != SQL_SERIALIZABLE || read_heads_for_commit(txn, &topic, err);
 }
 
-static bool open_topic(struct topic_rows *rows, struct sql_txn *txn, struct bytes split, struct sql_error *err)
+static bool open_topic(struct topic_rows *rows, struct sql_runtime *runtime, struct bytes split, struct sql_error *err)
 {
     struct reader in = reader_of(split);
     bool needs_history = reader_u8(&in) != 0;
@@ -301,7 +301,7 @@ static bool open_topic(struct topic_rows *rows, struct sql_txn *txn, struct byte
     if (in.failed || !topic_is_name(name) || topic.partition_count > TOPIC_PARTITIONS_MAX)
         return sql_fail(err, "XX000", "a split of a topic can't be decoded");
     memcpy(topic.name, name.p, name.n);
-    return topic_reader_open_at_snapshot(&rows->reader, txn, &topic, needs_history, err);
+    return topic_reader_open_at_snapshot(&rows->reader, runtime, &topic, needs_history, err);
 }
 
 static void close_reader(void *ctx)
@@ -313,13 +313,13 @@ static void close_reader(void *ctx)
     mem_free(reader);
 }
 
-static bool open_reader(struct sql_txn *txn, struct bytes encoded, struct bytes split, const bool *wanted,
+static bool open_reader(struct sql_runtime *runtime, struct bytes encoded, struct bytes split, const bool *wanted,
                         void **out_reader, struct sql_error *err)
 {
     struct query_reader *reader = mem_zalloc(sizeof *reader);
     struct topic_rows *rows = &reader->rows;
     if (!stream_description_decode(encoded, &reader->arena, &rows->description, err) ||
-        !open_topic(rows, txn, split, err)) {
+        !open_topic(rows, runtime, split, err)) {
         close_reader(reader);
         return false;
     }
@@ -331,13 +331,13 @@ static bool next_rows(void *ctx, const struct value **columns, size_t *out_count
 {
     struct query_reader *reader = ctx;
     struct topic_rows *rows = &reader->rows;
-    struct sql_context context = sql_txn_local_context(rows->reader.txn, &reader->page_arena, err);
+    struct sql_context context = runtime_local_context(rows->reader.runtime, &reader->page_arena, err);
     for (*out_count = 0; *out_count == 0 && !rows->round_has_ended;) {
         arena_reset(&reader->page_arena);
         if (!topic_rows_next(rows, &context, columns, out_count)) return false;
     }
     if (rows->round_has_ended && rows->skipped != 0) {
-        sql_txn_notice(rows->reader.txn, "NOTICE", "00000", "malformed records of the topic were skipped: %" PRIu64,
+        runtime_notice(rows->reader.runtime, "NOTICE", "00000", "malformed records of the topic were skipped: %" PRIu64,
                        rows->skipped);
         rows->skipped = 0;
     }

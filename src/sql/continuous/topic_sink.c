@@ -43,13 +43,13 @@ bool topic_sink_prepare(struct sql_txn *txn, const struct relation *view, struct
 {
     struct bytes name = bytes_str(view->continuous.sinks.topic);
     struct topic topic;
-    if (!branch_resolve(txn, BRANCH_TOPIC, BRANCH_WRITES, &name, err)) return false;
+    if (!branch_resolve(&txn->runtime, BRANCH_TOPIC, BRANCH_WRITES, &name, err)) return false;
     enum status st = topic_open(txn->side, name, MAY_WRITE, &topic, &txn->data_error);
     if (st == ST_NOT_FOUND) {
         topic = (struct topic){.partition_count = 1};
         st = topic_create(txn->side, name, &topic, &txn->data_error);
     }
-    return st == ST_EXISTS || (topic_status_ok(txn, st, err) && check_keys(&topic, view, err));
+    return st == ST_EXISTS || (topic_status_ok(&txn->runtime, st, err) && check_keys(&topic, view, err));
 }
 
 static void end_batch(struct topic_sink *sink, struct partition_batches *partition)
@@ -154,7 +154,7 @@ static bool append_batches(struct topic_sink *sink, struct sql_txn *txn)
                  : topic_log_append_within(&(struct topic_log){txn->data, &sink->topic, i}, partition->full,
                                            partition->full_count, &txn->data_error);
     }
-    return topic_status_ok(txn, st, sink->context.error);
+    return topic_status_ok(&txn->runtime, st, sink->context.error);
 }
 
 bool topic_sink_write(struct sink_queue *queue)
@@ -164,9 +164,9 @@ bool topic_sink_write(struct sink_queue *queue)
     const struct continuous_options *options = &queue->view->continuous;
     struct topic_sink sink = {.view = queue->view, .now_ms = (int64_t)env_wall_ms(txn->engine->env), .key_column = -1};
     struct bytes name = bytes_str(options->sinks.topic);
-    if (!branch_resolve(txn, BRANCH_TOPIC, BRANCH_WRITES, &name, err)) return false;
+    if (!branch_resolve(&txn->runtime, BRANCH_TOPIC, BRANCH_WRITES, &name, err)) return false;
     enum status st = topic_open(txn->side, name, MAY_WRITE, &sink.topic, &txn->data_error);
-    if (!topic_status_ok(txn, st, err) || !check_keys(&sink.topic, sink.view, err)) return false;
+    if (!topic_status_ok(&txn->runtime, st, err) || !check_keys(&sink.topic, sink.view, err)) return false;
     if (options->sinks.key_number != 0)
         sink.key_column = relation_column_by_number(sink.view, options->sinks.key_number);
     if (options->rules.upsert_key_count != 0)

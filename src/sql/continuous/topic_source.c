@@ -33,7 +33,7 @@ static bool is_own(const struct topic_operator *source, uint32_t partition)
 static bool open_reader(struct topic_operator *source)
 {
     const struct state *state = &source->base.flow->state;
-    return source->rows.reader.txn != NULL ||
+    return source->rows.reader.runtime != NULL ||
            topic_reader_open(&source->rows.reader, state->txn, source->rows.description.name.key, state->err);
 }
 
@@ -43,7 +43,8 @@ static bool find_offset_at(const struct topic_reader *reader, uint32_t partition
 {
     const struct topic_place *place = &reader->places[partition];
     struct topic_log log = {reader->session, &reader->topic, partition};
-    if (!sql_txn_ok(reader->txn, topic_log_find_time(&log, &time_ms, out, &reader->txn->data_error), err)) return false;
+    if (!runtime_ok(reader->runtime, topic_log_find_time(&log, &time_ms, out, reader->runtime->data_error), err))
+        return false;
     *out = *out < 0 ? place->end : MIN(*out, place->end);
     if (*out <= place->next) *out = 0;
     return true;

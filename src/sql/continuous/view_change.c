@@ -352,7 +352,7 @@ bool view_change_reads_stream(struct sql_txn *txn, const struct relation *view, 
     for (size_t i = 0; ok && !*out && i < flow.operator_count; i++) {
         if (flow.operators[i]->log == NULL || flow.operators[i]->log->is_topic) continue;
         struct stream_name name = flow_stream_name(flow.operators[i]);
-        ok = branch_resolve(txn, BRANCH_TABLE, BRANCH_READS, &name.table, err);
+        ok = branch_resolve(&txn->runtime, BRANCH_TABLE, BRANCH_READS, &name.table, err);
         *out = ok && bytes_equal(name.table, table) && (key.p == NULL || bytes_equal(name.key, key));
     }
     flow_close(&flow);

@@ -173,8 +173,9 @@ bool assignment_align(struct exec_operator *gather, struct arena *arena, struct 
 /* ---- repeat.c: lost workers ---- */
 
 bool plan_is_repeatable(const struct plan *gather);
-/* Gives a worker the address of another one that is not lost. False if there is none. */
-bool assignment_move_worker(struct assignment *assignment, size_t worker, const bool *is_lost);
+void assignment_move_worker(struct assignment *assignment, size_t worker, uint64_t own_node_id);
+/* The operator's error is that of a worker, or says that one was lost. Returns false. */
+bool fail_for_worker(struct exec_operator *op);
 
 /* ---- task.c: one worker's part of a query ---- */
 

@@ -95,7 +95,7 @@ static bool run_trip(struct gather *gather, unsigned rounds)
     trip->waiter = NULL;
     if (!ok || !trip->failed) return ok;
     *evaluator->context.error = trip->error;
-    return strcmp(trip->error.sqlstate, "40001") == 0 && sql_txn_may_retry(evaluator->txn);
+    return fail_for_worker(gather->op);
 }
 
 static bool call_workers(struct gather *gather)
@@ -104,7 +104,7 @@ static bool call_workers(struct gather *gather)
     for (size_t i = 0; i < gather->trip.count; i++)
         if (!gather->trip.answered[i])
             return fail_node_lost(gather->trip.requests[i].peer.node_id, exec_error(gather->op)) ||
-                   sql_txn_may_retry(exec_evaluator(gather->op)->txn);
+                   fail_for_worker(gather->op);
     return true;
 }
 
@@ -144,14 +144,13 @@ static void put_start(const struct gather *gather, size_t worker, struct buf *ou
 static void move_lost_workers(struct gather *gather)
 {
     struct assignment *assignment = &gather->assignment;
-    bool is_lost[WORKERS_MAX] = {false};
-    for (size_t i = 0; i < assignment->worker_count; i++)
-        is_lost[i] = gather->has_forgotten[i] || !service_node_is_up(gather->service, assignment->workers[i].node_id);
+    uint64_t own_node_id = service_node_id(gather->service);
     for (size_t i = 0; i < assignment->worker_count; i++) {
         uint64_t node_id = assignment->workers[i].node_id;
-        if (!is_lost[i] || !assignment_move_worker(assignment, i, is_lost)) continue;
+        if (node_id == own_node_id || (!gather->has_forgotten[i] && service_node_is_up(gather->service, node_id)))
+            continue;
+        assignment_move_worker(assignment, i, own_node_id);
         gather->lost_node[i] = node_id;
-        gather->has_forgotten[i] = false;
     }
 }
 
@@ -226,7 +225,7 @@ static bool add_tables(struct gather *gather, const struct plan *plan, struct bu
 static bool watch_tables(struct exec_operator *op, const struct plan *plan)
 {
     if (plan->kind == PLAN_SCAN && scan_is_cached(plan->scan))
-        return segment_scan_watch(exec_evaluator(op)->txn, plan->scan->relation, exec_error(op));
+        return segment_scan_watch(exec_runtime(op), plan->scan->relation, exec_error(op));
     for (size_t i = 0; i < plan->input_count; i++)
         if (!sql_check_stack(exec_error(op)) || !watch_tables(op, plan->inputs[i])) return false;
     return true;
@@ -247,6 +246,7 @@ static bool watch_statement(struct exec_operator *op)
 static bool start(struct gather *gather)
 {
     struct sql_txn *txn = exec_evaluator(gather->op)->txn;
+    if (txn->bottom.lost_worker) return true;
     struct assignment *assignment = &gather->assignment;
     struct session_setup setup;
     struct buf tables = {0};

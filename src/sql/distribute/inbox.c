@@ -4,7 +4,6 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "env/fiber_times.h"
-#include "sql/catalog/txn.h"
 #include "sql/distribute/distribute_internal.h"
 
 #define FIRST_PATIENCE_NS (25 * NS_PER_MS)
@@ -115,7 +114,7 @@ static bool wait_for_rows(struct inbox *inbox, struct stream *streams, size_t co
         if (ended) return true;
         uint64_t now_ns = service_clock_ns(inbox->service);
         for (size_t i = 0; due_ns != 0 && now_ns >= due_ns && i < count; i++)
-            if (!ask_again(inbox, &streams[i])) return sql_txn_may_retry(exec_evaluator(inbox->op)->txn);
+            if (!ask_again(inbox, &streams[i])) return fail_for_worker(inbox->op);
         if (now_ns >= due_ns) {
             due_ns = now_ns + patience_ns;
             patience_ns = MIN(2 * patience_ns, PATIENCE_MAX_NS);
@@ -126,7 +125,7 @@ static bool wait_for_rows(struct inbox *inbox, struct stream *streams, size_t co
         if (!evaluator_poll(exec_evaluator(inbox->op))) return false;
     }
     *exec_error(inbox->op) = inbox->error;
-    return strcmp(inbox->error.sqlstate, "40001") == 0 && sql_txn_may_retry(exec_evaluator(inbox->op)->txn);
+    return fail_for_worker(inbox->op);
 }
 
 static bool rows_malformed(struct inbox *inbox)
@@ -150,7 +149,7 @@ struct inbox *inbox_open(struct exec_operator *op, uint64_t query_id, const stru
     struct inbox *inbox = mem_zalloc(sizeof *inbox);
     inbox->listener = (struct listener){query_id, (uint32_t)plan->number, on_answer, consumer};
     inbox->op = op;
-    inbox->service = sql_txn_service(exec_evaluator(op)->txn);
+    inbox->service = exec_runtime(op)->engine->service;
     inbox->assignment = assignment;
     inbox->consumer = consumer;
     inbox->stream_count = assignment->worker_count;

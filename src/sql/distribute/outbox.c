@@ -10,7 +10,6 @@
 #include "base/mutation.h"
 #include "env/fiber_away.h"
 #include "env/stall.h"
-#include "sql/catalog/txn.h"
 #include "sql/distribute/distribute_internal.h"
 
 #define RESEND_AFTER_NS (300 * NS_PER_MS) /* a frame that was sent later than this is probably on its way */
@@ -48,9 +47,9 @@ struct outbox {
     struct queue *queues;
     size_t queue_count, open_count, frame_bytes;
     bool started, cancelled;
-    bool keeps_frames;   /* all of them, on disk */
-    struct sql_txn *txn; /* while the fiber runs */
-    struct fiber *fiber; /* the same */
+    bool keeps_frames;         /* all of them, on disk */
+    struct sql_worker *worker; /* while the fiber runs */
+    struct fiber *fiber;       /* the same */
     struct fiber *waiter;
     uint64_t overflow_until_ns;
     struct spill_file file;
@@ -79,7 +78,7 @@ static void wake(struct outbox *outbox)
 void outbox_cancel(struct outbox *outbox)
 {
     outbox->cancelled = true;
-    if (outbox->txn != NULL) sql_txn_abandon(outbox->txn);
+    if (outbox->worker != NULL) worker_cancel(outbox->worker);
     wake(outbox);
 }
 
@@ -248,7 +247,7 @@ static bool overflow(struct producer *producer, struct queue *queue)
     struct buf rows = queue->filling;
     struct spill_block block;
     queue->filling = (struct buf){0};
-    spill_file_count_for(&producer->outbox->file, producer->outbox->txn->data);
+    spill_file_count_for(&producer->outbox->file, producer->outbox->worker->runtime.data);
     bool ok = spill_write(task->service->data, &producer->outbox->file, buf_view(&rows), &block, &producer->error);
     queue->filling = rows;
     if (!ok) return false;
@@ -419,13 +418,11 @@ static void produce(void *context)
     struct task *task = outbox->task;
     struct producer producer = {outbox, .is_wanted = outbox->open_count != 0};
     struct execution *execution = &producer.execution;
-    outbox->txn = worker_txn_new(task->service->engine, &task->setup, &task->notices);
-    execution_init(execution, outbox->txn, &task->shipped.plan, 0, &producer.arena);
+    outbox->worker = worker_new(task->service->engine, &task->setup, &task->notices);
+    execution_init(execution, &outbox->worker->runtime, &task->shipped.plan, 0, &producer.arena);
     execution->task = task;
     execution->counts = task->counts;
-    execution->evaluator.context = *sql_txn_context(outbox->txn);
-    execution->evaluator.context.arena = NULL;
-    execution->evaluator.context.error = &producer.error;
+    execution->evaluator.context = runtime_local_context(execution->runtime, NULL, &producer.error);
     execution->worker = task->counts == NULL ? task->service->worker : NULL; /* the loop reads the counts */
     execution->on_return = send_what_is_asked;
     outbox->fiber = fiber_current();
@@ -438,8 +435,8 @@ static void produce(void *context)
     buf_deinit(&producer.encoded);
     arena_deinit(&producer.scratch);
     arena_deinit(&producer.arena);
-    worker_txn_free(outbox->txn);
-    outbox->txn = NULL;
+    worker_free(outbox->worker);
+    outbox->worker = NULL;
     outbox->fiber = NULL;
     task_unref(task);
 }

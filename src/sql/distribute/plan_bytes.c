@@ -9,7 +9,7 @@
 #include "sql/exec/spill.h"
 #include "sql/plan/split_source.h"
 
-enum { PLAN_FORMAT = 11, NUMBERED_MAX = 1 << 24 }; /* raise the format when a field or an operator's meaning changes */
+enum { PLAN_FORMAT = 12, NUMBERED_MAX = 1 << 24 }; /* raise the format when a field or an operator's meaning changes */
 
 typedef const struct relation *relation_pointer;
 
@@ -66,6 +66,34 @@ static void transfer_bytes(struct transfer *transfer, struct bytes *bytes)
     else *bytes = reader_lp(&transfer->in);
 }
 
+/* A worker refuses a plan with a part that needs the client's transaction, should the planner ever send one. */
+static void refuse_on_worker(struct transfer *transfer, bool needs_txn)
+{
+    transfer->in.failed |= transfer->out == NULL && needs_txn;
+}
+
+static bool operator_needs_txn(const struct plan *plan)
+{
+    switch (plan->kind) {
+    case PLAN_SCAN:
+    case PLAN_SOURCE:
+    case PLAN_EXCHANGE:
+    case PLAN_FILTER:
+    case PLAN_MAP:
+    case PLAN_EXPAND:
+    case PLAN_APPEND:
+    case PLAN_JOIN:
+    case PLAN_AGGREGATE:
+    case PLAN_UNIQUE:
+    case PLAN_WINDOW:
+    case PLAN_SORT:
+    case PLAN_LIMIT:
+    case PLAN_INTERSECT:
+    case PLAN_EXCEPT: return false;
+    default: return true;
+    }
+}
+
 static void transfer_function(struct transfer *transfer, const struct function **function,
                               const uint32_t **argument_types, size_t count)
 {
@@ -73,6 +101,7 @@ static void transfer_function(struct transfer *transfer, const struct function *
     if (number == UINT64_MAX) return;
     *function = function_at(number);
     transfer->in.failed |= *function == NULL;
+    refuse_on_worker(transfer, *function != NULL && ((*function)->flags & FUNCTION_SESSION) != 0);
     uint32_t *types = transfer_items(transfer, *argument_types, &count, sizeof *types);
     for (size_t i = 0; i < count; i++) NUMBER(types[i]);
     *argument_types = types;
@@ -88,6 +117,7 @@ static void transfer_expr(struct transfer *transfer, struct expr **place)
         expr = &constant;
     }
     NUMBER(expr->kind);
+    refuse_on_worker(transfer, expr->kind == EXPR_SUBQUERY);
     NUMBER(expr->type);
     NUMBER(expr->typmod);
     NUMBER(expr->location);
@@ -258,6 +288,7 @@ static void transfer_plan(struct transfer *transfer, struct plan **place, size_t
     if (plan == NULL) return;
     *place = plan;
     transfer_options(transfer, plan);
+    refuse_on_worker(transfer, operator_needs_txn(plan));
     transfer->in.failed |= plan->number >= operator_count;
     ARRAY(plan->picks, plan->layout.count, int);
     for (size_t i = 0; i < plan->layout.count; i++) NUMBER(plan->picks[i]);

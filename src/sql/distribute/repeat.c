@@ -1,8 +1,13 @@
-/* repeat.c - with cairn.repeat_lost_tasks, which SQL jobs set, a query outlives the loss of a worker.
+/* repeat.c - what follows the loss of a worker.
  * SPDX-License-Identifier: Apache-2.0
  *
- * The gather moves a lost worker to the shard of another one, and tells all. There it starts from the beginning, at the same
- * snapshot. The others do not:
+ * The gather can't tell why a worker is gone, so the worker's own task may have ended its node. That task is therefore never sent to
+ * a further node, which it might end too. Only the client's node repeats it, and a crash there also ends the statement.
+ *
+ * By default the statement fails with 40001. If the session runs it again, it uses no workers.
+ *
+ * With cairn.repeat_lost_tasks, which SQL jobs set, the query goes on. The gather moves the lost worker to a shard of its own node,
+ * and tells all. There it starts from the beginning, at the same snapshot. The others do not:
  *
  * - As producers they have kept all their frames on disk, and send the moved worker its frames again.
  * - As consumers they go on asking for their next frame, with a checksum of those that they have. The moved worker drops
@@ -13,9 +18,16 @@
  *
  * A consumer that has all its frames checks nothing. So the two runs must send each consumer the same set of rows even if they
  * read their own in different orders, which plan_is_repeatable makes sure of. */
+#include "sql/catalog/txn.h"
 #include "sql/distribute/distribute_internal.h"
 
-enum { MOVES_MAX = 4 * WORKERS_MAX };
+bool fail_for_worker(struct exec_operator *op)
+{
+    if (strcmp(exec_error(op)->sqlstate, "40001") != 0) return false;
+    struct sql_txn *txn = runtime_txn(exec_runtime(op));
+    if (txn != NULL) txn->bottom.lost_worker = true;
+    return runtime_may_retry(exec_runtime(op));
+}
 
 static bool ignores_order(const struct plan_call *call)
 {
@@ -47,15 +59,13 @@ static size_t workers_at(const struct assignment *assignment, struct worker_addr
     return count;
 }
 
-bool assignment_move_worker(struct assignment *assignment, size_t worker, const bool *is_lost)
+void assignment_move_worker(struct assignment *assignment, size_t worker, uint64_t own_node_id)
 {
-    struct worker_address *workers = assignment->workers, *best = NULL;
-    for (size_t i = 0; i < assignment->worker_count && assignment->moves < MOVES_MAX; i++)
-        if (!is_lost[i] && workers[i].node_id != workers[worker].node_id &&
-            (best == NULL || workers_at(assignment, workers[i]) < workers_at(assignment, *best)))
-            best = &workers[i];
-    if (best == NULL) return false;
-    workers[worker] = *best;
+    struct worker_address *workers = assignment->workers, best = {own_node_id};
+    ASSERT(workers[worker].node_id != own_node_id);
+    for (size_t i = 0; i < assignment->worker_count; i++)
+        if (workers[i].node_id == own_node_id && workers_at(assignment, workers[i]) < workers_at(assignment, best))
+            best = workers[i];
+    workers[worker] = best;
     assignment->moves++;
-    return true;
 }

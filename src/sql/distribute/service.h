@@ -1,4 +1,4 @@
-/* service.h - what a shard needs to take part in distributed queries, and the transactions of their workers.
+/* service.h - what a shard needs to take part in distributed queries, and their workers.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Threading: one shard. */
@@ -14,6 +14,7 @@ struct mesh;
 struct mesh_frame;
 struct query_service;
 struct sql_engine;
+struct sql_worker;
 
 struct query_service *query_service_new(struct sql_engine *engine, struct data *data, struct mesh *mesh,
                                         uint16_t shard_count);
@@ -49,12 +50,11 @@ struct query_service *sql_txn_service(struct sql_txn *txn);
  * is false if other sessions would not read what this one does: it has written to one of them, or reads loosely. */
 bool sql_txn_share(struct sql_txn *txn, const struct relation *const *tables, size_t count, struct session_setup *out,
                    bool *out_shared, struct sql_error *err);
-/* The statement has failed for a cause that running it again may avoid. Returns false. */
-bool sql_txn_may_retry(struct sql_txn *txn);
 void sql_txn_pass_notices(struct sql_txn *txn, struct bytes notices); /* of workers, to the client */
 
-/* A read-only transaction without a session. It appends its notices to the buffer, up to a bound. */
-struct sql_txn *worker_txn_new(struct sql_engine *engine, const struct session_setup *setup, struct buf *notices);
-void worker_txn_free(struct sql_txn *txn);
+/* It reads at the gather's snapshot, and appends its notices to the buffer, up to a bound. */
+struct sql_worker *worker_new(struct sql_engine *engine, const struct session_setup *setup, struct buf *notices);
+void worker_cancel(struct sql_worker *worker); /* what it waits for, and all that follows, fails with 57014 */
+void worker_free(struct sql_worker *worker);
 
 #endif

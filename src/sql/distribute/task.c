@@ -60,11 +60,11 @@ static void add_outboxes(struct task *task, const struct plan *plan)
     for (size_t i = 0; i < plan->input_count; i++) add_outboxes(task, plan->inputs[i]);
 }
 
-static bool read_start(struct task *task)
+static bool read_start(struct task *task, struct sql_error *err)
 {
     struct reader in = reader_of(buf_view(&task->start));
     struct arena *arena = &task->shipped.arena;
-    if (reader_u64(&in) != task->service->version) return false;
+    if (reader_u64(&in) != task->service->version) return fail_node_lost(service_node_id(task->service), err);
     uint8_t flags = reader_u8(&in);
     bool counts_wanted = (flags & START_WANTS_COUNTS) != 0;
     get_setup(&in, &task->setup);
@@ -72,7 +72,7 @@ static bool read_start(struct task *task)
     task->shipped.source_named = task->service->engine->callbacks->source_named;
     if (!plan_bytes_get(&in, &task->shipped) || !assignment_get(&in, arena, &task->assignment) ||
         task->worker >= task->assignment.worker_count)
-        return false;
+        return sql_fail(err, "XX000", "a worker of a distributed query can't run the plan that it was sent");
     task->outboxes = ARENA_ARRAY(arena, struct outbox *, task->shipped.plan.operator_count);
     if (counts_wanted) task->counts = ARENA_ARRAY(arena, struct operator_counts, task->shipped.plan.operator_count);
     add_outboxes(task, task->shipped.plan.root);
@@ -91,7 +91,7 @@ static struct task *start(struct query_service *service, const struct message *m
     task->references = 1;
     task->worker = message->producer;
     buf_put_bytes(&task->start, message->body);
-    if (!read_start(task)) {
+    if (!read_start(task, err)) {
         task_unref(task);
         return NULL;
     }
@@ -137,7 +137,6 @@ void task_deliver(struct query_service *service, const struct message *message)
     struct task *task = map_get(&service->tasks, task_key(message->query_id, message->producer));
     if (task == NULL) { /* it was stopped, or the node has restarted since */
         struct sql_error error;
-        fail_node_lost(service_node_id(service), &error);
         if (message->kind != MESSAGE_START) {
             service_answer(service, message, MESSAGE_FAILED, (struct bytes){0});
             return;

@@ -1,4 +1,4 @@
-/* worker.c - the transactions in which other nodes run parts of a statement, and what they share with the client's.
+/* worker.c - the contexts in which nodes run parts of a statement, and what the client's transaction gives them.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/cluster_version.h"
 #include "base/mem.h"
@@ -14,12 +14,6 @@
 
 struct query_service *sql_txn_service(struct sql_txn *txn) { return txn->engine->service; }
 
-bool sql_txn_may_retry(struct sql_txn *txn)
-{
-    txn->run->conflicted = true;
-    return false;
-}
-
 static bool share_table(struct sql_txn *txn, const struct relation *table, bool *out_shared, struct sql_error *err)
 {
     struct catalog_key key;
@@ -33,7 +27,8 @@ static bool share_table(struct sql_txn *txn, const struct relation *table, bool 
             sql_txn_ok(txn, txn_share_range(txn->data, rows_table, rows, out_shared, &txn->data_error), err));
 }
 
-/* Workers check no guards. Reading the schema after the snapshot was taken stands in for that. */
+/* Workers have no catalog, so all checks of the tables are made here. They check no guards either: reading the schema after the
+ * snapshot was taken stands in for that. */
 bool sql_txn_share(struct sql_txn *txn, const struct relation *const *tables, size_t count, struct session_setup *out,
                    bool *out_shared, struct sql_error *err)
 {
@@ -63,19 +58,19 @@ bool sql_txn_share(struct sql_txn *txn, const struct relation *const *tables, si
 enum { NOTICES_BYTES_MAX = 64 << 10 };
 
 struct worker_state {
-    struct sql_database database;
-    struct sql_settings settings;
+    struct sql_worker worker;
+    struct time_zone time_zone;
     struct buf *notices;
 };
 
-static struct worker_state *state_of(struct sql_txn *txn)
+static struct worker_state *state_of(struct sql_worker *worker)
 {
-    return CONTAINER_OF(txn->database, struct worker_state, database);
+    return CONTAINER_OF(worker, struct worker_state, worker);
 }
 
-static void keep_notice(struct sql_txn *txn, const char *severity, const struct sql_error *notice)
+static void keep_notice(struct sql_worker *worker, const char *severity, const struct sql_error *notice)
 {
-    struct buf *notices = state_of(txn)->notices;
+    struct buf *notices = state_of(worker)->notices;
     /* Notices about many files must leave room for a warning. */
     if (notices->n > (strcmp(severity, "WARNING") == 0 ? NOTICES_BYTES_MAX : NOTICES_BYTES_MAX / 2)) return;
     buf_put_lp(notices, bytes_str(severity));
@@ -92,42 +87,64 @@ void sql_txn_pass_notices(struct sql_txn *txn, struct bytes notices)
     }
 }
 
-struct sql_txn *worker_txn_new(struct sql_engine *engine, const struct session_setup *setup, struct buf *notices)
+static bool keep_going(struct sql_context *context) { return runtime_poll(context->owner, context->error); }
+
+static void random_bytes(struct sql_context *context, void *out, size_t size)
 {
-    static const struct sql_hooks hooks = {
-        .keep_going = sql_txn_keep_going, .random = sql_txn_random, .clock_us = sql_txn_context_clock_us};
-    struct worker_state *state = mem_alloc(sizeof *state);
-    *state = (struct worker_state){
-        .database = {.engine = engine, .oid = setup->database_oid, .table = setup->database_table}, .notices = notices};
-    share_enter_uncounted(engine->options.data,
-                          (struct principal){setup->user_id, .is_node = setup->user_id == SHARE_OF_NODE});
-    sql_settings_init(&state->settings);
-    struct sql_txn *txn = sql_txn_new(engine, &state->settings, &hooks);
-    sql_txn_set_principal(txn, PRINCIPAL_NODE); /* the client's node has checked the statement's privileges */
-    txn->notice = keep_notice;
-    txn->storage = storage_session_new();
-    txn->database = &state->database;
-    txn->context.transaction_time_us = setup->transaction_time_us;
-    txn->context.statement_time_us = setup->statement_time_us;
-    txn->context.extra_float_digits = setup->extra_float_digits;
-    txn->context.style = setup->style;
-    txn->context.edition = setup->edition;
-    txn->settings->query.memory_bytes_max = setup->memory_bytes_max;
-    data_set_spill_limit(txn->data, setup->spill_bytes_max);
-    time_zone_find(setup->time_zone, &txn->settings->time_zone);
-    data_see(txn->data, setup->snapshot);
-    data_see(txn->side, setup->snapshot);
-    txn_begin(txn->data, (struct txn_options){.as_of = setup->snapshot});
-    return txn;
+    env_random(((struct sql_runtime *)context->owner)->engine->env, out, size);
 }
 
-void worker_txn_free(struct sql_txn *txn)
+/* The client's node has checked the statement's privileges. */
+static struct data_session *open_session(struct sql_engine *engine, hlc_t snapshot)
 {
-    struct worker_state *state = state_of(txn);
-    txn_abort(txn->data);
-    storage_end_transaction(txn, false);
-    storage_session_free(txn->storage);
-    sql_txn_free(txn);
-    sql_settings_deinit(&state->settings);
-    mem_free(state);
+    struct data_session *session = data_session_open(engine->options.data, PRINCIPAL_NODE);
+    data_see(session, snapshot);
+    return session;
+}
+
+struct sql_worker *worker_new(struct sql_engine *engine, const struct session_setup *setup, struct buf *notices)
+{
+    static const struct sql_hooks hooks = {.keep_going = keep_going, .random = random_bytes};
+    struct worker_state *state = mem_zalloc(sizeof *state);
+    struct sql_worker *worker = &state->worker;
+    state->notices = notices;
+    time_zone_find(setup->time_zone, &state->time_zone);
+    share_enter_uncounted(engine->options.data,
+                          (struct principal){setup->user_id, .is_node = setup->user_id == SHARE_OF_NODE});
+    *worker = (struct sql_worker){
+        .runtime = {engine, open_session(engine, setup->snapshot), open_session(engine, setup->snapshot),
+                    &worker->data_error, &worker->context, .is_worker = true},
+        .database_oid = setup->database_oid,
+        .database_table = setup->database_table,
+        .memory_bytes_max = setup->memory_bytes_max,
+        .storage = storage_session_new(),
+        .notice = keep_notice,
+        .context = {.time_zone = &state->time_zone,
+                    .transaction_time_us = setup->transaction_time_us,
+                    .statement_time_us = setup->statement_time_us,
+                    .extra_float_digits = setup->extra_float_digits,
+                    .hooks = &hooks,
+                    .owner = &worker->runtime,
+                    .heavy = engine->heavy,
+                    .style = setup->style,
+                    .edition = setup->edition},
+    };
+    data_set_spill_limit(worker->runtime.data, setup->spill_bytes_max);
+    txn_begin(worker->runtime.data, (struct txn_options){.as_of = setup->snapshot});
+    return worker;
+}
+
+void worker_cancel(struct sql_worker *worker)
+{
+    data_cancel(worker->runtime.data);
+    data_cancel(worker->runtime.side);
+}
+
+void worker_free(struct sql_worker *worker)
+{
+    txn_abort(worker->runtime.data);
+    storage_session_free(worker->storage);
+    data_session_close(worker->runtime.data);
+    data_session_close(worker->runtime.side);
+    mem_free(state_of(worker));
 }

@@ -1,6 +1,5 @@
 /* cte.c - WITH queries whose rows are kept, and recursive ones.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "sql/catalog/txn.h"
 #include "sql/exec/row_spool.h"
 #include "sql/exec/spill.h"
 
@@ -38,7 +37,7 @@ void exec_close_cte(struct cte_run *run) { row_spool_clear(&run->spool); }
 /* A recursion may never end, and must not fill the disk. */
 static bool check_recursion(struct exec_operator *root)
 {
-    size_t bytes_max = sql_txn_query_settings(exec_evaluator(root)->txn)->memory_bytes_max;
+    size_t bytes_max = runtime_memory_bytes_max(exec_runtime(root));
     if (root->plan->kind != PLAN_RECURSE || root->cte->rows->counted_bytes + root->cte->spool.bytes <= bytes_max)
         return true;
     return sql_fail(exec_error(root), "53200", "the rows of a recursive query do not fit into cairn.statement_memory");
@@ -49,7 +48,7 @@ static bool spool_row(struct exec_operator *root)
     struct row_spool *spool = &root->cte->spool;
     uint64_t before = spool->file.bytes;
     spool->data = exec_data(root);
-    spill_file_count_for(&spool->file, sql_txn_data(exec_evaluator(root)->txn));
+    spill_file_count_for(&spool->file, exec_runtime(root)->data);
     if (!row_spool_add(spool, root->cte->row, exec_error(root))) return false;
     if (root->execution->counts != NULL)
         root->execution->counts[root->plan->number].spilled_bytes += spool->file.bytes - before;

@@ -3,7 +3,6 @@
 #ifndef CAIRN_SQL_EXEC_DISTRIBUTION_H
 #define CAIRN_SQL_EXEC_DISTRIBUTION_H
 
-#include "sql/catalog/txn.h"
 #include "sql/exec/key_filter.h"
 #include "sql/plan/split_source.h"
 #include "sql/storage/table.h"
@@ -21,7 +20,7 @@ struct distribution {
 
 static inline const struct distribution *exec_distribution(const struct execution *execution)
 {
-    return execution->evaluator.txn->engine->callbacks->distribution;
+    return execution->runtime->engine->callbacks->distribution;
 }
 
 #endif

@@ -3,16 +3,15 @@
  *
  * An operator that can spill does so when rowset/memory.h says so. Any other fails when such operators together pass the
  * limit or the budget. */
-#include "sql/catalog/txn.h"
+#include "data/query_budget.h"
 #include "sql/exec/operator.h"
 
 #define OVERDRAFT ((size_t)32 << 20) /* the last batch before a spill may have large values */
 
 void exec_memory_init(struct execution *execution)
 {
-    struct sql_txn *txn = execution->evaluator.txn;
-    struct query_budget *budget = sql_txn_budget(txn);
-    size_t bytes_max = sql_txn_query_settings(txn)->memory_bytes_max;
+    struct query_budget *budget = runtime_budget(execution->runtime);
+    size_t bytes_max = runtime_memory_bytes_max(execution->runtime);
     execution->memory = (struct exec_memory){budget,
                                              budget != NULL ? MIN(bytes_max, (size_t)budget->bytes_max) : bytes_max};
 }

@@ -152,7 +152,7 @@ static bool open_search(struct nearest_state *state)
 {
     struct exec_operator *op = &state->base;
     struct search *search = &state->search;
-    struct sql_txn *txn = exec_evaluator(op)->txn;
+    struct sql_runtime *runtime = exec_runtime(op);
     const struct scan *scan = op->plan->scan;
     struct table_scan_options options = {scan->relation, .wanted = scan->wanted, .authorized = true};
     struct table_share share;
@@ -162,11 +162,11 @@ static bool open_search(struct nearest_state *state)
         share = exec_distribution(op->execution)->share_of_scan(op->execution->task, scan, &op->scratch);
         options.share = &share;
     }
-    if (!segment_scan_watch(txn, scan->relation, exec_error(op)) || !read_request(state) ||
+    if (!segment_scan_watch(runtime, scan->relation, exec_error(op)) || !read_request(state) ||
         !scan_compute_limits(op, &options))
         return false;
-    if (search->needed == 0) return table_scan_open(txn, &options, &search->plain, exec_error(op));
-    if (!segment_scan_open(txn, &options, scan->caching == CACHED_AT_ONCE, &search->segments, exec_error(op)))
+    if (search->needed == 0) return runtime_scan_open(runtime, &options, &search->plain, exec_error(op));
+    if (!segment_scan_open(runtime, &options, scan->caching == CACHED_AT_ONCE, &search->segments, exec_error(op)))
         return false;
     segment_scan_derive(search->segments, &state->column.base);
     return true;

@@ -1,7 +1,6 @@
 /* operator.c - starts operators, and passes batches between them.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "env/fiber_away.h"
-#include "sql/catalog/txn.h"
 #include "sql/exec/distribution.h"
 
 static const struct operator_class *const classes[] = {
@@ -29,15 +28,16 @@ static const struct operator_class *const classes[] = {
     [PLAN_SOURCE] = &source_operator,
 };
 
-void execution_init(struct execution *execution, struct sql_txn *txn, const struct finished_plan *plan,
+void execution_init(struct execution *execution, struct sql_runtime *runtime, const struct finished_plan *plan,
                     size_t column_count, struct arena *arena)
 {
     *execution = (struct execution){
-        .evaluator = {.txn = txn,
+        .evaluator = {.txn = runtime_txn(runtime),
                       .outer = arena_alloc(arena, column_count * sizeof(struct value)),
                       .sites = ARENA_ARRAY(arena, void *, plan->site_count),
                       .site_arena = arena,
                       .run_subquery = exec_run_subquery},
+        .runtime = runtime,
         .arena = arena,
         .row_checker = {arena},
         .plan = plan,
@@ -129,9 +129,9 @@ bool exec_pull(struct execution *execution, const struct plan *plan, size_t want
     struct exec_operator *op = exec_operator_of(execution, plan);
     struct operator_counts *counts = execution->counts != NULL ? &execution->counts[plan->number] : NULL;
     if (!op->started || op->given == op->made.count) {
-        uint64_t began_ns = counts != NULL ? sql_txn_clock_ns(execution->evaluator.txn) : 0;
+        uint64_t began_ns = counts != NULL ? runtime_clock_ns(execution->runtime) : 0;
         if (!make_batch(op, wanted)) return false;
-        if (counts != NULL) counts->time_ns += sql_txn_clock_ns(execution->evaluator.txn) - began_ns;
+        if (counts != NULL) counts->time_ns += runtime_clock_ns(execution->runtime) - began_ns;
     }
     *out = (struct batch){op->picked, MIN(wanted, op->made.count - op->given)};
     for (size_t i = 0; i < plan->layout.count && out->count != 0; i++)

@@ -10,6 +10,7 @@
 #include "rowset/row_merger.h"
 #include "scalar/expr/eval.h"
 #include "sql/catalog/engine.h"
+#include "sql/catalog/runtime.h"
 #include "sql/exec/key_index.h"
 #include "sql/plan/explain.h"
 
@@ -23,7 +24,8 @@ struct table_scan_options;
 struct task;
 
 struct execution {
-    struct evaluator evaluator;
+    struct evaluator evaluator; /* on a worker its `txn` is NULL */
+    struct sql_runtime *runtime;
     struct arena *arena; /* lives as long as the execution */
     const struct finished_plan *plan;
     struct exec_operator **operators; /* by plan.number; made when first asked */
@@ -73,7 +75,7 @@ extern const struct operator_class scan_operator, values_operator, filter_operat
 
 /* ---- operator.c ---- */
 
-void execution_init(struct execution *execution, struct sql_txn *txn, const struct finished_plan *plan,
+void execution_init(struct execution *execution, struct sql_runtime *runtime, const struct finished_plan *plan,
                     size_t column_count, struct arena *arena);
 void execution_deinit(struct execution *execution);
 struct exec_operator *exec_operator_of(struct execution *execution, const struct plan *plan);
@@ -90,6 +92,7 @@ static inline bool exec_input(struct exec_operator *op, size_t input, size_t wan
     return exec_pull(op->execution, op->plan->inputs[input], wanted, out);
 }
 static inline struct evaluator *exec_evaluator(struct exec_operator *op) { return &op->execution->evaluator; }
+static inline struct sql_runtime *exec_runtime(struct exec_operator *op) { return op->execution->runtime; }
 static inline struct sql_error *exec_error(struct exec_operator *op) { return op->execution->evaluator.context.error; }
 /* The statement's context, allocating from this arena. */
 static inline struct sql_context exec_context(struct exec_operator *op, struct arena *arena)

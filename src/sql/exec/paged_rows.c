@@ -4,7 +4,6 @@
 
 #include "base/buf_array.h"
 #include "base/mem.h"
-#include "sql/catalog/txn.h"
 
 enum {
     PAGE_BYTES = 16 << 10,
@@ -76,7 +75,7 @@ bool paged_rows_make_room(struct paged_rows *rows)
     if (!row_table_check_memory(table)) return false;
     if (!row_table_is_full(table)) return true;
     bool ok = true;
-    spill_file_count_for(&rows->file, sql_txn_data(exec_evaluator(op)->txn));
+    spill_file_count_for(&rows->file, exec_runtime(op)->data);
     for (size_t done = 0; ok && done < table->count;) {
         struct row_page page = {.first = rows->written + done};
         for (buf_clear(&text); done < table->count && text.n < PAGE_BYTES && page.count < PAGE_ROWS_MAX; page.count++)

@@ -308,7 +308,7 @@ struct query_cursor *query_open(struct sql_txn *txn, struct query *query, const 
     struct query_cursor *cursor = mem_zalloc(sizeof *cursor);
     cursor->query = query_ref(query);
     cursor->rows_left = UINT64_MAX;
-    execution_init(&cursor->execution, txn, &query->plan, query->column_count, &cursor->arena);
+    execution_init(&cursor->execution, &txn->runtime, &query->plan, query->column_count, &cursor->arena);
     struct value *copies = ARENA_ARRAY(&cursor->arena, struct value, query->description.parameter_count);
     for (size_t i = 0; i < query->description.parameter_count; i++)
         copies[i] = borrows ? parameters[i] : value_copy(&cursor->arena, parameters[i]);

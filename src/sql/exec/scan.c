@@ -3,7 +3,6 @@
 #include "data/data.h"
 #include "scalar/value/array.h"
 #include "sql/catalog/collations.h"
-#include "sql/catalog/txn.h"
 #include "sql/exec/distribution.h"
 #include "sql/exec/extents.h"
 #include "sql/exec/inverted.h"
@@ -246,7 +245,7 @@ static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan
         return false;
     if (scan->column_test_count != 0 && !scan_compute_limits(op, &options)) return false;
     if (scan_is_cached(scan))
-        return segment_scan_open(exec_evaluator(op)->txn, &options, scan->caching == CACHED_AT_ONCE, &state->cached,
+        return segment_scan_open(exec_runtime(op), &options, scan->caching == CACHED_AT_ONCE, &state->cached,
                                  exec_error(op));
     if (scan->key_count != 0 || scan->low != NULL || scan->high != NULL || scan->not_null) {
         size_t count;
@@ -271,7 +270,7 @@ static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan
         options.range_count = count;
         if (scan->by_row_key) take_ranges_as_row_keys(&op->scratch, &options);
     }
-    if (!table_scan_open(exec_evaluator(op)->txn, &options, out, exec_error(op))) return false;
+    if (!runtime_scan_open(exec_runtime(op), &options, out, exec_error(op))) return false;
     if (extents.keys != NULL) table_scan_narrow(*out, &extents);
     read_unfiltered_columns_late(op, *out);
     if (op->execution->task == NULL && op->execution->plan->one_scan) table_scan_set_only_read(*out);
@@ -317,7 +316,7 @@ static bool read_rows(struct scan_state *state, bool *out_ended)
 {
     struct exec_operator *op = &state->base;
     exec_return_to_loop(op->execution);
-    struct data_session *data = sql_txn_data(exec_evaluator(op)->txn);
+    struct data_session *data = exec_runtime(op)->data;
     uint64_t before = data_remote_bytes(data);
     struct scan_stretch stretch = {0};
     size_t segment_rows = 0;

@@ -63,8 +63,8 @@ static bool read_from_split(struct source_state *state)
     if (state->given == state->row_count) {
         state->given = 0;
         exec_return_to_loop(op->execution);
-        if (!source_scan_next(exec_evaluator(op)->txn, op->plan->source, state->reader, state->columns,
-                              &state->row_count, exec_error(op)))
+        if (!source_scan_next(exec_runtime(op), op->plan->source, state->reader, state->columns, &state->row_count,
+                              exec_error(op)))
             return false;
     }
     rows->row_count = MIN(state->row_count - state->given, (size_t)PACKED_ROWS_MAX);
@@ -84,7 +84,7 @@ static bool read_more(struct source_state *state)
     while (state->rows.row_count == 0 && (state->reader != NULL || state->next_split < state->split_count)) {
         if (state->reader == NULL) exec_return_to_loop(op->execution);
         if (state->reader == NULL &&
-            !source_scan_open(exec_evaluator(op)->txn, source, state->splits[state->next_split++].bytes, source->wanted,
+            !source_scan_open(exec_runtime(op), source, state->splits[state->next_split++].bytes, source->wanted,
                               &state->reader, exec_error(op)))
             return false;
         if (!read_from_split(state)) return false;

@@ -2,17 +2,15 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/exec/spill.h"
 
-#include "sql/catalog/txn.h"
-
 enum { BLOCK_BYTES_MIN = 4 << 10, BLOCK_BYTES_MAX = 128 << 10, BLOCKS_IN_BUDGET = 512, MERGED_AT_ONCE = 48 };
 
-struct data *exec_data(struct exec_operator *op) { return data_of(sql_txn_data(exec_evaluator(op)->txn)); }
+struct data *exec_data(struct exec_operator *op) { return data_of(exec_runtime(op)->data); }
 
 static struct spill_place spill_place_of(struct exec_operator *op) { return data_spill_place(exec_data(op)); }
 
 static struct spill_file *counted(struct exec_operator *op, struct spill_file *file)
 {
-    spill_file_count_for(file, sql_txn_data(exec_evaluator(op)->txn));
+    spill_file_count_for(file, exec_runtime(op)->data);
     return file;
 }
 

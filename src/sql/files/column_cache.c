@@ -9,8 +9,9 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "env/mutex.h"
+#include "sql/catalog/engine.h"
 #include "sql/catalog/project_scope.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/runtime.h"
 
 struct column_cache {
     struct whole_cache *whole;
@@ -261,11 +262,11 @@ static void finish_column(struct cached_column *column)
 
 /* ---- readers ---- */
 
-static bool fill_columns(struct sql_txn *txn, struct cache_reader *reader, const struct cached_split *split,
+static bool fill_columns(struct sql_runtime *runtime, struct cache_reader *reader, const struct cached_split *split,
                          const bool *missing, bool *out_fits, struct sql_error *err)
 {
     void *source;
-    if (!split->source->open(txn, split->description, split->split, missing, &source, err)) return false;
+    if (!split->source->open(runtime, split->description, split->split, missing, &source, err)) return false;
     const struct value **batch = (const struct value **)mem_zalloc(split->column_count * sizeof(struct value *));
     bool ok = true;
     for (size_t count = 1; ok && *out_fits && count != 0;) {
@@ -281,33 +282,34 @@ static bool fill_columns(struct sql_txn *txn, struct cache_reader *reader, const
 }
 
 /* A query that wants no column takes the first, to know the number of rows. */
-static bool take_columns(struct sql_txn *txn, struct cache_reader *reader, const struct cached_split *split,
+static bool take_columns(struct sql_runtime *runtime, struct cache_reader *reader, const struct cached_split *split,
                          bool *out_fits, struct sql_error *err)
 {
     bool *missing = mem_zalloc(split->column_count);
     bool wants_none = memchr(split->wanted, true, split->column_count) == NULL;
     for (size_t i = 0; i < split->column_count; i++) {
         if (!split->wanted[i] && !(wants_none && i == 0)) continue;
-        reader->columns[i] = take_column(reader->cache, sql_txn_project(txn), split, i);
+        reader->columns[i] = take_column(reader->cache, runtime_project(runtime), split, i);
         missing[i] = !cache_item_is_listed(&reader->columns[i]->item);
     }
     bool ok = memchr(missing, true, split->column_count) == NULL ||
-              fill_columns(txn, reader, split, missing, out_fits, err);
+              fill_columns(runtime, reader, split, missing, out_fits, err);
     mem_free(missing);
     return ok;
 }
 
-bool column_cache_open(struct sql_txn *txn, const struct cached_split *split, void **out_reader, struct sql_error *err)
+bool column_cache_open(struct sql_runtime *runtime, const struct cached_split *split, void **out_reader,
+                       struct sql_error *err)
 {
     struct cache_reader *reader = mem_zalloc(sizeof *reader + split->column_count * sizeof(column_pointer));
-    reader->cache = column_cache_shared(txn->engine->column_cache);
+    reader->cache = column_cache_shared(runtime->engine->column_cache);
     reader->source = split->source;
     reader->column_count = split->column_count;
     bool fits = split->key.n != 0 && split->column_count != 0;
-    bool ok = !fits || take_columns(txn, reader, split, &fits, err);
+    bool ok = !fits || take_columns(runtime, reader, split, &fits, err);
     if (ok && !fits) {
         release_columns(reader);
-        ok = split->source->open(txn, split->description, split->split, split->wanted, &reader->uncached, err);
+        ok = split->source->open(runtime, split->description, split->split, split->wanted, &reader->uncached, err);
     }
     if (ok) *out_reader = reader;
     else column_cache_close(reader);

@@ -85,7 +85,8 @@ struct cached_split {
     const bool *wanted;
 };
 
-bool column_cache_open(struct sql_txn *txn, const struct cached_split *split, void **out_reader, struct sql_error *err);
+bool column_cache_open(struct sql_runtime *runtime, const struct cached_split *split, void **out_reader,
+                       struct sql_error *err);
 bool column_cache_next(void *state, const struct value **columns, size_t *out_count, struct sql_error *err);
 void column_cache_close(void *state);
 

@@ -414,7 +414,7 @@ bool export_open(struct sql_txn *txn, const struct export_options *options, stru
     exporter->is_one_file = options->partition_count == 0 && (export_format_of_path(options->path) != NULL ||
                                                               compression_of_path(options->path) != COMPRESSION_NONE);
     note_csv_layout(exporter);
-    files_connect(txn, &exporter->contents);
+    files_connect(&txn->runtime, &exporter->contents);
     files_join(&exporter->contents, &exporter->transaction);
     return sql_txn_check_writable(txn, "COPY TO files", err) && choose_columns(exporter, err) &&
            choose_compression(exporter, err) && prepare_target(exporter, err);

@@ -38,7 +38,7 @@ static bool list_splits(struct sql_txn *txn, struct bytes description, struct ar
     struct file_scan scan;
     struct file_name pattern;
     struct inputs inputs;
-    files_connect(txn, &client);
+    files_connect(&txn->runtime, &client);
     bool ok = file_scan_decode(description, arena, &scan, err) &&
               files_resolve(&client, arena, scan.path, MAY_READ, &pattern, err) &&
               inputs_find(&client, arena, pattern, &inputs, err);
@@ -58,7 +58,7 @@ const struct split_source file_source = {"File Scan",       list_splits,        
 
 /* A split names the version of its file, so what is cached under it is never out of date. The conditions are left out, as
  * all columns of a split must have the same rows. The time zone decides what a timestamp without one means. */
-static bool open_cached(struct sql_txn *txn, struct bytes description, struct bytes split, const bool *wanted,
+static bool open_cached(struct sql_runtime *runtime, struct bytes description, struct bytes split, const bool *wanted,
                         void **out_reader, struct sql_error *err)
 {
     struct arena arena = {0};
@@ -66,14 +66,14 @@ static bool open_cached(struct sql_txn *txn, struct bytes description, struct by
     struct buf key = {0};
     bool ok = file_scan_decode(description, &arena, &scan, err);
     if (ok) {
-        const struct time_zone *zone = sql_txn_context(txn)->time_zone;
+        const struct time_zone *zone = runtime->context->time_zone;
         description.n = scan.unconditional_bytes;
         buf_put_lp(&key, description);
         buf_put_lp(&key, split);
         buf_put_lp(&key, bytes_str(zone != NULL ? zone->name : ""));
         struct cached_split cached = {&file_source, description,       split, buf_view(&key),
                                       scan.path,    scan.column_count, wanted};
-        ok = column_cache_open(txn, &cached, out_reader, err);
+        ok = column_cache_open(runtime, &cached, out_reader, err);
     }
     buf_deinit(&key);
     arena_deinit(&arena);

@@ -296,7 +296,8 @@ static bool sample_file(struct inference *inference, const struct input *file, u
     bool ok = input_open(&input, &inference->client, file, inference->err);
     if (ok && inference->scan->format == FILE_PARQUET) ok = sample_parquet(inference, &input);
     else if (ok)
-        ok = text_records_open(&records, inference->txn, inference->scan, &input, 0, file->size, inference->err) &&
+        ok = text_records_open(&records, &inference->txn->runtime, inference->scan, &input, 0, file->size,
+                               inference->err) &&
              sample_records(inference, &records, bytes);
     char text[NOTICE_BYTES];
     if (ok && !inference->has_noted_header &&
@@ -429,7 +430,7 @@ bool file_scan_infer(struct sql_txn *txn, struct arena *arena, struct file_scan 
 {
     struct inference inference = {txn, scan, arena, err};
     for (size_t i = 0; i < scan->column_count; i++) add_facts(&inference, i);
-    files_connect(txn, &inference.client);
+    files_connect(&txn->runtime, &inference.client);
     bool ok = infer(&inference, out_rows);
     for (size_t i = 0; i < scan->column_count; i++)
         if (scan->columns[i].type == TYPE_NONE) scan->columns[i].type = TYPE_TEXT;

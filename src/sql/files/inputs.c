@@ -23,24 +23,26 @@
 enum { LISTED_MAX = 10 * INPUTS_MAX };
 
 /* Nobody has submitted the node's own work, or a job of an earlier release. Other nodes work for a query that has been checked. */
-static struct blob_requester requester_of(const struct sql_txn *txn)
+static struct blob_requester requester_of(const struct sql_runtime *runtime)
 {
-    struct principal principal = data_principal(txn->data);
-    if (txn->session == NULL || (principal.role_id == 0 && role_is_node(txn))) return (struct blob_requester){0};
+    const struct sql_txn *txn = runtime_txn(runtime);
+    struct principal principal = data_principal(runtime->data);
+    if (txn == NULL || txn->session == NULL || (principal.role_id == 0 && role_is_node(txn)))
+        return (struct blob_requester){0};
     return (struct blob_requester){REQUESTER_NAMED, principal,
                                    txn->identity.login.is_node ? 0 : txn->identity.login.role_id, txn->identity.origin};
 }
 
-void files_connect(struct sql_txn *txn, struct input_client *out)
+void files_connect(struct sql_runtime *runtime, struct input_client *out)
 {
-    *out = (struct input_client){txn};
-    blob_client_fork(&out->files, txn->engine->options.files, txn->data);
-    out->files.requester = requester_of(txn);
+    *out = (struct input_client){runtime};
+    blob_client_fork(&out->files, runtime->engine->options.files, runtime->data);
+    out->files.requester = requester_of(runtime);
 }
 
 void files_join(const struct input_client *client, struct blob_client *out)
 {
-    blob_client_join(out, client->files.service, client->txn->data);
+    blob_client_join(out, client->files.service, client->runtime->data);
     out->requester = client->files.requester;
 }
 
@@ -83,15 +85,15 @@ bool files_ok(const struct blob_client *client, enum status st, struct sql_error
 static struct blob_client *names_of(struct input_client *client)
 {
     if (client->names.session == NULL)
-        client->names = (struct blob_client){client->files.service, model_session_open(client->txn)};
+        client->names = (struct blob_client){client->files.service, model_session_open(client->runtime)};
     return &client->names;
 }
 
 static bool names_ok(struct input_client *client, enum status st, struct sql_error *err)
 {
     if (st != ST_CONFLICT && st != ST_TOO_OLD) return files_ok(&client->names, st, err);
-    client->txn->data_error = client->names.err;
-    return sql_txn_ok(client->txn, st, err); /* a new snapshot may help */
+    *client->runtime->data_error = client->names.err;
+    return runtime_ok(client->runtime, st, err); /* a new snapshot may help */
 }
 
 /* ---- outside buckets ---- */
@@ -101,7 +103,7 @@ static bool find_outside(struct input_client *client, const char *name, const st
                          struct sql_error *err)
 {
     if (!client->knows_outside &&
-        !outside_buckets_read(client->txn, &client->arena, &client->outside, &client->outside_count, err))
+        !outside_buckets_read(client->runtime, &client->arena, &client->outside, &client->outside_count, err))
         return false;
     client->knows_outside = true;
     *out = NULL;
@@ -114,28 +116,30 @@ static bool is_cancelled(const void *ctx)
 {
     const struct input_client *client = ctx;
     struct sql_error ignored;
-    return !sql_txn_poll(client->txn, &ignored);
+    return !runtime_poll(client->runtime, &ignored);
 }
 
 static bool begin_request(struct input_client *client, const char *bucket, struct outside_request *out,
                           struct sql_error *err)
 {
     *out = (struct outside_request){NULL, is_cancelled, client, &client->files.err};
-    return model_check_present(client->txn, bucket, "the bucket is outside the cluster", err) &&
+    struct sql_txn *txn = runtime_txn(
+        client->runtime); /* a worker's gather has listed the files, and so made this check */
+    return (txn == NULL || model_check_present(txn, bucket, "the bucket is outside the cluster", err)) &&
            find_outside(client, bucket + strlen(OUTSIDE_SCHEME), &out->bucket, err) &&
            (out->bucket != NULL || sql_fail(err, "58P01", "%s is no longer registered", bucket)) &&
-           project_check_host(client->txn, out->bucket->endpoint, err);
+           project_check_host(client->runtime, out->bucket->endpoint, err);
 }
 
 /* A request that was cut short reports why the statement ended. */
 static bool outside_ok(struct input_client *client, enum status st, struct sql_error *err)
 {
-    return sql_txn_poll(client->txn, err) && files_ok(&client->files, st, err);
+    return runtime_poll(client->runtime, err) && files_ok(&client->files, st, err);
 }
 
 bool files_list(struct input_client *client, struct listing *listing, struct sql_error *err)
 {
-    struct outside_client *outside = client->txn->engine->options.outside;
+    struct outside_client *outside = client->runtime->engine->options.outside;
     struct outside_request request;
     if (!name_is_outside((struct file_name){listing->bucket}))
         return names_ok(client, file_list(names_of(client), listing), err);
@@ -192,12 +196,12 @@ bool files_resolve(struct input_client *client, struct arena *arena, const char 
         return sql_fail(err, "22023", "%s", cause.text);
     if (may_be_outside && !find_outside(client, bucket, &outside, err)) return false;
     *out = (struct file_name){outside != NULL ? arena_printf(arena, OUTSIDE_SCHEME "%s", bucket) : bucket, rest};
-    if (!branch_resolve_text(client->txn, BRANCH_BUCKET, privileges & MAY_INSERT ? BRANCH_WRITES : BRANCH_READS,
+    if (!branch_resolve_text(client->runtime, BRANCH_BUCKET, privileges & MAY_INSERT ? BRANCH_WRITES : BRANCH_READS,
                              &out->bucket, err))
         return false;
     if (privileges == 0) return true;
     struct access_object object = {ON_FILES, outside != NULL ? bucket : out->bucket};
-    enum status st = data_authorize(client->txn->data, object, privileges, &cause);
+    enum status st = data_authorize(client->runtime->data, object, privileges, &cause);
     return st == ST_OK || sql_fail(err, st == ST_DENIED ? "42501" : "57P03", "permission denied: %s", cause.text);
 }
 
@@ -372,8 +376,8 @@ bool inputs_check_no_table(struct input_client *client, struct arena *arena, str
         return sql_hint(err, "Use read_delta or read_iceberg. Export any other table as plain Parquet.");
     }
     if (is_denied)
-        sql_txn_notice(
-            client->txn, "NOTICE", "00000",
+        runtime_notice(
+            client->runtime, "NOTICE", "00000",
             "%s/%s is read as plain Parquet: the key may not list the folders above it, which would show whether it belongs to a lake table",
             search.bucket, directory);
     return true;
@@ -468,7 +472,7 @@ static bool read_range(struct input_reader *input, uint64_t offset, uint64_t len
     if (!name_is_outside(name))
         return files_ok(&client->files,
                         content_stream(&client->files, input->file.extents, offset, length, append, out), err);
-    struct outside_client *outside = client->txn->engine->options.outside;
+    struct outside_client *outside = client->runtime->engine->options.outside;
     struct outside_request request;
     return begin_request(client, name.bucket, &request, err) &&
            outside_ok(client, outside->read(outside, request, name.path, input->file.etag, offset, length, out), err);

@@ -48,7 +48,7 @@ struct inputs {
 };
 
 struct input_client {
-    struct sql_txn *txn;
+    struct sql_runtime *runtime;
     struct blob_client files; /* for content and writes. Its `err` is that of outside buckets too */
     struct blob_client names; /* finds files at the statement's snapshot; it has no session until it is used */
     struct arena arena;
@@ -59,7 +59,7 @@ struct input_client {
     struct bucket bucket;
 };
 
-void files_connect(struct sql_txn *txn, struct input_client *out);
+void files_connect(struct sql_runtime *runtime, struct input_client *out);
 void files_disconnect(struct input_client *client);
 /* A client for the same user that works within the SQL transaction. It needs no closing. */
 void files_join(const struct input_client *client, struct blob_client *out);

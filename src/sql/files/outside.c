@@ -42,17 +42,17 @@ static enum status read_registry(struct data_session *session, struct registry *
     return st;
 }
 
-bool outside_buckets_read(struct sql_txn *txn, struct arena *arena, struct outside_bucket **out, size_t *out_count,
-                          struct sql_error *err)
+bool outside_buckets_read(struct sql_runtime *runtime, struct arena *arena, struct outside_bucket **out,
+                          size_t *out_count, struct sql_error *err)
 {
     struct database_table_name name;
     struct registry registry = {arena};
-    enum status st = data_internal_table_open(txn->side, database_table_name(&name, OID_DEFAULT_DATABASE),
-                                              &registry.table, &txn->data_error);
-    if (st == ST_OK) st = read_registry(txn->side, &registry, DATA_NO_LOCK, &txn->data_error);
+    enum status st = data_internal_table_open(runtime->side, database_table_name(&name, OID_DEFAULT_DATABASE),
+                                              &registry.table, runtime->data_error);
+    if (st == ST_OK) st = read_registry(runtime->side, &registry, DATA_NO_LOCK, runtime->data_error);
     *out = registry.buckets;
     *out_count = registry.count;
-    return st == ST_NOT_FOUND || sql_txn_ok(txn, st, err);
+    return st == ST_NOT_FOUND || runtime_ok(runtime, st, err);
 }
 
 static bool is_word(const char *text)
@@ -115,7 +115,8 @@ bool outside_bucket_write(struct sql_txn *txn, struct outside_bucket bucket, str
     if (gate_cluster_version(data_gate(txn->engine->options.data)) < CLUSTER_VERSION_3)
         return sql_fail(err, "0A000", "outside buckets: not until all nodes are upgraded");
     if (name_check_bucket(bucket.name, cause) != ST_OK) return sql_fail(err, "22023", "%s", cause->text);
-    if (bucket.endpoint != NULL && (!check_account(bucket, err) || !project_check_host(txn, bucket.endpoint, err)))
+    if (bucket.endpoint != NULL &&
+        (!check_account(bucket, err) || !project_check_host(&txn->runtime, bucket.endpoint, err)))
         return false;
     enum status st = data_internal_table(txn->side, database_table_name(&name, OID_DEFAULT_DATABASE), &registry.table,
                                          cause);

@@ -11,6 +11,7 @@
 
 #define OUTSIDE_SCHEME "s3://"
 
+struct sql_runtime;
 struct sql_txn;
 
 struct outside_bucket {
@@ -19,8 +20,8 @@ struct outside_bucket {
 };
 
 /* What is committed. A worker of a distributed query may ask too. */
-bool outside_buckets_read(struct sql_txn *txn, struct arena *arena, struct outside_bucket **out, size_t *out_count,
-                          struct sql_error *err);
+bool outside_buckets_read(struct sql_runtime *runtime, struct arena *arena, struct outside_bucket **out,
+                          size_t *out_count, struct sql_error *err);
 /* Adds or replaces one at once, outside the transaction. Without an endpoint, removes it. Checks privileges. */
 bool outside_bucket_write(struct sql_txn *txn, struct outside_bucket bucket, struct sql_error *err);
 

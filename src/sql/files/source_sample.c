@@ -104,7 +104,7 @@ static bool sample_split(struct sampling *sampling, struct bytes split, size_t r
     size_t count = 1, seen = 0, end = sampling->rows + rows_max;
     struct source_scan uncached = *sampling->source;
     uncached.class = class;
-    bool ok = source_scan_open(sampling->txn, &uncached, split, sampling->wanted, &reader, err);
+    bool ok = source_scan_open(&sampling->txn->runtime, &uncached, split, sampling->wanted, &reader, err);
     while (ok && count != 0 && sampling->rows < end) {
         ok = class->next(reader, sampling->batch, &count, err) && sql_txn_poll(sampling->txn, err);
         for (size_t r = 0; ok && r < count && sampling->rows < end; r++) {

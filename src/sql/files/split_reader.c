@@ -9,14 +9,14 @@
 #include "base/mem.h"
 #include "format/parquet/parquet.h"
 #include "scalar/value/jsonb.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/runtime.h"
 #include "sql/files/text_records.h"
 
 enum { ROWS_MAX = 1024, BATCH_BYTES = 4 << 20 };
 #define ABSENT SIZE_MAX
 
 struct split_reader {
-    struct sql_txn *txn;
+    struct sql_runtime *runtime;
     struct arena arena, batch_arena;
     struct file_scan scan;
     struct file_split split;
@@ -154,7 +154,7 @@ static void tell(struct split_reader *reader, bool warns, uint64_t line, const c
     uint64_t start = reader->records.start;
     if (line != 0 && start == 0) snprintf(place, sizeof place, ", line %" PRIu64, line);
     else if (line != 0) snprintf(place, sizeof place, ", line %" PRIu64 " after byte %" PRIu64, line, start);
-    sql_txn_notice(reader->txn, warns ? "WARNING" : "NOTICE", warns ? "01000" : "00000", NAME_FORMAT "%s: %s",
+    runtime_notice(reader->runtime, warns ? "WARNING" : "NOTICE", warns ? "01000" : "00000", NAME_FORMAT "%s: %s",
                    NAME_ARGS(reader->split.input.name), place, text);
 }
 
@@ -193,7 +193,7 @@ static bool open_records(struct split_reader *reader, struct sql_error *err)
     static const char *const line[] = {"line"};
     const struct file_scan *scan = &reader->scan;
     struct text_records *records = &reader->records;
-    if (!text_records_open(records, reader->txn, scan, &reader->input, reader->split.start, reader->split.end, err))
+    if (!text_records_open(records, reader->runtime, scan, &reader->input, reader->split.start, reader->split.end, err))
         return false;
     for (size_t i = 0; scan->format == FILE_JSON && i < scan->column_count; i++)
         if (scan->columns[i].origin == FROM_RECORD) add_target(reader, i, i);
@@ -372,10 +372,10 @@ static bool read_records(struct split_reader *reader, struct sql_context *contex
         if (!good && (step == RECORD_FAILED || reader->scan.on_error == ON_ERROR_FAIL))
             return text_records_blame(&reader->records, err);
         if (good || pass_malformed(reader, row, err)) row++;
-        else if (!sql_txn_poll(reader->txn, err)) return false;
+        else if (!runtime_poll(reader->runtime, err)) return false;
     }
     if (row == 0 && reader->skipped != 0)
-        sql_txn_notice(reader->txn, "WARNING", "01000", "skipped %" PRIu64 " malformed record%s, first %s",
+        runtime_notice(reader->runtime, "WARNING", "01000", "skipped %" PRIu64 " malformed record%s, first %s",
                        reader->skipped, reader->skipped == 1 ? "" : "s", reader->first_skipped);
     if (reader->scan.encoding == ENCODING_DETECT && reader->records.text.encoding == ENCODING_WINDOWS_1252)
         notices_add(&reader->records.notices, NOTICE_WINDOWS_1252, 0, BYTES_LIT(""));
@@ -509,13 +509,13 @@ static bool make_columns(struct split_reader *reader, struct sql_context *contex
     return true;
 }
 
-bool split_reader_open(struct sql_txn *txn, struct bytes description, struct bytes split, const bool *wanted,
+bool split_reader_open(struct sql_runtime *runtime, struct bytes description, struct bytes split, const bool *wanted,
                        void **out_reader, struct sql_error *err)
 {
     struct split_reader *reader = mem_zalloc(sizeof *reader);
-    struct sql_context context = sql_txn_local_context(txn, &reader->arena, err);
-    reader->txn = txn;
-    files_connect(txn, &reader->client);
+    struct sql_context context = runtime_local_context(runtime, &reader->arena, err);
+    reader->runtime = runtime;
+    files_connect(runtime, &reader->client);
     bool ok = file_scan_decode(description, &reader->arena, &reader->scan, err) &&
               file_split_decode(split, &reader->arena, &reader->split, err) && make_columns(reader, &context, wanted) &&
               input_open(&reader->input, &reader->client, &reader->split.input, err);
@@ -529,9 +529,9 @@ bool split_reader_open(struct sql_txn *txn, struct bytes description, struct byt
 static bool read_rows(struct split_reader *reader, bool packs, struct packed_column *columns, size_t *out_count,
                       struct sql_error *err)
 {
-    struct sql_context context = sql_txn_local_context(reader->txn, &reader->batch_arena, err);
+    struct sql_context context = runtime_local_context(reader->runtime, &reader->batch_arena, err);
     arena_reset(&reader->batch_arena);
-    if (!sql_txn_poll(reader->txn, err)) return false;
+    if (!runtime_poll(reader->runtime, err)) return false;
     if (reader->scan.format != FILE_PARQUET) return read_records(reader, &context, out_count);
     struct packed_column **packed = packs ? ARENA_ARRAY(context.arena, struct packed_column *, reader->count) : NULL;
     for (size_t i = 0; packs && i < reader->count; i++) packed[i] = &columns[reader->targets[i]];

@@ -19,7 +19,7 @@ struct bytes file_split_encode(const struct file_split *split, struct arena *are
 bool file_path_values(struct sql_context *context, const struct file_scan *scan, const struct input *input,
                       struct value *out);
 
-bool split_reader_open(struct sql_txn *txn, struct bytes description, struct bytes split, const bool *wanted,
+bool split_reader_open(struct sql_runtime *runtime, struct bytes description, struct bytes split, const bool *wanted,
                        void **out_reader, struct sql_error *err);
 bool split_reader_next(void *state, const struct value **columns, size_t *out_count, struct sql_error *err);
 bool split_reader_next_packed(void *state, struct packed_column *columns, size_t *out_count, struct sql_error *err);

@@ -9,8 +9,8 @@
 #include "base/decompress.h"
 #include "base/pairs.h"
 #include "format/json_records.h"
+#include "sql/catalog/runtime.h"
 #include "sql/catalog/schema.h"
-#include "sql/catalog/txn.h"
 
 #define UTF8_MARK BYTES_LIT("\xef\xbb\xbf")
 
@@ -42,7 +42,7 @@ static enum status read_decompressed(void *ctx, uint8_t *out, size_t max, size_t
 {
     struct text_records *records = ctx;
     struct byte_source source = decompressor_source(records->decompressor);
-    if (sql_txn_poll(records->txn, &records->read_error)) return source.read(source.ctx, out, max, out_size, err);
+    if (runtime_poll(records->runtime, &records->read_error)) return source.read(source.ctx, out, max, out_size, err);
     records->read_failed = true;
     return error_set(err, ST_IO, "%s", records->read_error.message);
 }
@@ -376,10 +376,10 @@ static bool read_head(struct text_records *records, struct sql_error *err)
     return scan->format != FILE_CSV || read_csv_head(records, err);
 }
 
-bool text_records_open(struct text_records *records, struct sql_txn *txn, const struct file_scan *scan,
+bool text_records_open(struct text_records *records, struct sql_runtime *runtime, const struct file_scan *scan,
                        struct input_reader *input, uint64_t start, uint64_t end, struct sql_error *err)
 {
-    *records = (struct text_records){txn, scan, input, .null_text = bytes_str(scan->null_text),
+    *records = (struct text_records){runtime, scan, input, .null_text = bytes_str(scan->null_text),
                                      .lines_before = UINT64_MAX};
     if (!read_head(records, err)) return text_records_blame(records, err);
     if (start != 0) records->notices = (struct notices){0}; /* the first split tells of the head */

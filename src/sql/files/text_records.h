@@ -16,7 +16,7 @@
 enum record_step { RECORD_READ, RECORD_MALFORMED, RECORD_END, RECORD_FAILED };
 
 struct text_records {
-    struct sql_txn *txn;
+    struct sql_runtime *runtime;
     const struct file_scan *scan;
     struct input_reader *input;
     struct csv_table csv;
@@ -40,7 +40,7 @@ struct text_records {
 };
 
 /* Close it also if this fails. */
-bool text_records_open(struct text_records *records, struct sql_txn *txn, const struct file_scan *scan,
+bool text_records_open(struct text_records *records, struct sql_runtime *runtime, const struct file_scan *scan,
                        struct input_reader *input, uint64_t start, uint64_t end, struct sql_error *err);
 /* The record is borrowed until the next call. The fields of CSV and text have no names, and a CSV record may lack
  * the last ones. RECORD_MALFORMED and

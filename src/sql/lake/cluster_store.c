@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/lake/cluster_store.h"
 
-#include "sql/catalog/txn.h"
+#include "sql/catalog/runtime.h"
 
 enum { LISTED_MAX = 1000000 };
 
@@ -64,13 +64,13 @@ static bool open_file(struct lake_store *store, struct sql_context *context, con
         !input_open(&cluster->reader, &cluster->client, &cluster->input, context->error))
         return false;
     *out = (struct parquet_source){input_read, &cluster->reader, cluster->reader.file.size};
-    return sql_txn_poll(cluster->client.txn, context->error);
+    return runtime_poll(cluster->client.runtime, context->error);
 }
 
-void cluster_store_open(struct cluster_store *store, struct sql_txn *txn)
+void cluster_store_open(struct cluster_store *store, struct sql_runtime *runtime)
 {
     *store = (struct cluster_store){{resolve, list, open_file}};
-    files_connect(txn, &store->client);
+    files_connect(runtime, &store->client);
 }
 
 void cluster_store_close(struct cluster_store *store)

@@ -16,7 +16,7 @@ struct cluster_store {
     struct input_reader reader;
 };
 
-void cluster_store_open(struct cluster_store *store, struct sql_txn *txn);
+void cluster_store_open(struct cluster_store *store, struct sql_runtime *runtime);
 void cluster_store_close(struct cluster_store *store);
 
 #endif

@@ -157,7 +157,7 @@ bool lake_scan_prepare(struct sql_txn *txn, struct arena *arena, struct lake_sca
     struct sql_context context = sql_txn_local_context(txn, &metadata, err);
     struct lake_load load = {&context, &store.store, scan};
     lake_arena_init(&context, &metadata);
-    cluster_store_open(&store, txn);
+    cluster_store_open(&store, &txn->runtime);
     bool ok = load_table(&load);
     if (ok) {
         tell_notices(txn, &load);
@@ -212,7 +212,7 @@ static bool list_splits(struct sql_txn *txn, struct bytes description, struct ar
     struct lake_scan scan;
     lake_arena_init(&context, &metadata);
     arena_init(lasting.arena = &splits, LAKE_MEMORY_BYTES_MAX);
-    cluster_store_open(&store, txn);
+    cluster_store_open(&store, &txn->runtime);
     bool ok = decode_scan(&context, description, &scan);
     struct lake_schema bound = scan.schema;
     struct lister lister = {{&lasting, &store.client, scan.split_bytes, FOOTERS_READ_MAX}};
@@ -249,15 +249,15 @@ static void close_split(void *ctx)
     mem_free(state);
 }
 
-static bool open_split(struct sql_txn *txn, struct bytes description, struct bytes split, const bool *wanted,
+static bool open_split(struct sql_runtime *runtime, struct bytes description, struct bytes split, const bool *wanted,
                        void **out_reader, struct sql_error *err)
 {
     struct split_state *state = mem_zalloc(sizeof *state);
-    struct sql_context context = sql_txn_local_context(txn, &state->arena, err);
+    struct sql_context context = runtime_local_context(runtime, &state->arena, err);
     struct lake_file *file = &state->file;
     struct reader in = reader_of(split);
     lake_arena_init(&context, &state->arena);
-    cluster_store_open(&state->store, txn);
+    cluster_store_open(&state->store, runtime);
     uint64_t start = reader_varint(&in), end = reader_varint(&in);
     file->path = arena_string(&state->arena, reader_lp(&in));
     file->stated_path = reader_lp(&in);
@@ -277,7 +277,7 @@ static bool open_split(struct sql_txn *txn, struct bytes description, struct byt
 static bool read_values(void *ctx, const struct value **columns, size_t *out_count, struct sql_error *err)
 {
     struct split_state *state = ctx;
-    struct sql_context context = sql_txn_local_context(state->store.client.txn, &state->batch_arena, err);
+    struct sql_context context = runtime_local_context(state->store.client.runtime, &state->batch_arena, err);
     arena_reset(&state->batch_arena);
     return lake_reader_next(state->reader, &context, columns, out_count);
 }
@@ -285,13 +285,13 @@ static bool read_values(void *ctx, const struct value **columns, size_t *out_cou
 static bool read_packed(void *ctx, struct packed_column *columns, size_t *out_count, struct sql_error *err)
 {
     struct split_state *state = ctx;
-    struct sql_context context = sql_txn_local_context(state->store.client.txn, &state->batch_arena, err);
+    struct sql_context context = runtime_local_context(state->store.client.runtime, &state->batch_arena, err);
     arena_reset(&state->batch_arena);
     if (!lake_reader_next_packed(state->reader, &context, columns, out_count)) return false;
     char text[NOTICE_BYTES];
     for (enum notice_kind kind = 0; kind < NOTICE_KIND_COUNT; kind++)
         if (notices_take(lake_reader_notices(state->reader), kind, STYLE_SQL, text))
-            sql_txn_notice(state->store.client.txn, "NOTICE", "00000", "%s: %s", state->file.path, text);
+            runtime_notice(state->store.client.runtime, "NOTICE", "00000", "%s: %s", state->file.path, text);
     return true;
 }
 

@@ -23,7 +23,7 @@ static bool begin_write(struct model_call *call, struct file_write *write)
 {
     struct bytes path = value_view(call->args[PATH]);
     write->call = call;
-    files_connect(call->txn, &write->outside);
+    files_connect(&call->txn->runtime, &write->outside);
     files_join(&write->outside, &write->within);
     write->within.budget = model_budget(call);
     if (path.n > (size_t)2 * FILE_PATH_MAX) return sql_fail(call->err, "22023", "the path is too long");

@@ -214,7 +214,7 @@ static bool defer(struct model_call *call, struct key_write *write)
     buf_put_u8(&note, (uint8_t)write->kind);
     build_op(write, &note);
     bool ok = (commands[write->kind].replaces || check_type(call, write, buf_view(&target))) &&
-              model_keys_ok(call->txn, "cairn.entries", write->table,
+              model_keys_ok(&call->txn->runtime, "cairn.entries", write->table,
                             txn_will_write_key(call->txn->data, write->table, write->key, &call->txn->data_error),
                             call->err) &&
               model_ok(call, txn_defer(call->txn->data, &deferred_keys, buf_view(&target), buf_view(&note),
@@ -290,8 +290,8 @@ static bool run_read(struct model_call *call, const struct key_op *op, struct bu
 {
     struct sql_txn *txn = call->txn;
     buf_clear(encoded);
-    if (!model_keys_ok(txn, "cairn.get_key", op->table, txn_read_key(txn->data, op, encoded, &txn->data_error),
-                       call->err))
+    if (!model_keys_ok(&txn->runtime, "cairn.get_key", op->table,
+                       txn_read_key(txn->data, op, encoded, &txn->data_error), call->err))
         return false;
     struct reader in = reader_of(buf_view(encoded));
     return result_next(&in, out) || sql_fail(call->err, "XX000", "the value of a key can't be decoded");

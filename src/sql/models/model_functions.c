@@ -144,7 +144,8 @@ static bool resolve_name(struct model_call *call, const struct function *functio
     struct bytes name = value_view(*argument);
     enum branch_use use = function->flags & FUNCTION_WRITES ? BRANCH_WRITES : BRANCH_READS;
     return variant->kind == BRANCH_BUCKET ||
-           (branch_resolve(call->txn, variant->kind, use, &name, call->err) && give(argument, value_bytes(name)));
+           (branch_resolve(&call->txn->runtime, variant->kind, use, &name, call->err) &&
+            give(argument, value_bytes(name)));
 }
 
 /* A write that is skipped for a NULL would be lost without a sign, so that is an error. */

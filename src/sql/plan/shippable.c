@@ -16,16 +16,22 @@ static bool needs_schema(uint32_t type)
     case TYPE_REGCLASS:
     case TYPE_REGTYPE:
     case TYPE_REGCOLLATION:
+    case TYPE_REGDICTIONARY:
     case TYPE_REGNAMESPACE:
     case TYPE_REGROLE: return true;
     default: return type >= TYPE_FIRST_USER;
     }
 }
 
+static bool is_configuration(uint32_t type)
+{
+    return (type_is_array(type) ? type_element(type) : type) == TYPE_REGCONFIG;
+}
+
 static bool may_be_users_configuration(const struct expr *expr)
 {
-    return expr->type == TYPE_REGCONFIG &&
-           (expr->kind != EXPR_CONSTANT || (!expr->value.null && expr->value.i >= OID_FIRST_USER));
+    return is_configuration(expr->type) && (expr->kind != EXPR_CONSTANT || type_is_array(expr->type) ||
+                                            (!expr->value.null && expr->value.i >= OID_FIRST_USER));
 }
 
 static bool call_is_shippable(const struct function *function, uint32_t result_type, struct expr *const *args,
@@ -35,7 +41,7 @@ static bool call_is_shippable(const struct function *function, uint32_t result_t
     if (function != NULL && (function->flags & (FUNCTION_SESSION | FUNCTION_VOLATILE)) != 0) return false;
     for (size_t i = 0; i < count; i++)
         if (needs_schema(args[i]->type) || may_be_users_configuration(args[i])) return false;
-    return !needs_schema(result_type);
+    return !needs_schema(result_type) && !is_configuration(result_type);
 }
 
 bool expr_is_shippable(struct builder *builder, const struct expr *expr)

@@ -10,9 +10,9 @@
 
 bool source_scan_list(struct sql_txn *txn, const struct source_scan *source, struct arena *arena, struct split **out,
                       size_t *out_count, struct sql_error *err);
-bool source_scan_open(struct sql_txn *txn, const struct source_scan *source, struct bytes split, const bool *wanted,
-                      void **out_reader, struct sql_error *err);
-bool source_scan_next(struct sql_txn *txn, const struct source_scan *source, void *reader, const struct value **columns,
-                      size_t *out_count, struct sql_error *err);
+bool source_scan_open(struct sql_runtime *runtime, const struct source_scan *source, struct bytes split,
+                      const bool *wanted, void **out_reader, struct sql_error *err);
+bool source_scan_next(struct sql_runtime *runtime, const struct source_scan *source, void *reader,
+                      const struct value **columns, size_t *out_count, struct sql_error *err);
 
 #endif

@@ -12,6 +12,7 @@
 #include "scalar/value/value.h"
 
 struct packed_column;
+struct sql_runtime;
 struct sql_txn;
 
 struct split {
@@ -24,9 +25,8 @@ struct split_source {
     /* Runs in the client's session, so this is the place to check privileges. The result lies in the arena. */
     bool (*list)(struct sql_txn *txn, struct bytes description, struct arena *arena, struct split **out,
                  size_t *out_count, struct sql_error *err);
-    /* On another node the session has no user and no schema, and is in a read-only transaction at the statement's
-     * snapshot. `wanted` has an entry for each column. The arguments outlive the reader. */
-    bool (*open)(struct sql_txn *txn, struct bytes description, struct bytes split, const bool *wanted,
+    /* It may run on a worker, which reads at the statement's snapshot. `wanted` has an entry for each column. The arguments outlive the reader. */
+    bool (*open)(struct sql_runtime *runtime, struct bytes description, struct bytes split, const bool *wanted,
                  void **out_reader, struct sql_error *err);
     /* Points columns[c] at *out_count values for each wanted column, valid until the next call. The count may be of any
      * size, and is 0 at the end. */

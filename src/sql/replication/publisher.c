@@ -17,7 +17,7 @@ static bool check_reach(struct sql_txn *txn, const struct conninfo *info, struct
         !project_refuse(txn, "a node's file as sslrootcert", err))
         return false;
     for (size_t i = 0; i < info->server_count; i++)
-        if (!project_check_host(txn, info->servers[i].address, err)) return false;
+        if (!project_check_host(&txn->runtime, info->servers[i].address, err)) return false;
     return true;
 }
 

@@ -93,6 +93,7 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
     if (list_empty(&session->parked_portals)) txn_end_read_guards(session->txn->data, 0);
     const struct sql_error *first_error = NULL; /* with the definitions of its first choice */
     struct memory_wait memory = {0};
+    session->txn->run->lost_worker = false;
     for (struct retry retry = {.attempts_max = ATTEMPTS_MAX};;) {
         catalog_pin(session->txn, NULL);
         session->txn->catalog.runs_queries = true;

@@ -183,8 +183,8 @@ static bool build_piece(struct sql_txn *txn, uint32_t oid, struct segment_prepar
     piece->relation = schema_object(&txn->names, oid);
     if (piece->relation == NULL) return true;
     txn_begin(txn->data, (struct txn_options){TXN_READ_COMMITTED});
-    bool ok = segment_scan_watch(txn, piece->relation, err) && storage_snapshot(txn, &piece->relation, 1, err) &&
-              segment_scan_prepare(txn, piece, err);
+    bool ok = segment_scan_watch(&txn->runtime, piece->relation, err) &&
+              storage_snapshot(txn, &piece->relation, 1, err) && segment_scan_prepare(txn, piece, err);
     txn_abort(txn->data);
     storage_end_transaction(txn, false);
     catalog_end_transaction(txn);

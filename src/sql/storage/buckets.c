@@ -89,7 +89,7 @@ struct run {
 typedef struct run *run_pointer;
 
 struct bucket_cursor {
-    struct sql_txn *txn;
+    struct sql_runtime *runtime;
     struct bucket_scan scan;
     size_t keys_offset; /* in a stored key */
     struct arena arena;
@@ -119,10 +119,10 @@ static void add_run(struct bucket_cursor *cursor, struct data_range range, struc
     cursor->runs[cursor->run_count++] = (struct run){range};
 }
 
-struct bucket_cursor *bucket_cursor_open(struct sql_txn *txn, const struct bucket_scan *scan)
+struct bucket_cursor *bucket_cursor_open(struct sql_runtime *runtime, const struct bucket_scan *scan)
 {
     struct bucket_cursor *cursor = mem_zalloc(sizeof *cursor);
-    cursor->txn = txn;
+    cursor->runtime = runtime;
     cursor->scan = *scan;
     cursor->keys_offset = bucket_head_bytes(scan->index) + (scan->index->local_id != 0 ? 0 : PREFIX_BYTES);
     uint32_t count = scan->all_buckets ? placement_buckets_read(scan->table, scan->index, 0) : 1;
@@ -153,23 +153,23 @@ void bucket_cursor_close(struct bucket_cursor *cursor)
 /* Leaves the page empty only at the end of the run. */
 static bool fill_page(struct bucket_cursor *cursor, struct run *run, struct sql_error *err)
 {
-    struct sql_txn *txn = cursor->txn;
+    struct sql_runtime *runtime = cursor->runtime;
     const struct bucket_scan *scan = &cursor->scan;
     bool local = scan->index->local_id != 0;
     uint32_t table;
     run->count = run->next = 0;
     if (run->ended) return true;
-    if (!table_attach_to_read(txn, scan->table, &table, err)) return false;
+    if (!runtime_attach_to_read(runtime, scan->table, &table, err)) return false;
     struct arena previous = run->arena; /* the range's bound lies there */
     run->arena = (struct arena){0};
     run->page = arena_alloc(&run->arena, run->page_size * sizeof *run->page);
-    struct data_cursor *source = data_scan(txn->data, local ? table : storage_table_of(txn, run->range.lo), run->range,
-                                           storage_read_flags(txn, scan->flags), run->page_size);
+    struct data_cursor *source = data_scan(runtime->data, local ? table : storage_table_of(runtime, run->range.lo),
+                                           run->range, storage_read_flags(runtime, scan->flags), run->page_size);
     bool ok = true;
     while (ok && !run->ended && run->count < run->page_size) {
         const struct data_row *rows;
         size_t count = 0;
-        ok = sql_txn_ok(txn, data_next(source, &rows, &count, &txn->data_error), err);
+        ok = runtime_ok(runtime, data_next(source, &rows, &count, runtime->data_error), err);
         run->ended = ok && count == 0;
         for (size_t i = 0; ok && i < count && run->count < run->page_size; i++)
             if (!local || placed_key_belongs(rows[i].key, scan->index->storage_id))
@@ -179,7 +179,7 @@ static bool fill_page(struct bucket_cursor *cursor, struct run *run, struct sql_
     data_cursor_close(source);
     arena_deinit(&previous);
     if (!ok) return false;
-    txn->schema_checked = true;
+    runtime_note_guards_held(runtime);
     run->page_size = MIN(2 * run->page_size, cursor->page_size_max);
     if (run->ended) return true;
     struct bytes last = run->page[run->count - 1].key;

@@ -37,7 +37,7 @@ struct bucket_scan {
 struct bucket_cursor;
 
 /* What `scan` points at must outlive the cursor. */
-struct bucket_cursor *bucket_cursor_open(struct sql_txn *txn, const struct bucket_scan *scan);
+struct bucket_cursor *bucket_cursor_open(struct sql_runtime *runtime, const struct bucket_scan *scan);
 /* As data_next. The keys are as they are stored. */
 bool bucket_cursor_next(struct bucket_cursor *cursor, const struct data_row **out_rows, size_t *out_count,
                         struct sql_error *err);

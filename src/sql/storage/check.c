@@ -243,7 +243,7 @@ static bool count_local_entries(struct check *check, size_t position)
     buf_put_u8(key, 0xff);
     struct bucket_scan all = {
         check->table, index, {bytes_of(key->p, key->n - 1), buf_view(key)}, true, .flags = DATA_KEYS_ONLY};
-    struct bucket_cursor *cursor = bucket_cursor_open(check->txn, &all);
+    struct bucket_cursor *cursor = bucket_cursor_open(&check->txn->runtime, &all);
     uint64_t total = 0;
     bool ok = true;
     for (size_t count = 1; ok && count > 0;) {
@@ -262,7 +262,8 @@ static bool count_entries(struct check *check, size_t position)
     struct sql_txn *txn = check->txn;
     struct catalog_key key;
     struct data_range range = catalog_range(&key, check->table->indexes[position].storage_id);
-    struct data_cursor *cursor = data_scan(txn->data, storage_table_of(txn, range.lo), range, DATA_KEYS_ONLY, 0);
+    struct data_cursor *cursor = data_scan(txn->data, storage_table_of(&txn->runtime, range.lo), range, DATA_KEYS_ONLY,
+                                           0);
     uint64_t total = 0;
     bool ok = true;
     for (size_t count = 1; ok && count > 0;) {

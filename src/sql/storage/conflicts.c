@@ -152,7 +152,8 @@ static bool search_index(struct search *search, struct table_writer *writer, con
     if (!make_entry(search, writer, index, &unique, err)) return false;
     if (!unique) return true;
     if (!find_row_of_entry(search, writer, index, err)) return false;
-    usage_add_reading(writer->txn, writer->table, index, (struct usage_reading){1, search->found, search->found});
+    usage_add_reading(&writer->txn->runtime, writer->table, index,
+                      (struct usage_reading){1, search->found, search->found});
     return true;
 }
 

@@ -54,9 +54,9 @@ static bool load_page(struct entry_cache *cache, const struct entry_group *group
     struct sql_txn *txn = group->txn;
     struct data_row read[PAGE_ENTRIES];
     struct cached_page page = {0};
-    struct data_cursor *scan = data_scan(txn->data, group->table, gap,
-                                         storage_read_flags(txn, group->flags | (backward ? DATA_REVERSE : 0u)),
-                                         PAGE_ENTRIES);
+    struct data_cursor *scan = data_scan(
+        txn->data, group->table, gap, storage_read_flags(&txn->runtime, group->flags | (backward ? DATA_REVERSE : 0u)),
+        PAGE_ENTRIES);
     bool ok = true;
     for (size_t count = 1; ok && count != 0 && page.count < PAGE_ENTRIES;) {
         const struct data_row *rows;

@@ -286,7 +286,7 @@ static bool read_round(struct stretch *const *stretches, size_t count, struct pa
     for (size_t i = 0; i < scan_count; i++) {
         const struct stretch *stretch = stretches[i];
         scans[i] = data_scan(txn->data, stretch->cursor->table, stretch->range,
-                             storage_read_flags(txn, stretch->cursor->flags), stretch->page_entries);
+                             storage_read_flags(&txn->runtime, stretch->cursor->flags), stretch->page_entries);
     }
     bool ok = sql_txn_poll(txn, err) && sql_txn_ok(txn, data_cursors_start(scans, scan_count, &txn->data_error), err);
     struct stretch **link = NULL;

@@ -461,7 +461,8 @@ static void count_look_ups(struct batch *batch, const struct relation *parent, c
     if (index != NULL && parent != reference->parent) index = partition_index(parent, index);
     uint64_t rows = 0;
     for (size_t i = 0; i < count; i++) rows += found[i].found;
-    if (index != NULL) usage_add_reading(batch->txn, parent, index, (struct usage_reading){count, rows, rows});
+    if (index != NULL)
+        usage_add_reading(&batch->txn->runtime, parent, index, (struct usage_reading){count, rows, rows});
 }
 
 /* Locks the first of the rows, and the others of its table. */

@@ -166,8 +166,8 @@ static struct data_cursor *open_range(struct term_cursor *cursor, const struct r
 {
     struct sql_txn *txn = cursor->txn;
     unsigned flags = cursor->flags | (list->is_prefix ? 0u : DATA_KEYS_ONLY);
-    return data_scan(txn->data, storage_table_of(txn, range.lo), range, storage_read_flags(txn, flags),
-                     expected_entries);
+    return data_scan(txn->data, storage_table_of(&txn->runtime, range.lo), range,
+                     storage_read_flags(&txn->runtime, flags), expected_entries);
 }
 
 static size_t term_page_bytes(const struct term_cursor *cursor) { return PAGES_BYTES_MAX / 4 / cursor->terms; }

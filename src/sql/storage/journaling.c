@@ -69,7 +69,9 @@ static bool add_row_entry(struct table_writer *writer, struct journal_entry entr
     struct sql_txn *txn = writer->txn;
     const struct relation *table = writer->table;
     /* Streams do not yet read the partitions that a table may have got in this transaction. */
-    const struct placed_storage *placed = table->version != DATA_OWN_VERSION ? placed_storage_of(txn, entry.key) : NULL;
+    const struct placed_storage *placed = table->version != DATA_OWN_VERSION
+                                              ? placed_storage_of(&txn->runtime, entry.key)
+                                              : NULL;
     uint8_t detail[18] = {JOURNALED_ROW, (uint8_t)flags};
     put_be32(detail + 2, table->oid);
     put_be32(detail + 6, table->storage_id);

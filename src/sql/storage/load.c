@@ -299,7 +299,7 @@ bool load_stream_open(struct sql_txn *txn, const struct placement *placement, st
     struct data_bulk_options options = {.table = txn->database->table, .memory_bytes = memory_bytes};
     txn->storage->has_loaded = true;
     put_be32(prefix, stream->given_id);
-    const struct placed_storage *placed = placed_storage_of(txn, bytes_of(prefix, sizeof prefix));
+    const struct placed_storage *placed = placed_storage_of(&txn->runtime, bytes_of(prefix, sizeof prefix));
     stream->placed = placed != NULL && placed->rotated;
     if (placed != NULL) options.table = placed->table;
     struct data_range keys = catalog_range(&range, stream->storage_id);

@@ -218,11 +218,11 @@ bool table_refuse_triggered_change(struct sql_txn *txn, struct bytes key, struct
     const struct write_span *spans = BUF_ITEMS(txn->storage->routine_writes, struct write_span);
     size_t low = 0, high = BUF_COUNT(txn->storage->routine_writes, struct write_span), count = high;
     if (count == 0) return true;
-    const struct placed_storage *placed = placed_storage_of(txn, key);
+    const struct placed_storage *placed = placed_storage_of(&txn->runtime, key);
     struct arena arena = {0};
     uint64_t write;
     enum status st = txn_first_write_since_mark(
-        txn->data, storage_table_of(txn, key),
+        txn->data, storage_table_of(&txn->runtime, key),
         placed != NULL && placed->rotated ? placed_key_to_stored(&arena, key) : key, &write, &txn->data_error);
     arena_deinit(&arena);
     if (!sql_txn_ok(txn, st, err)) return false;
@@ -272,8 +272,9 @@ static bool lock_batch(struct sql_txn *txn, struct key_batch *batch, struct sql_
 static bool add_to_batch(struct sql_txn *txn, struct key_batch *batch, struct bytes key, bool beside,
                          struct sql_error *err)
 {
-    bool fits = batch->count == 0 || (batch->count < FREED_BATCH_KEYS &&
-                                      placed_storage_of(txn, key) == placed_storage_of(txn, batch->keys[0]));
+    bool fits = batch->count == 0 ||
+                (batch->count < FREED_BATCH_KEYS &&
+                 placed_storage_of(&txn->runtime, key) == placed_storage_of(&txn->runtime, batch->keys[0]));
     if (!fits && !lock_batch(txn, batch, err)) return false;
     batch->keys = arena_grow(&batch->arena, batch->keys, batch->count, sizeof *batch->keys);
     batch->keys[batch->count++] = beside ? key_beside_row(&batch->arena, key) : key;

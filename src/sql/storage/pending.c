@@ -88,7 +88,7 @@ static bool may_be_given_up(const struct pending *pending)
 
 static struct bytes stored_key(struct sql_txn *txn, struct bytes key, uint32_t *out_table)
 {
-    const struct placed_storage *placed = placed_storage_of(txn, key);
+    const struct placed_storage *placed = placed_storage_of(&txn->runtime, key);
     *out_table = placed != NULL ? placed->table : txn->database->table;
     return placed != NULL && placed->rotated ? placed_key_to_stored(&txn->storage->arena, key) : key;
 }
@@ -170,7 +170,7 @@ void storage_blame_drawn_key(struct sql_txn *txn, struct sql_error *err)
         keys[0] = reader_lp(&in);
         for (struct reader next = in; count < BLAME_BATCH_KEYS && reader_left(&in) != 0; in = next) {
             keys[count] = reader_lp(&next);
-            if (placed_storage_of(txn, keys[count]) != placed_storage_of(txn, keys[0])) break;
+            if (placed_storage_of(&txn->runtime, keys[count]) != placed_storage_of(&txn->runtime, keys[0])) break;
             count++;
         }
         goes_on = storage_get_through(txn, txn->side, keys, count, DATA_NO_LOCK, DATA_KEYS_ONLY, found, &ignored);
@@ -195,7 +195,7 @@ static bool check_uniqueness(struct sql_txn *txn, const struct placed_storage *p
     bool drawn_are_left = commit_can_tell && txn->bottom.alone && txn->bottom.is_query && txn->open_handlers == 0;
     for (size_t i = 0; i < BUF_COUNT(txn->storage->pending, pending_pointer); i++) {
         struct pending *pending = BUF_ITEMS(txn->storage->pending, pending_pointer)[i];
-        if (!must_be_absent(pending) || placed_storage_of(txn, pending->key) != placed) continue;
+        if (!must_be_absent(pending) || placed_storage_of(&txn->runtime, pending->key) != placed) continue;
         if (pending->seen.p != NULL) return storage_report_duplicate(txn, pending->key, err);
         if (pending->locked || left_to_commit) continue;
         if (pending->is_drawn && drawn_are_left && txn->storage->drawn_keys.n < DRAWN_KEYS_BYTES_MAX) {

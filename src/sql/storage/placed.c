@@ -12,13 +12,22 @@
 #include "sql/storage/outdated_index.h"
 #include "sql/storage/storage_internal.h"
 
-static void note_placed(struct sql_txn *txn, uint32_t storage_id, uint32_t table, bool rotated)
+static void note_placed(struct sql_runtime *runtime, uint32_t storage_id, uint32_t table, bool rotated)
 {
     uint8_t prefix[PREFIX_BYTES];
     put_be32(prefix, storage_id);
     struct placed_storage placed = {storage_id, table, rotated};
-    if (placed_storage_of(txn, bytes_of(prefix, sizeof prefix)) == NULL)
-        buf_put(&txn->storage->placed, &placed, sizeof placed);
+    if (placed_storage_of(runtime, bytes_of(prefix, sizeof prefix)) == NULL)
+        buf_put(&runtime_storage(runtime)->placed, &placed, sizeof placed);
+}
+
+static void note_storage(struct sql_runtime *runtime, const struct relation *relation, uint32_t table)
+{
+    bool rotated = placement_rotates_keys(&relation->placement);
+    note_placed(runtime, relation->storage_id, table, rotated);
+    for (size_t i = 0; i < relation->index_count; i++)
+        if (rotated ? relation->indexes[i].local_id != 0 : !relation->indexes[i].primary)
+            note_placed(runtime, relation->indexes[i].storage_id, table, rotated);
 }
 
 static bool attach(struct sql_txn *txn, const struct relation *relation, bool only_reads, uint32_t *out_table,
@@ -30,11 +39,7 @@ static bool attach(struct sql_txn *txn, const struct relation *relation, bool on
     for (size_t i = 0; i < BUF_COUNT(txn->storage->left_out, uint32_t); i++)
         if (BUF_ITEMS(txn->storage->left_out, uint32_t)[i] == relation->oid)
             return sql_fail(err, "40001", "table \"%s\" was unavailable when this transaction began", relation->name);
-    bool rotated = placement_rotates_keys(&relation->placement);
-    note_placed(txn, relation->storage_id, *out_table, rotated);
-    for (size_t i = 0; i < relation->index_count; i++)
-        if (rotated ? relation->indexes[i].local_id != 0 : !relation->indexes[i].primary)
-            note_placed(txn, relation->indexes[i].storage_id, *out_table, rotated);
+    note_storage(&txn->runtime, relation, *out_table);
     return (only_reads ? placement_guard_read : placement_guard)(txn, relation, err);
 }
 
@@ -63,6 +68,16 @@ bool table_attach_to_read(struct sql_txn *txn, const struct relation *relation, 
                           struct sql_error *err)
 {
     return table_hold_off_rebuilds(txn, relation, err) && attach(txn, relation, true, out_table, err);
+}
+
+bool runtime_attach_to_read(struct sql_runtime *runtime, const struct relation *relation, uint32_t *out_table,
+                            struct sql_error *err)
+{
+    struct sql_txn *txn = runtime_txn(runtime);
+    if (txn != NULL) return table_attach_to_read(txn, relation, out_table, err);
+    if (!runtime_ok(runtime, placement_find_cached(runtime, relation, out_table), err)) return false;
+    if (relation->placement.kind != PLACED_IN_DATABASE) note_storage(runtime, relation, *out_table);
+    return true;
 }
 
 bool storage_snapshot(struct sql_txn *txn, const struct relation *const *objects, size_t count, struct sql_error *err)
@@ -108,18 +123,18 @@ bool storage_uses_table_that_is_down(const struct sql_txn *txn)
     return false;
 }
 
-const struct placed_storage *placed_storage_of(const struct sql_txn *txn, struct bytes key)
+const struct placed_storage *placed_storage_of(const struct sql_runtime *runtime, struct bytes key)
 {
-    const struct placed_storage *all = BUF_ITEMS(txn->storage->placed, struct placed_storage);
-    for (size_t i = 0; i < BUF_COUNT(txn->storage->placed, struct placed_storage); i++)
+    const struct placed_storage *all = BUF_ITEMS(runtime_storage(runtime)->placed, struct placed_storage);
+    for (size_t i = 0; i < BUF_COUNT(runtime_storage(runtime)->placed, struct placed_storage); i++)
         if (all[i].storage_id == get_be32(key.p)) return &all[i];
     return NULL;
 }
 
-uint32_t storage_table_of(const struct sql_txn *txn, struct bytes key)
+uint32_t storage_table_of(const struct sql_runtime *runtime, struct bytes key)
 {
-    const struct placed_storage *placed = placed_storage_of(txn, key);
-    return placed != NULL ? placed->table : txn->database->table;
+    const struct placed_storage *placed = placed_storage_of(runtime, key);
+    return placed != NULL ? placed->table : runtime_database_table(runtime);
 }
 
 static struct bytes rotate(struct arena *arena, struct bytes key, size_t first_bytes)

@@ -51,15 +51,17 @@ bool virtual_rows_want(const struct virtual_rows *rows, size_t column)
 static bool compute_rows(struct table_scan *scan, struct sql_error *err)
 {
     const struct relation *relation = scan->relation;
+    struct sql_txn *txn;
+    if (!runtime_require_txn(scan->runtime, "compute the rows of a relation", &txn, err)) return false;
     scan->is_computed = true;
     scan->computed.arena = &scan->arena;
     scan->computed.column_count = relation->column_count;
     if (relation->kind == OBJECT_VIRTUAL && relation->produce == NULL)
         return sql_fail(err, "0A000", "reading %s is not supported", relation->name);
-    if (relation->kind == OBJECT_VIRTUAL) return relation->produce(scan->txn, &scan->arena, &scan->computed, err);
+    if (relation->kind == OBJECT_VIRTUAL) return relation->produce(txn, &scan->arena, &scan->computed, err);
     ASSERT(relation->kind == OBJECT_SEQUENCE && relation->column_count == 3);
     struct sequence_position at;
-    if (!sequence_position(scan->txn, relation, &at, err)) return false;
+    if (!sequence_position(txn, relation, &at, err)) return false;
     virtual_rows_add(&scan->computed, (struct value[]){value_int(at.last_value), value_int(0), value_bool(at.called)});
     return true;
 }
@@ -68,19 +70,19 @@ static bool compute_rows(struct table_scan *scan, struct sql_error *err)
 
 /* For keys that were tried with DATA_SKIP_LOCKED: waits for those that others hold, unless one of them has no row. Its holder may be
  * inserting that row, which this statement must neither see nor wait for. */
-static bool await_rows(struct table_scan *scan, const struct bytes *keys, size_t count, enum data_lock lock,
-                       unsigned flags, struct data_value *found, struct sql_error *err)
+static bool await_rows(struct table_scan *scan, struct sql_txn *txn, const struct bytes *keys, size_t count,
+                       enum data_lock lock, unsigned flags, struct data_value *found, struct sql_error *err)
 {
     bool waits = false;
     for (size_t i = 0; i < count; i++) waits |= found[i].skipped && found[i].version != DATA_OWN_VERSION;
     if (!waits) return true;
     struct data_value *newest = ARENA_ARRAY(&scan->batch_arena, struct data_value, count);
-    if (!storage_get_through(scan->txn, scan->txn->data, keys, count, DATA_NO_LOCK,
-                             DATA_PREFETCH | DATA_LATEST | DATA_KEYS_ONLY, newest, err))
+    if (!storage_get_through(txn, txn->data, keys, count, DATA_NO_LOCK, DATA_PREFETCH | DATA_LATEST | DATA_KEYS_ONLY,
+                             newest, err))
         return false;
     for (size_t i = 0; i < count; i++)
         if (found[i].skipped && !newest[i].found) return true;
-    return storage_get(scan->txn, keys, count, lock, flags, found, err);
+    return storage_get(txn, keys, count, lock, flags, found, err);
 }
 
 /* Of the keys that the spans hold, which may be an index's. */
@@ -93,6 +95,8 @@ static struct bytes fields_of_spans(const struct table_scan *scan)
 static bool fetch(struct table_scan *scan, struct entries *entries, enum data_lock lock, unsigned flags,
                   struct bytes fields, struct sql_error *err)
 {
+    struct sql_txn *txn = runtime_txn(scan->runtime);
+    if (lock != DATA_NO_LOCK && !runtime_require_txn(scan->runtime, "lock rows", &txn, err)) return false;
     struct arena *arena = &scan->batch_arena;
     struct bytes *keys = arena_alloc(arena, entries->count * sizeof *keys);
     struct data_value *found = arena_alloc(arena, entries->count * sizeof *found);
@@ -100,17 +104,17 @@ static bool fetch(struct table_scan *scan, struct entries *entries, enum data_lo
     bool tries = lock != DATA_NO_LOCK && scan->waiting == WAITS_FOR_NONE;
     bool tries_first = lock != DATA_NO_LOCK && scan->waiting == WAITS_FOR_ROWS;
     unsigned used = (flags & ~(unsigned)(DATA_REVERSE | DATA_NEARBY)) | (tries ? DATA_SKIP_LOCKED | DATA_LATEST : 0u);
-    if (!storage_get_fields(scan->txn, keys, entries->count, lock, used | (tries_first ? DATA_SKIP_LOCKED : 0u), fields,
-                            found, err) ||
-        (tries_first && !await_rows(scan, keys, entries->count, lock, used, found, err)))
+    if (!storage_get_fields(scan->runtime, keys, entries->count, lock, used | (tries_first ? DATA_SKIP_LOCKED : 0u),
+                            fields, found, err) ||
+        (tries_first && !await_rows(scan, txn, keys, entries->count, lock, used, found, err)))
         return false;
     /* A read that has waited for a commit returns its row, which another table may have stamped later than the read's own time. */
-    if (scan->txn->run->read_latest && entries->count == 1)
-        scan->txn->run->read_at = MAX(found[0].read_at, found[0].version != DATA_OWN_VERSION ? found[0].version : 0);
+    if (txn != NULL && txn->run->read_latest && entries->count == 1)
+        txn->run->read_at = MAX(found[0].read_at, found[0].version != DATA_OWN_VERSION ? found[0].version : 0);
     size_t kept = 0;
     /* Another transaction, the statement or its routine has written that key, or is about to. The scan gives the row as it was, and the
      * caller's lock reports this. */
-    hlc_t snapshot = tries ? txn_snapshot_time(scan->txn->data) : 0;
+    hlc_t snapshot = tries ? txn_snapshot_time(scan->runtime->data) : 0;
     for (size_t i = 0; lock != DATA_NO_LOCK && i < entries->count; i++) {
         bool may_be_newer = found[i].version != DATA_OWN_VERSION && (!found[i].found || found[i].version > snapshot);
         if (found[i].skipped || (snapshot != 0 && may_be_newer))
@@ -118,8 +122,8 @@ static bool fetch(struct table_scan *scan, struct entries *entries, enum data_lo
     }
     for (size_t i = 0; i < entries->count; i++) {
         if (!found[i].found) continue;
-        if (lock != DATA_NO_LOCK) pending_note_locked(scan->txn, keys[i], &found[i]);
-        if (lock == DATA_EXCLUSIVE) pending_find(scan->txn, keys[i])->exclusive = true;
+        if (lock != DATA_NO_LOCK) pending_note_locked(txn, keys[i], &found[i]);
+        if (lock == DATA_EXCLUSIVE) pending_find(txn, keys[i])->exclusive = true;
         entries->items[kept++] = (struct data_row){keys[i], arena_bytes(arena, found[i].value), found[i].version};
     }
     entries->count = kept;
@@ -136,7 +140,7 @@ static void ask_for_rows_too(struct table_scan *scan)
     put_be32(scan->row_prefix, scan->relation->storage_id);
     scan->follow = (struct txn_follow){bytes_of(scan->row_prefix, PREFIX_BYTES), index_holds_values(scan->through),
                                        scan->fields};
-    txn_follow_next_read(scan->txn->data, &scan->follow);
+    txn_follow_next_read(scan->runtime->data, &scan->follow);
 }
 
 static bool next_single_keys(struct table_scan *scan, struct entries *out, struct sql_error *err)
@@ -156,7 +160,7 @@ static bool next_in_buckets(struct table_scan *scan, struct entries *out, struct
     const struct data_row *rows;
     scan->buckets.range = scan->spans[scan->next_span].range;
     scan->buckets.all_buckets = scan->spans[scan->next_span].all_buckets;
-    if (scan->bucket_cursor == NULL) scan->bucket_cursor = bucket_cursor_open(scan->txn, &scan->buckets);
+    if (scan->bucket_cursor == NULL) scan->bucket_cursor = bucket_cursor_open(scan->runtime, &scan->buckets);
     if (!bucket_cursor_next(scan->bucket_cursor, &rows, &out->count, err)) return false;
     if (out->count != 0) {
         out->items = arena_copy(&scan->batch_arena, rows, out->count * sizeof *rows);
@@ -184,7 +188,7 @@ static bool next_found_rows(struct table_scan *scan, struct entries *out, struct
 
 static void search_next_spans(struct table_scan *scan)
 {
-    uint32_t table = table_has_home(scan->relation) ? scan->table : scan->txn->database->table;
+    uint32_t table = table_has_home(scan->relation) ? scan->table : runtime_database_table(scan->runtime);
     scan->searched_spans = MIN(scan->span_count, scan->next_span + STARTED_SPANS_MAX);
     for (size_t i = scan->searched_spans; i-- > scan->next_span;)
         extent_cursor_add(scan->extents, table, range_without_marker(scan->relation, scan->spans[i].range));
@@ -207,12 +211,12 @@ static bool next_searched_entries(struct table_scan *scan, size_t room, struct e
 
 static struct data_cursor *open_next_span(struct table_scan *scan, size_t expected_rows)
 {
-    struct sql_txn *txn = scan->txn;
+    struct sql_runtime *runtime = scan->runtime;
     struct span *span = &scan->spans[scan->opened_spans++];
     bool with_rows = scan->placed || table_has_home(scan->relation);
-    span->cursor = data_scan(txn->data, with_rows ? scan->table : txn->database->table,
-                             range_without_marker(scan->relation, span->range), storage_read_flags(txn, scan->flags),
-                             expected_rows);
+    span->cursor = data_scan(runtime->data, with_rows ? scan->table : runtime_database_table(runtime),
+                             range_without_marker(scan->relation, span->range),
+                             storage_read_flags(runtime, scan->flags), expected_rows);
     data_cursor_set_fields(span->cursor, scan->late != NULL ? scan->early_fields : fields_of_spans(scan));
     return span->cursor;
 }
@@ -227,20 +231,22 @@ static bool open_spans(struct table_scan *scan, struct sql_error *err)
     scan->opened_spans = scan->next_span;
     while (opened < count && !scan->spans[scan->opened_spans].single)
         cursors[opened++] = open_next_span(scan, expected_rows);
-    return sql_txn_ok(scan->txn, data_cursors_start(cursors, opened, &scan->txn->data_error), err);
+    return runtime_ok(scan->runtime, data_cursors_start(cursors, opened, scan->runtime->data_error), err);
 }
 
 static bool attach_scan(struct table_scan *scan, struct sql_error *err)
 {
-    if (scan->lock != DATA_NO_LOCK || (!scan->only_reads && scan->txn->run->writes))
-        return table_attach_to_lock(scan->txn, scan->relation, &scan->table, err);
-    return (scan->only_reads ? table_attach_to_read : table_attach)(scan->txn, scan->relation, &scan->table, err);
+    struct sql_txn *txn;
+    if (scan->only_reads) return runtime_attach_to_read(scan->runtime, scan->relation, &scan->table, err);
+    if (!runtime_require_txn(scan->runtime, "read for a constraint or a lock", &txn, err)) return false;
+    return (scan->lock != DATA_NO_LOCK || txn->run->writes ? table_attach_to_lock : table_attach)(txn, scan->relation,
+                                                                                                  &scan->table, err);
 }
 
 /* At most `room`. It may give none although there are more. */
 static bool next_entries(struct table_scan *scan, size_t room, struct entries *out, struct sql_error *err)
 {
-    struct sql_txn *txn = scan->txn;
+    struct sql_runtime *runtime = scan->runtime;
     if (scan->table == 0 && !attach_scan(scan, err)) return false;
     if (scan->terms != NULL) return next_found_rows(scan, out, err);
     if (scan->extents != NULL) return next_searched_entries(scan, room, out, err);
@@ -254,9 +260,9 @@ static bool next_entries(struct table_scan *scan, size_t room, struct entries *o
     }
     if (scan->page_left == 0) {
         ask_for_rows_too(scan);
-        if (!sql_txn_ok(txn, data_next(scan->cursor, &scan->page, &scan->page_left, &txn->data_error), err))
+        if (!runtime_ok(runtime, data_next(scan->cursor, &scan->page, &scan->page_left, runtime->data_error), err))
             return false;
-        txn->schema_checked = true;
+        runtime_note_guards_held(runtime);
         if (scan->skipping != NULL) skip_after_page(scan->skipping, scan->cursor, scan->page, scan->page_left);
     }
     size_t count = MIN(scan->page_left, room), whole_bytes = data_cursor_whole_bytes(scan->cursor);
@@ -316,8 +322,9 @@ static bool gather_entries(struct table_scan *scan, struct entries *entries, str
 
 void table_scan_set_only_read(struct table_scan *scan)
 {
-    scan->only_read = scan->routed == NULL && scan->span_count == 1 && !follows_entries(scan) && scan->late == NULL &&
-                      !scan->txn->run->shares_snapshot;
+    const struct sql_txn *txn = runtime_txn(scan->runtime);
+    scan->only_read = txn != NULL && scan->routed == NULL && scan->span_count == 1 && !follows_entries(scan) &&
+                      scan->late == NULL && !txn->run->shares_snapshot;
 }
 
 static bool decode_keys(struct table_scan *scan, const struct index *index, size_t count, struct bytes encoded,
@@ -411,8 +418,8 @@ static bool fetch_started(struct table_scan *const *scans, size_t count, unsigne
     struct data_value *found = arena_alloc(arena, total * sizeof *found);
     for (size_t s = 0; s < count; s++)
         for (size_t i = 0; i < scans[s]->started.count; i++) *key++ = scans[s]->started.items[i].key;
-    if (!storage_get_fields(scans[0]->txn, keys, total, DATA_NO_LOCK, flags & ~(unsigned)(DATA_REVERSE | DATA_NEARBY),
-                            fields, found, err))
+    if (!storage_get_fields(scans[0]->runtime, keys, total, DATA_NO_LOCK,
+                            flags & ~(unsigned)(DATA_REVERSE | DATA_NEARBY), fields, found, err))
         return false;
     for (size_t s = 0; s < count; s++) {
         struct entries *entries = &scans[s]->started;
@@ -455,7 +462,7 @@ static bool start_cursors(struct table_scan *const *scans, size_t count, size_t 
 {
     struct data_cursor *cursors[STARTED_SPANS_MAX] = {0};
     for (size_t s = 0; s < count; s++) cursors[s] = open_next_span(scans[s], rows);
-    return sql_txn_ok(scans[0]->txn, data_cursors_start(cursors, count, &scans[0]->txn->data_error), err);
+    return runtime_ok(scans[0]->runtime, data_cursors_start(cursors, count, scans[0]->runtime->data_error), err);
 }
 
 static bool start_ranges(struct table_scan *const *scans, size_t count, struct sql_error *err)
@@ -541,7 +548,7 @@ bool table_scan_complete(struct table_scan *scan, struct table_row *rows, size_t
         if (may_lack_column(scan, &rows[i])) keys[asked++] = rows[i].key;
     if (asked == 0) return true;
     unsigned flags = scan->flags & ~(unsigned)(DATA_REVERSE | DATA_NEARBY | DATA_VALIDATE);
-    if (!storage_get_fields(scan->txn, keys, asked, DATA_NO_LOCK, flags, scan->fields, found, err)) return false;
+    if (!storage_get_fields(scan->runtime, keys, asked, DATA_NO_LOCK, flags, scan->fields, found, err)) return false;
     for (size_t i = 0; i < *count; i++) {
         struct table_row row = rows[i];
         if (may_lack_column(scan, &row)) {
@@ -563,16 +570,16 @@ bool table_scan_complete(struct table_scan *scan, struct table_row *rows, size_t
 /* A search that gives up and reads the whole table counts for both: it may have read entries to find that out. */
 static void count_rows(struct table_scan *scan, uint64_t rows)
 {
-    struct sql_txn *txn = scan->txn;
+    struct sql_runtime *runtime = scan->runtime;
     uint64_t scans = scan->uncounted_scans;
     scan->uncounted_scans = 0;
     if (scan->counting == NOT_COUNTED) return;
     for (size_t i = 0; i < scan->searched_count; i++)
-        usage_add_reading(txn, scan->relation, scan->searched[i],
+        usage_add_reading(runtime, scan->relation, scan->searched[i],
                           (struct usage_reading){scans, scan->terms != NULL ? rows : 0});
-    if (scan->terms != NULL) usage_add(txn, scan->relation->oid, USAGE_FETCHED, rows);
+    if (scan->terms != NULL) usage_add(runtime, scan->relation->oid, USAGE_FETCHED, rows);
     else
-        usage_add_reading(txn, scan->relation, scan->counted_index,
+        usage_add_reading(runtime, scan->relation, scan->counted_index,
                           (struct usage_reading){scans, rows, scan->covering == NULL ? rows : 0});
 }
 

@@ -32,7 +32,7 @@ struct virtual_rows {
 };
 
 struct table_scan {
-    struct sql_txn *txn;
+    struct sql_runtime *runtime;
     const struct relation *relation;
     const struct index *through;  /* not NULL: the spans hold entries of this index, not rows */
     const struct index *covering; /* not NULL: this index, whose entries give the wanted columns */
@@ -86,9 +86,11 @@ struct table_scan {
 };
 
 /* storage_get, for a set of fields. With a lock it gets all of them. */
-bool storage_get_fields(struct sql_txn *txn, const struct bytes *keys, size_t count, enum data_lock lock,
+bool storage_get_fields(struct sql_runtime *runtime, const struct bytes *keys, size_t count, enum data_lock lock,
                         unsigned flags, struct bytes fields, struct data_value *out, struct sql_error *err);
 
+/* Whether it takes the catalog, locks or a session. A worker can open only the other scans. */
+bool scan_needs_txn(const struct table_scan_options *options);
 bool column_may_be_long(const struct column *column);
 struct bytes scan_fields_of(const struct relation *table, const bool *wanted, struct arena *arena);
 

@@ -180,24 +180,19 @@ static size_t keys_for_columns(const struct index *index, const bool *wanted)
     return count;
 }
 
-struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_options *options, unsigned flags)
+static struct table_scan *new_scan(struct sql_runtime *runtime, const struct table_scan_options *options,
+                                   unsigned flags)
 {
     const struct relation *relation = options->relation;
     struct table_scan *scan = mem_zalloc(sizeof *scan);
-    scan->txn = txn;
+    scan->runtime = runtime;
     scan->relation = relation;
     if (options->index != NULL && !options->index->primary) scan->through = options->index;
     if (options->index_only && index_covers(relation, options->index, options->wanted)) scan->covering = options->index;
     if (options->will_lock && scan->through == NULL) scan->lock = options->will_delete ? DATA_EXCLUSIVE : DATA_UPDATE;
-    /* A SERIALIZABLE statement that waits for its row takes its snapshot afterwards, and so does not fail. */
-    if (options->locks_if_free)
-        scan->waiting = txn->settings->isolation == SQL_SERIALIZABLE ? WAITS_FOR_ROWS : WAITS_FOR_NONE;
     scan->flags = flags | (options->backward ? DATA_REVERSE : 0u);
     scan->rows_hint = (size_t)options->rows_hint;
     scan->only_reads = options->authorized && !options->will_lock;
-    catalog_guard_for_locks(txn, true);
-    if (relation->kind != OBJECT_VIRTUAL) (scan->only_reads ? catalog_guard_read : catalog_guard)(txn, relation);
-    catalog_guard_for_locks(txn, false);
     if (options->system_key != NULL) scan->computed.lookup = lookup_of(&scan->arena, options);
     else if (relation->kind == OBJECT_VIRTUAL && options->wanted != NULL && relation->column_count > 0)
         scan->computed.lookup.wanted = arena_copy(&scan->arena, options->wanted, relation->column_count);
@@ -257,11 +252,25 @@ struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_option
     return scan;
 }
 
+struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_options *options, unsigned flags)
+{
+    const struct relation *relation = options->relation;
+    struct table_scan *scan = new_scan(&txn->runtime, options, flags);
+    /* A SERIALIZABLE statement that waits for its row takes its snapshot afterwards, and so does not fail. */
+    if (options->locks_if_free)
+        scan->waiting = txn->settings->isolation == SQL_SERIALIZABLE ? WAITS_FOR_ROWS : WAITS_FOR_NONE;
+    catalog_guard_for_locks(txn, true);
+    if (relation->kind != OBJECT_VIRTUAL) (scan->only_reads ? catalog_guard_read : catalog_guard)(txn, relation);
+    catalog_guard_for_locks(txn, false);
+    return scan;
+}
+
 void table_scan_narrow(struct table_scan *scan, const struct extent_search *search)
 {
     ASSERT(scan->extents == NULL && scan->table == 0);
+    struct sql_txn *txn = runtime_txn(scan->runtime); /* a worker reads all entries, and the filter decides */
     if (scan->routed != NULL) routed_scan_narrow(scan->routed, search);
-    else scan->extents = extent_cursor_open(scan->txn, scan->through, search, scan->flags, &scan->arena);
+    else if (txn != NULL) scan->extents = extent_cursor_open(txn, scan->through, search, scan->flags, &scan->arena);
 }
 
 static void list_searched_indexes(struct table_scan *scan, const struct term_search *search)
@@ -287,26 +296,19 @@ static bool fail_old_snapshot(const struct relation *relation, struct sql_error 
                     relation->name);
 }
 
-/* A worker has no catalog. Its gather has checked the table. */
-static bool check_table(struct sql_txn *txn, const struct relation *relation, bool *out_own_rows_only,
-                        struct sql_error *err)
-{
-    *out_own_rows_only = false;
-    return txn->catalog.base == NULL || snapshot_check_table(txn, relation, out_own_rows_only, err);
-}
-
 bool scan_check_snapshot(struct sql_txn *txn, const struct relation *relation, struct sql_error *err)
 {
     bool own_rows_only;
-    return check_table(txn, relation, &own_rows_only, err) && (!own_rows_only || fail_old_snapshot(relation, err));
+    return snapshot_check_table(txn, relation, &own_rows_only, err) &&
+           (!own_rows_only || fail_old_snapshot(relation, err));
 }
 
 /* The planner has chosen among these already. Other front ends name their indexes themselves. */
-static bool can_use_indexes(const struct table_scan *scan)
+static bool can_use_indexes(struct sql_txn *txn, const struct table_scan *scan)
 {
-    bool can = scan->through == NULL || snapshot_can_use_index(scan->txn, scan->relation, scan->through);
+    bool can = scan->through == NULL || snapshot_can_use_index(txn, scan->relation, scan->through);
     for (size_t i = 0; can && i < scan->searched_count; i++)
-        can = snapshot_can_use_index(scan->txn, scan->relation, scan->searched[i]);
+        can = snapshot_can_use_index(txn, scan->relation, scan->searched[i]);
     return can;
 }
 
@@ -316,9 +318,10 @@ bool table_scan_open(struct sql_txn *txn, const struct table_scan_options *optio
     if (!options->authorized && !privileges_check_open(txn, options->relation, false, err)) return false;
     const struct relation *relation = options->relation;
     bool own_rows_only;
-    if (!check_table(txn, relation, &own_rows_only, err)) return false;
+    if (!snapshot_check_table(txn, relation, &own_rows_only, err)) return false;
     if (relation_is_partitioned(relation)) {
         struct table_scan *scan = mem_zalloc(sizeof *scan);
+        scan->runtime = &txn->runtime;
         bool ok = routed_scan_open(txn, options, &scan->routed, err);
         if (ok) *out = scan;
         else table_scan_close(scan);
@@ -330,13 +333,31 @@ bool table_scan_open(struct sql_txn *txn, const struct table_scan_options *optio
     *out = scan_open(txn, options, txn->run->read_latest ? DATA_LATEST : 0u);
     list_searched_indexes(*out, options->search);
     (*out)->own_rows_only = own_rows_only;
-    if ((can_use_indexes(*out) || fail_old_snapshot(relation, err)) &&
+    if ((can_use_indexes(txn, *out) || fail_old_snapshot(relation, err)) &&
         (options->search == NULL ||
          term_cursor_open(txn, relation, options->search, (*out)->flags, &(*out)->arena, &(*out)->terms, err)))
         return true;
     table_scan_close(*out);
     *out = NULL;
     return false;
+}
+
+bool scan_needs_txn(const struct table_scan_options *options)
+{
+    return options->relation->kind != OBJECT_TABLE || relation_is_partitioned(options->relation) ||
+           !options->authorized || options->will_lock || options->search != NULL;
+}
+
+/* A worker checks and guards nothing: see sql_txn_share. */
+bool runtime_scan_open(struct sql_runtime *runtime, const struct table_scan_options *options, struct table_scan **out,
+                       struct sql_error *err)
+{
+    struct sql_txn *txn;
+    if (runtime->is_worker && !scan_needs_txn(options)) {
+        *out = new_scan(runtime, options, 0);
+        return true;
+    }
+    return runtime_require_txn(runtime, "open this scan", &txn, err) && table_scan_open(txn, options, out, err);
 }
 
 void table_scan_close(struct table_scan *scan)

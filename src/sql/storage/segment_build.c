@@ -38,7 +38,7 @@ struct claim {
 
 size_t segment_draft_bytes_max(const struct segment_scan *scan)
 {
-    return MIN(scan->txn->engine->options.column_cache_bytes / 4, (size_t)DRAFT_BYTES_MAX);
+    return MIN(scan->runtime->engine->options.column_cache_bytes / 4, (size_t)DRAFT_BYTES_MAX);
 }
 
 /* ---- drafts ---- */
@@ -110,25 +110,26 @@ static void put_keys_within(struct bytes keys, struct data_range range, struct b
  * counts too, as that scan may have seen writes that a savepoint has undone. */
 static bool list_stale_keys(struct segment_scan *scan, struct build *build, bool *out_shared, struct sql_error *err)
 {
-    struct sql_txn *txn = scan->txn;
+    struct sql_runtime *runtime = scan->runtime;
     struct data_range range = cached_segment_range(build->segment);
     struct buf own = {0};
-    enum status st = txn_share_unwritten(txn->data, scan->rows_table, range_without_marker(scan->relation, range), &own,
-                                         out_shared, &txn->data_error);
+    enum status st = txn_share_unwritten(runtime->data, scan->rows_table, range_without_marker(scan->relation, range),
+                                         &own, out_shared, runtime->data_error);
     put_keys_within(buf_view(&own), range, &build->stale_keys);
     put_keys_within(buf_view(&scan->own_keys), range, &build->stale_keys);
     buf_deinit(&own);
-    return sql_txn_ok(txn, st, err);
+    return runtime_ok(runtime, st, err);
 }
 
 static bool finish_build(struct segment_scan *scan, struct build *build, struct bytes hi, struct sql_error *err)
 {
-    struct sql_txn *txn = scan->txn;
+    struct sql_runtime *runtime = scan->runtime;
     struct cached_segment *segment = build->segment;
     bool shared;
     set_key(&segment->hi, hi);
     if (build->draft.bytes <= PACKED_ON_LOOP_BYTES && build->others == NULL) pack_draft(build);
-    else if (!sql_txn_ok(txn, data_offload(txn->data, pack_draft, build, &txn->data_error), err)) return false;
+    else if (!runtime_ok(runtime, data_offload(runtime->data, pack_draft, build, runtime->data_error), err))
+        return false;
     diag(DIAG_DEBUG, "columns.%s oid=%u rows=%zu", build->others != NULL ? "added" : "packed", scan->relation->oid,
          segment->columns.row_count);
     if (!list_stale_keys(scan, build, &shared, err)) return false;
@@ -218,7 +219,7 @@ static bool fill_from_rows(struct segment_scan *scan, struct build *build, struc
 {
     for (;;) {
         if (scan->page_left == 0 &&
-            (!sql_txn_poll(scan->txn, err) || !table_scan_next(scan->rows, &scan->page, &scan->page_left, err)))
+            (!runtime_poll(scan->runtime, err) || !table_scan_next(scan->rows, &scan->page, &scan->page_left, err)))
             return false;
         if (scan->page_left == 0) {
             segment_scan_close_rows(scan);
@@ -307,13 +308,13 @@ static bool widen(struct segment_scan *scan, struct widening *w, const bool *mis
                                          .authorized = true, .counting = NOT_COUNTED};
     struct table_scan *rows;
     size_t bytes_max = segment_draft_bytes_max(scan);
-    if (!table_scan_open(scan->txn, &options, &rows, err)) return false;
+    if (!runtime_scan_open(scan->runtime, &options, &rows, err)) return false;
     bool ok = true;
     *out_fits = true;
     for (size_t count = 1; ok && *out_fits && count != 0;) {
         const struct table_row *page;
         arena_reset(&scan->scratch);
-        ok = sql_txn_poll(scan->txn, err) && table_scan_next(rows, &page, &count, err);
+        ok = runtime_poll(scan->runtime, err) && table_scan_next(rows, &page, &count, err);
         for (size_t i = 0; ok && i < count; i++)
             widen_up_to(w, &(struct draft_row){stored_key(scan, page[i].key), page[i].values, page[i].version});
         if (ok && count == 0) widen_up_to(w, NULL);
@@ -394,7 +395,7 @@ static bool fold(struct segment_scan *scan, struct sql_error *err)
         some = MIN(count - first, build_room(scan, &build));
         if (some != 0) {
             fold_rows(old, others, rows + first, some, cells, &build);
-            ok = sql_txn_poll(scan->txn, err);
+            ok = runtime_poll(scan->runtime, err);
             continue;
         }
         struct value key;

@@ -43,11 +43,11 @@ static void put_table_key(uint32_t rows_table, const struct relation *relation, 
     if (derived.n != 0) buf_put_lp(out, derived);
 }
 
-static struct segment_table *new_table(struct sql_txn *txn, struct bytes key, const struct relation *relation,
+static struct segment_table *new_table(struct sql_runtime *runtime, struct bytes key, const struct relation *relation,
                                        bool derives)
 {
-    struct column_cache *cache = column_cache_shared(txn->engine->column_cache);
-    size_t shard_count = txn->engine->options.shard_count;
+    struct column_cache *cache = column_cache_shared(runtime->engine->column_cache);
+    size_t shard_count = runtime->engine->options.shard_count;
     struct segment_table *table = mem_zalloc(sizeof *table);
     table->item = (struct cache_item){&table_class, cache, bytes_of(arena_copy(&table->arena, key.p, key.n), key.n), 1};
     table->name = arena_strdup(&table->arena, relation->name);
@@ -55,7 +55,7 @@ static struct segment_table *new_table(struct sql_txn *txn, struct bytes key, co
     table->needed = ARENA_ARRAY(&table->arena, bool, relation->column_count + 1);
     table->column_count = relation->column_count + derives;
     table->types[relation->column_count] = TYPE_BYTEA;
-    table->project = sql_txn_project(txn);
+    table->project = runtime_project(runtime);
     table->scans = ARENA_ARRAY(&table->arena, struct table_scans, shard_count);
     for (size_t shard = 0; shard < shard_count; shard++) table->scans[shard].builds_from = 2;
     list_init(&table->builds);
@@ -64,16 +64,16 @@ static struct segment_table *new_table(struct sql_txn *txn, struct bytes key, co
     return table;
 }
 
-struct segment_table *segment_table_of(struct sql_txn *txn, uint32_t rows_table, const struct relation *relation,
-                                       struct bytes derived)
+struct segment_table *segment_table_of(struct sql_runtime *runtime, uint32_t rows_table,
+                                       const struct relation *relation, struct bytes derived)
 {
-    struct column_cache *cache = column_cache_shared(txn->engine->column_cache);
+    struct column_cache *cache = column_cache_shared(runtime->engine->column_cache);
     struct buf key = {0};
     put_table_key(rows_table, relation, derived, &key);
     column_cache_lock(cache);
     struct cache_item *item = cache_item_find(cache, buf_view(&key));
     struct segment_table *table = item != NULL ? CONTAINER_OF(item, struct segment_table, item)
-                                               : new_table(txn, buf_view(&key), relation, derived.n != 0);
+                                               : new_table(runtime, buf_view(&key), relation, derived.n != 0);
     column_cache_unlock(cache);
     buf_deinit(&key);
     return table;

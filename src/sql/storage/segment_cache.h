@@ -65,8 +65,8 @@ static inline void segment_table_lock(const struct segment_table *table) { colum
 static inline void segment_table_unlock(const struct segment_table *table) { column_cache_unlock(table->item.cache); }
 
 /* `derived` is the name of a derived column (segment_scan.h), or empty. */
-struct segment_table *segment_table_of(struct sql_txn *txn, uint32_t rows_table, const struct relation *relation,
-                                       struct bytes derived);
+struct segment_table *segment_table_of(struct sql_runtime *runtime, uint32_t rows_table,
+                                       const struct relation *relation, struct bytes derived);
 static inline struct bytes segment_table_key(const struct segment_table *table) /* for segment_store.h */
 {
     return bytes_of(table->item.key.p + 1, table->item.key.n - 1);

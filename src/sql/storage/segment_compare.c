@@ -38,17 +38,18 @@ static void merge_up_to(struct merging *m, const struct data_row *stored)
     if (stored != NULL) differs(m, stored->key);
 }
 
-bool segment_compare(struct sql_txn *txn, const struct segment_comparison *comparison, struct buf *out_keys,
+bool segment_compare(struct sql_runtime *runtime, const struct segment_comparison *comparison, struct buf *out_keys,
                      size_t *out_count, struct sql_error *err)
 {
     const struct relation *relation = comparison->relation;
     struct merging m = {comparison->segment, .keys = out_keys};
-    struct data_cursor *cursor = data_scan(txn->data, comparison->rows_table, comparison->range,
+    struct data_cursor *cursor = data_scan(runtime->data, comparison->rows_table, comparison->range,
                                            DATA_KEYS_ONLY | comparison->read_flags, 0);
     bool ok = true, shares_range = placement_rotates_keys(&relation->placement);
     for (size_t count = 1; ok && count != 0 && m.count <= comparison->count_max;) {
         const struct data_row *rows;
-        ok = sql_txn_poll(txn, err) && sql_txn_ok(txn, data_next(cursor, &rows, &count, &txn->data_error), err);
+        ok = runtime_poll(runtime, err) &&
+             runtime_ok(runtime, data_next(cursor, &rows, &count, runtime->data_error), err);
         for (size_t i = 0; ok && i < count; i++)
             if (!shares_range || placed_key_belongs(rows[i].key, relation->storage_id)) merge_up_to(&m, &rows[i]);
         if (ok && count == 0) merge_up_to(&m, NULL);

@@ -21,7 +21,7 @@ struct segment_comparison {
 };
 
 /* Appends the keys, each lp, that differ at the transaction's snapshot. It sees the transaction's own writes. */
-bool segment_compare(struct sql_txn *txn, const struct segment_comparison *comparison, struct buf *out_keys,
+bool segment_compare(struct sql_runtime *runtime, const struct segment_comparison *comparison, struct buf *out_keys,
                      size_t *out_count, struct sql_error *err);
 
 #endif

@@ -23,11 +23,12 @@ size_t segment_changes_max(const struct cached_segment *segment)
 bool segment_ask_written(struct segment_scan *scan, struct data_range range, hlc_t copy_ts, struct buf *out_keys,
                          enum written_outcome *out, struct sql_error *err)
 {
-    struct sql_txn *txn = scan->txn;
+    struct sql_runtime *runtime = scan->runtime;
     struct data_written request = {scan->rows_table, scan->all, range, copy_ts, &scan->own_keys};
     buf_clear(&scan->own_keys);
-    if (!sql_txn_ok(txn, data_written(txn->data, &request, out_keys, out, &txn->data_error), err)) return false;
-    txn->schema_checked |= *out != WRITTEN_PRIVATE;
+    if (!runtime_ok(runtime, data_written(runtime->data, &request, out_keys, out, runtime->data_error), err))
+        return false;
+    if (*out != WRITTEN_PRIVATE) runtime_note_guards_held(runtime);
     return true;
 }
 
@@ -64,10 +65,10 @@ static size_t sort_row_keys(struct segment_scan *scan, struct bytes listed, stru
 static bool get_rows(struct segment_scan *scan, const struct bytes *keys, size_t count, struct data_value *out,
                      struct sql_error *err)
 {
-    struct sql_txn *txn = scan->txn;
-    enum status st = data_get(txn->data, scan->rows_table, keys, count, DATA_NO_LOCK, storage_read_flags(txn, 0), out,
-                              &txn->data_error);
-    return sql_txn_ok(txn, st, err);
+    struct sql_runtime *runtime = scan->runtime;
+    enum status st = data_get(runtime->data, scan->rows_table, keys, count, DATA_NO_LOCK,
+                              storage_read_flags(runtime, 0), out, runtime->data_error);
+    return runtime_ok(runtime, st, err);
 }
 
 /* Fills scan->writes for the keys from scan->segment on. Their rows are fetched too if one request holds them. */
@@ -141,7 +142,7 @@ static bool take_fetched_rows(const struct segment_scan *scan, const struct byte
 static bool fetch_changes(struct segment_scan *scan, const struct bytes *keys, size_t count, bool are_shared,
                           struct buf *out, struct sql_error *err)
 {
-    struct sql_txn *txn = scan->txn;
+    struct sql_runtime *runtime = scan->runtime;
     const struct column_segment *columns = &scan->segment->columns;
     arena_reset(&scan->scratch);
     struct data_value *found = ARENA_ARRAY(&scan->scratch, struct data_value, count);
@@ -164,7 +165,7 @@ static bool fetch_changes(struct segment_scan *scan, const struct bytes *keys, s
         change_pointer change = segment_change_new(&scan->change_arena, columns, row->key, row->version, row->values);
         buf_put(out, (const void *)&change, sizeof(change_pointer));
     }
-    return sql_txn_poll(txn, err);
+    return runtime_poll(runtime, err);
 }
 
 /* Adds the rows of the keys, which are sorted, to scan->changes. It stops if they take more memory than a draft may. */
@@ -212,7 +213,7 @@ bool segment_compare_versions(struct segment_scan *scan, struct buf *out_keys, e
     *out = WRITTEN_UNKNOWN;
     if (!cached_segment_read(store_of(scan), segment, scan->wanted, true)) return true;
     bool is_believed = MUTATION("stale_file_believed") && segment->as_of == 0;
-    if (!is_believed && !segment_compare(scan->txn, &comparison, out_keys, &count, err)) return false;
+    if (!is_believed && !segment_compare(scan->runtime, &comparison, out_keys, &count, err)) return false;
     diag(DIAG_DEBUG, "columns.compared oid=%u changed=%zu", scan->relation->oid, count);
     if (count <= comparison.count_max) *out = WRITTEN_LISTED;
     return true;

@@ -12,6 +12,7 @@
 #include "sql/catalog/regional.h"
 #include "sql/catalog/usage.h"
 #include "sql/storage/pruning.h"
+#include "sql/storage/scan_internal.h"
 #include "sql/storage/segment_scan_internal.h"
 
 enum {
@@ -33,45 +34,62 @@ struct kept_view {
 
 static struct bytes lower_end(struct bytes a, struct bytes b) { return a.n != 0 && is_below(a, b) ? a : b; }
 
-static struct table_scans *own_scans(const struct sql_txn *txn, const struct segment_table *table)
+static struct table_scans *own_scans(const struct sql_runtime *runtime, const struct segment_table *table)
 {
-    return &table->scans[txn->engine->options.shard];
+    return &table->scans[runtime->engine->options.shard];
 }
 
 bool segment_scan_pause(struct segment_scan *scan, struct sql_error *err)
 {
-    return sql_txn_ok(scan->txn, data_sleep(scan->txn->data, SEGMENT_SCAN_PAUSE_NS, &scan->txn->data_error), err);
+    return runtime_ok(scan->runtime, data_sleep(scan->runtime->data, SEGMENT_SCAN_PAUSE_NS, scan->runtime->data_error),
+                      err);
 }
 
 /* ---- opening ---- */
 
-static bool add_relations(struct segment_scan *scan, struct table_scan_options options, struct sql_error *err)
+static void add_relation(struct segment_scan *scan, const struct relation *relation)
+{
+    object_ref(relation);
+    buf_put(&scan->relations, (const void *)&relation, sizeof(relation_pointer));
+}
+
+static bool add_guarded_relations(struct segment_scan *scan, struct sql_txn *txn, struct table_scan_options options,
+                                  struct sql_error *err)
 {
     const struct relation *relation = options.relation, **partitions;
     size_t count;
-    if (!sql_check_stack(err) || !scan_check_snapshot(scan->txn, relation, err)) return false;
-    catalog_guard_read(scan->txn, relation);
+    if (!sql_check_stack(err) || !scan_check_snapshot(txn, relation, err)) return false;
+    catalog_guard_read(txn, relation);
     if (!relation_is_partitioned(relation)) {
-        object_ref(relation);
-        buf_put(&scan->relations, (const void *)&relation, sizeof(relation_pointer));
+        add_relation(scan, relation);
         return true;
     }
-    if (!prune_partitions(&scan->txn->names, &options, &scan->arena, &partitions, &count))
-        return sql_txn_stale(scan->txn, err);
+    if (!prune_partitions(&txn->names, &options, &scan->arena, &partitions, &count)) return sql_txn_stale(txn, err);
     for (size_t i = 0; i < count; i++) {
-        if (partition_is_reordered(partitions[i])) return sql_txn_stale(scan->txn, err); /* the plan predates it */
+        if (partition_is_reordered(partitions[i])) return sql_txn_stale(txn, err); /* the plan predates it */
         options.relation = partitions[i];
-        if (!add_relations(scan, options, err)) return false;
+        if (!add_guarded_relations(scan, txn, options, err)) return false;
     }
     return true;
 }
 
-bool segment_scan_open(struct sql_txn *txn, const struct table_scan_options *options, bool at_once,
+static bool add_relations(struct segment_scan *scan, const struct table_scan_options *options, struct sql_error *err)
+{
+    struct sql_txn *txn;
+    if (scan->runtime->is_worker && !scan_needs_txn(options)) {
+        add_relation(scan, options->relation);
+        return true;
+    }
+    return runtime_require_txn(scan->runtime, "open this scan", &txn, err) &&
+           add_guarded_relations(scan, txn, *options, err);
+}
+
+bool segment_scan_open(struct sql_runtime *runtime, const struct table_scan_options *options, bool at_once,
                        struct segment_scan **out, struct sql_error *err)
 {
     ASSERT(options->authorized && options->range_count == 0 && !options->backward);
     struct segment_scan *scan = mem_alloc(sizeof *scan);
-    *scan = (struct segment_scan){txn,
+    *scan = (struct segment_scan){runtime,
                                   options->wanted,
                                   at_once,
                                   options->wanted,
@@ -83,7 +101,7 @@ bool segment_scan_open(struct sql_txn *txn, const struct table_scan_options *opt
         ranges[i] = (struct data_range){arena_bytes(&scan->arena, options->share->ranges[i].lo),
                                         arena_bytes(&scan->arena, options->share->ranges[i].hi)};
     scan->share = (struct table_share){ranges, count};
-    bool ok = add_relations(scan, *options, err);
+    bool ok = add_relations(scan, options, err);
     if (ok) *out = scan;
     else segment_scan_close(scan);
     return ok;
@@ -139,7 +157,7 @@ static void count_reading(struct segment_scan *scan, const struct relation *rela
     if (counts_for_index(scan))
         index = partition_parent_oid(relation) != 0 ? partition_index(relation, scan->derived->index)
                                                     : scan->derived->index;
-    usage_add_reading(scan->txn, relation, index, (struct usage_reading){scans, rows, rows});
+    usage_add_reading(scan->runtime, relation, index, (struct usage_reading){scans, rows, rows});
 }
 
 static size_t rows_in_view(const struct segment_view *view)
@@ -151,33 +169,41 @@ static size_t rows_in_view(const struct segment_view *view)
 }
 
 /* The segments of an index serve any snapshot. But the files of an earlier definition would replace those of today's. */
-static bool may_serve_past(const struct segment_scan *scan)
+static bool may_serve_past(const struct segment_scan *scan, const struct sql_txn *txn)
 {
     if (!counts_for_index(scan)) return false;
-    const struct relation *today = schema_view_object(scan->txn->database->view, scan->relation->oid);
+    const struct relation *today = schema_view_object(txn->database->view, scan->relation->oid);
     return today != NULL && today->version == scan->relation->version;
+}
+
+static bool may_use_segments(const struct segment_scan *scan)
+{
+    const struct sql_txn *txn = runtime_txn(scan->runtime);
+    const struct relation *relation = scan->relation;
+    if (table_is_global(relation)) return false; /* only its leader could say that a segment is current */
+    if (txn == NULL) return true;                /* a gather shares only the newest definitions */
+    bool is_replaced = txn->catalog.pinned != NULL && schema_view_object(txn->catalog.base, relation->oid) != relation;
+    return !txn->run->read_latest && (!(txn->historic || is_replaced) || may_serve_past(scan, txn));
 }
 
 /* A scan drops only what nobody has used since the table's previous scan began. So a table that is too large for the cache keeps
  * the part that it has, and tables that are read in turn do not push each other out. */
 static bool begin_table(struct segment_scan *scan, struct sql_error *err)
 {
-    struct sql_txn *txn = scan->txn;
+    struct sql_runtime *runtime = scan->runtime;
     const struct relation *relation = BUF_ITEMS(scan->relations, relation_pointer)[scan->next_relation++];
     release_table(scan);
     scan->relation = relation;
     scan->all = catalog_rows_range(&scan->all_key, relation);
     scan->next_range = 0;
-    if (!table_attach_to_read(txn, relation, &scan->rows_table, err)) return false;
+    if (!runtime_attach_to_read(runtime, relation, &scan->rows_table, err)) return false;
     if (!scan->only_prepares) count_reading(scan, relation, 1, 0);
-    bool is_replaced = txn->catalog.pinned != NULL && schema_view_object(txn->catalog.base, relation->oid) != relation;
-    if (((txn->historic || is_replaced) && !may_serve_past(scan)) || txn->run->read_latest) return true;
-    if (table_is_global(relation)) return true; /* only its leader could say that a segment is current */
-    uint64_t now = column_cache_clock(txn->engine->column_cache);
+    if (!may_use_segments(scan)) return true;
+    uint64_t now = column_cache_clock(runtime->engine->column_cache);
     struct segment_table *table = scan->table = segment_table_of(
-        txn, scan->rows_table, relation, scan->derived != NULL ? scan->derived->name : (struct bytes){0});
+        runtime, scan->rows_table, relation, scan->derived != NULL ? scan->derived->name : (struct bytes){0});
     if (scan->only_prepares) return true;
-    struct table_scans *scans = own_scans(txn, table);
+    struct table_scans *scans = own_scans(runtime, table);
     scan->used_before = scans->began_at != 0 ? scans->began_at : now;
     scan->may_build = ++scans->count >= scans->builds_from || scan->at_once;
     scans->began_at = now;
@@ -188,21 +214,22 @@ static bool begin_table(struct segment_scan *scan, struct sql_error *err)
 }
 
 /* A list that begins after a scan's snapshot is of no use to the next scan: writes in between are missing from it. */
-bool segment_scan_watch(struct sql_txn *txn, const struct relation *relation, struct sql_error *err)
+bool segment_scan_watch(struct sql_runtime *runtime, const struct relation *relation, struct sql_error *err)
 {
     uint32_t rows_table;
     struct catalog_key key;
-    if (txn_snapshot_time(txn->data) != 0 || txn->historic || relation_is_partitioned(relation) ||
+    const struct sql_txn *txn = runtime_txn(runtime);
+    if (txn == NULL || txn_snapshot_time(txn->data) != 0 || txn->historic || relation_is_partitioned(relation) ||
         table_is_global(relation))
         return true;
-    if (!table_attach_to_read(txn, relation, &rows_table, err)) return false;
-    struct segment_table *table = segment_table_of(txn, rows_table, relation, (struct bytes){0});
-    uint64_t now_ns = sql_txn_clock_ns(txn);
-    struct table_scans *scans = own_scans(txn, table);
+    if (!runtime_attach_to_read(runtime, relation, &rows_table, err)) return false;
+    struct segment_table *table = segment_table_of(runtime, rows_table, relation, (struct bytes){0});
+    uint64_t now_ns = runtime_clock_ns(runtime);
+    struct table_scans *scans = own_scans(runtime, table);
     bool is_due = scans->watched_ns == 0 || now_ns > scans->watched_ns + WATCH_AGAIN_NS;
     if (is_due) scans->watched_ns = now_ns;
     cache_item_release(&table->item);
-    if (is_due) data_watch_writes(txn->data, rows_table, catalog_rows_range(&key, relation));
+    if (is_due) data_watch_writes(runtime->data, rows_table, catalog_rows_range(&key, relation));
     return true;
 }
 
@@ -236,8 +263,10 @@ static bool open_rows(struct segment_scan *scan, struct bytes hi, bool builds, s
     struct table_scan_options options = {scan->relation, .share = &(struct table_share){&range, 1},
                                          .wanted = builds ? NULL : scan->wanted_of_rows, .authorized = true,
                                          .counting = NOT_COUNTED};
-    if (!scan->only_prepares) return table_scan_open(scan->txn, &options, &scan->rows, err);
-    scan->rows = scan_open(scan->txn, &options, DATA_BACKGROUND);
+    if (!scan->only_prepares) return runtime_scan_open(scan->runtime, &options, &scan->rows, err);
+    struct sql_txn *txn;
+    if (!runtime_require_txn(scan->runtime, "prepare segments", &txn, err)) return false;
+    scan->rows = scan_open(txn, &options, DATA_BACKGROUND);
     return true;
 }
 
@@ -289,7 +318,7 @@ static bool open_gap(struct segment_scan *scan, struct bytes hi, struct sql_erro
     struct buf end = {0}, partition_end = {0}, no_keys = {0};
     enum written_outcome outcome;
     struct bytes at = buf_view(&scan->at);
-    data_spans(data_of(scan->txn->data), scan->rows_table, (struct data_range){at, hi}, take_first_span,
+    data_spans(data_of(scan->runtime->data), scan->rows_table, (struct data_range){at, hi}, take_first_span,
                &(struct first_span){&partition_end});
     set_key(&end, is_below(at, buf_view(&partition_end)) ? lower_end(buf_view(&partition_end), hi) : hi);
     bool ok = segment_ask_written(scan, (struct data_range){at, buf_view(&end)}, 0, &no_keys, &outcome, err) &&
@@ -319,7 +348,7 @@ static struct bytes end_of_segment(const struct segment_scan *scan)
 static bool drop_if_outdated(struct segment_scan *scan)
 {
     struct cached_segment *segment = scan->segment;
-    struct table_scans *scans = own_scans(scan->txn, scan->table);
+    struct table_scans *scans = own_scans(scan->runtime, scan->table);
     segment_table_lock(scan->table);
     bool is_outdated = snapshot_of(scan) >= segment->as_of;
     /* A table that changes too much between its scans is not worth packing each time. */
@@ -450,8 +479,8 @@ bool segment_scan_add_derived(struct segment_scan *scan, struct value **row, str
     size_t count = scan->relation->column_count;
     struct value *wider = arena_alloc(&scan->scratch, (count + 1) * sizeof *wider);
     *row = memcpy(wider, *row, count * sizeof *wider);
-    return scan->derived->compute(scan->derived, scan->txn, wider, &scan->scratch, &wider[count], err) &&
-           sql_txn_poll(scan->txn, err);
+    return scan->derived->compute(scan->derived, scan->runtime, wider, &scan->scratch, &wider[count], err) &&
+           runtime_poll(scan->runtime, err);
 }
 
 const struct relation *segment_scan_relation(const struct segment_scan *scan) { return scan->relation; }
@@ -474,14 +503,14 @@ static void summarize(void *ctx)
 bool segment_scan_summary(struct segment_scan *scan, struct bytes *out, struct sql_error *err)
 {
     struct cached_segment *segment = scan->segment;
-    struct sql_txn *txn = scan->txn;
+    struct sql_runtime *runtime = scan->runtime;
     enum status st = ST_OK;
     segment_table_lock(scan->table);
     if (!segment->has_summary && !segment->is_being_summarized && cache_item_is_listed(&segment->item)) {
         struct summary_job job = {scan->derived, &segment->columns};
         segment->is_being_summarized = true;
         segment_table_unlock(scan->table);
-        st = data_offload(txn->data, summarize, &job, &txn->data_error);
+        st = data_offload(runtime->data, summarize, &job, runtime->data_error);
         segment_table_lock(scan->table);
         segment->is_being_summarized = false;
         segment->has_summary = st == ST_OK || job.summary.n != 0;
@@ -490,13 +519,13 @@ bool segment_scan_summary(struct segment_scan *scan, struct bytes *out, struct s
     }
     *out = buf_view(&segment->summary);
     segment_table_unlock(scan->table);
-    return sql_txn_ok(txn, st, err);
+    return runtime_ok(runtime, st, err);
 }
 
 /* The other half of the cache leaves room for drafts. */
 bool segment_scan_keep(struct segment_scan *scan)
 {
-    const struct sql_engine_options *options = &scan->txn->engine->options;
+    const struct sql_engine_options *options = &scan->runtime->engine->options;
     struct kept_view view = {scan->segment, scan->changes, scan->change_arena};
     size_t bytes = scan->kept_bytes + view.segment->item.bytes;
     if (!cache_item_is_listed(&view.segment->item) || view.change_arena.bytes > KEPT_CHANGE_BYTES_MAX ||
@@ -536,8 +565,7 @@ bool segment_scan_fetch(struct segment_scan *scan, const struct relation *relati
     for (size_t i = 0; i < count; i++)
         row_keys[i] = placement_rotates_keys(&relation->placement) ? placed_key_from_stored(arena, keys[i])
                                                                    : arena_bytes(arena, keys[i]);
-    if (!storage_get(scan->txn, row_keys, count, DATA_NO_LOCK, storage_read_flags(scan->txn, 0), found, err))
-        return false;
+    if (!storage_get_fields(scan->runtime, row_keys, count, DATA_NO_LOCK, 0, ALL_FIELDS, found, err)) return false;
     for (size_t i = 0; i < count; i++) {
         if (!found[i].found) continue; /* a routine of this statement has deleted it */
         *row = (struct table_row){row_keys[i], .version = found[i].version};
@@ -615,11 +643,11 @@ bool segment_scan_prepare(struct sql_txn *txn, const struct segment_preparation 
                                          .authorized = true};
     struct segment_scan *scan;
     ASSERT(!relation_is_partitioned(relation) && txn_snapshot_time(txn->data) != 0);
-    if (!segment_scan_open(txn, &options, true, &scan, err)) return false;
+    if (!segment_scan_open(&txn->runtime, &options, true, &scan, err)) return false;
     scan->only_prepares = scan->may_build = true;
     bool ok = begin_table(scan, err);
     if (ok && scan->table != NULL) {
-        struct table_scans *scans = own_scans(txn, scan->table);
+        struct table_scans *scans = own_scans(&txn->runtime, scan->table);
         if (scans->count == 0) scans->builds_from = 1; /* the first scan makes what is too small for a file */
         begin_range(scan);
     }

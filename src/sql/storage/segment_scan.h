@@ -24,10 +24,10 @@ struct scan_stretch {
 
 /* Of the options it uses the relation, the share, the limits and `wanted`, which must outlive the scan. Without `at_once`, segments
  * are made only from a table's second scan on. */
-bool segment_scan_open(struct sql_txn *txn, const struct table_scan_options *options, bool at_once,
+bool segment_scan_open(struct sql_runtime *runtime, const struct table_scan_options *options, bool at_once,
                        struct segment_scan **out, struct sql_error *err);
 /* Call it for a table that will be scanned so, before the statement takes its snapshot. It only saves later scans work. */
-bool segment_scan_watch(struct sql_txn *txn, const struct relation *relation, struct sql_error *err);
+bool segment_scan_watch(struct sql_runtime *runtime, const struct relation *relation, struct sql_error *err);
 bool segment_scan_next(struct segment_scan *scan, struct scan_stretch *out, struct sql_error *err);
 void segment_scan_close(struct segment_scan *scan); /* NULL is fine */
 
@@ -38,7 +38,7 @@ struct derived_column {
     struct bytes name;         /* all that decides its values */
     const bool *wanted;        /* of the segments' columns. The options' `wanted` then applies only to rows */
     const struct index *index; /* the scan counts as one of this; or NULL */
-    bool (*compute)(const struct derived_column *column, struct sql_txn *txn, const struct value *row,
+    bool (*compute)(const struct derived_column *column, struct sql_runtime *runtime, const struct value *row,
                     struct arena *arena, struct value *out, struct sql_error *err);
     /* Pure, and run by a worker. It may leave `out` empty. */
     void (*summarize)(const struct derived_column *column, const struct packed_column *values, size_t count,

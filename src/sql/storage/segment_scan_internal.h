@@ -23,7 +23,7 @@ struct range_writes {
 };
 
 struct segment_scan {
-    struct sql_txn *txn;
+    struct sql_runtime *runtime;
     const bool *wanted;
     bool at_once;
     const bool *wanted_of_rows;
@@ -74,10 +74,10 @@ static inline void set_key(struct buf *to, struct bytes key)
 }
 
 static inline bool is_below(struct bytes key, struct bytes hi) { return hi.n == 0 || bytes_compare(key, hi) < 0; }
-static inline hlc_t snapshot_of(const struct segment_scan *scan) { return txn_snapshot_time(scan->txn->data); }
+static inline hlc_t snapshot_of(const struct segment_scan *scan) { return txn_snapshot_time(scan->runtime->data); }
 static inline struct segment_store *store_of(const struct segment_scan *scan)
 {
-    return scan->txn->engine->segment_store;
+    return scan->runtime->engine->segment_store;
 }
 static inline struct change_list change_list_of(const struct buf *changes)
 {

@@ -14,9 +14,12 @@ struct placed_storage {
     uint32_t storage_id, table;
     bool rotated; /* its keys are stored with the storage id last */
 };
-uint32_t storage_table_of(const struct sql_txn *txn, struct bytes key); /* the Cairn table that has the key */
+uint32_t storage_table_of(const struct sql_runtime *runtime, struct bytes key); /* the Cairn table that has the key */
+/* table_attach_to_read. A worker relies on the guards of its gather. */
+bool runtime_attach_to_read(struct sql_runtime *runtime, const struct relation *relation, uint32_t *out_table,
+                            struct sql_error *err);
 /* NULL if the key lies in the database's table. */
-const struct placed_storage *placed_storage_of(const struct sql_txn *txn, struct bytes key);
+const struct placed_storage *placed_storage_of(const struct sql_runtime *runtime, struct bytes key);
 struct bytes placed_key_to_stored(struct arena *arena, struct bytes key);
 struct bytes placed_key_from_stored(struct arena *arena, struct bytes stored);
 static inline bool placed_key_belongs(struct bytes stored, uint32_t storage_id)
@@ -39,7 +42,7 @@ bool index_keep(struct sql_txn *txn, const struct relation *table, const struct 
 /* For a reader that uses no table scan. Fails unless the table's storage has, at the snapshot, exactly the rows of that time. */
 bool scan_check_snapshot(struct sql_txn *txn, const struct relation *relation, struct sql_error *err);
 /* These data_read_flags, and those that hide what the statement has passed on already. */
-unsigned storage_read_flags(const struct sql_txn *txn, unsigned flags);
+unsigned storage_read_flags(const struct sql_runtime *runtime, unsigned flags);
 /* As data_get_first_free. */
 bool storage_get_first_free(struct sql_txn *txn, const struct bytes *keys, size_t count, enum data_lock lock,
                             unsigned flags, struct data_choice *choice, struct data_value *out, struct sql_error *err);

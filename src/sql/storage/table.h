@@ -9,6 +9,7 @@
 #define CAIRN_SQL_STORAGE_TABLE_H
 
 #include "sql/catalog/description.h"
+#include "sql/catalog/runtime.h"
 
 struct table_row {
     struct bytes key;
@@ -80,6 +81,9 @@ struct table_scan;
 /* Makes no round trip. The options, and what they point at, are copied. */
 bool table_scan_open(struct sql_txn *txn, const struct table_scan_options *options, struct table_scan **out,
                      struct sql_error *err);
+/* The same for a plan, which may be on a worker. */
+bool runtime_scan_open(struct sql_runtime *runtime, const struct table_scan_options *options, struct table_scan **out,
+                       struct sql_error *err);
 /* The next rows, at most TABLE_BATCH_ROWS, valid until the next call. *out_count is 0 at the end. */
 bool table_scan_next(struct table_scan *scan, const struct table_row **out_rows, size_t *out_count,
                      struct sql_error *err);

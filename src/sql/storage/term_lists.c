@@ -357,7 +357,7 @@ struct term_reader *term_reader_new(struct sql_txn *txn, struct data_range range
     struct buf key = {0};
     ASSERT(term_end(range.lo) == range.lo.n);
     reader->txn = txn;
-    reader->table = storage_table_of(txn, range.lo);
+    reader->table = storage_table_of(&txn->runtime, range.lo);
     reader->range = range;
     put_list_key(reader->table, range.lo, &key);
     reader->key = arena_bytes(arena, buf_view(&key));

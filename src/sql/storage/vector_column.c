@@ -22,13 +22,16 @@ bool vector_index_key(struct sql_txn *txn, const struct relation *table, const s
     return true;
 }
 
-static bool compute(const struct derived_column *base, struct sql_txn *txn, const struct value *row,
+static bool compute(const struct derived_column *base, struct sql_runtime *runtime, const struct value *row,
                     struct arena *arena, struct value *out, struct sql_error *err)
 {
     const struct vector_column *column = (const struct vector_column *)base;
+    struct sql_txn *txn;
     struct value vector;
     if (column->position >= 0) vector = row[column->position];
-    else if (!vector_index_key(txn, column->table, base->index, row, arena, &vector, err)) return false;
+    else if (!runtime_require_txn(runtime, "compute the expression of an index", &txn, err) ||
+             !vector_index_key(txn, column->table, base->index, row, arena, &vector, err))
+        return false;
     *out = vector_code(arena, column->space, vector);
     return true;
 }

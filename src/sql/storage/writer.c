@@ -141,9 +141,9 @@ bool writer_follow_load(struct table_writer *writer, struct sql_error *err)
 static void count_changes(struct table_writer *writer)
 {
     if (writer->rewriting) return;
-    usage_add(writer->txn, writer->oid, USAGE_INSERTED, writer->inserted);
-    usage_add(writer->txn, writer->oid, USAGE_UPDATED, writer->updated);
-    usage_add(writer->txn, writer->oid, USAGE_DELETED, writer->deleted);
+    usage_add(&writer->txn->runtime, writer->oid, USAGE_INSERTED, writer->inserted);
+    usage_add(&writer->txn->runtime, writer->oid, USAGE_UPDATED, writer->updated);
+    usage_add(&writer->txn->runtime, writer->oid, USAGE_DELETED, writer->deleted);
     writer->inserted = writer->updated = writer->deleted = 0;
 }
 

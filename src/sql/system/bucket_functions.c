@@ -33,7 +33,8 @@ bool registered_buckets_next(struct call *call, const struct value *args, struct
     if (list == NULL) {
         list = state->data = ARENA_NEW(call->state_arena, struct bucket_list);
         if (!privileges_check_cluster(context->txn, MAY_ADMINISTER, context->error) ||
-            !outside_buckets_read(context->txn, call->state_arena, &list->buckets, &list->count, context->error))
+            !outside_buckets_read(&context->txn->runtime, call->state_arena, &list->buckets, &list->count,
+                                  context->error))
             return false;
     }
     state->done = (size_t)state->position == list->count;

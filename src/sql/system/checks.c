@@ -154,7 +154,7 @@ static enum status list_at_snapshot(struct document_call *call)
     enum status st = data_authorize(txn->data, (struct access_object){ON_CLUSTER}, 0, &txn->data_error);
     if (st == ST_OK) st = data_internal_table_open(txn->data, DOCUMENT_TABLE, &call->table, &txn->data_error);
     if (st != ST_OK) return st;
-    call->context = (struct doc_context){.session = model_session_open(txn), .caller = txn->data};
+    call->context = (struct doc_context){.session = model_session_open(&txn->runtime), .caller = txn->data};
     st = list_collections(call->context.session, call, &txn->data_error);
     data_session_close(call->context.session);
     arena_deinit(&call->context.arena);

@@ -100,7 +100,7 @@ static bool read_page(struct call *call, const struct value *args, struct readin
     struct sql_error *error = call->context->error;
     struct data *data = data_of(txn->data);
     struct bytes database = value_view(args[0]);
-    if (!branch_resolve(txn, BRANCH_DOCUMENTS, BRANCH_READS, &database, error)) return false;
+    if (!branch_resolve(&txn->runtime, BRANCH_DOCUMENTS, BRANCH_READS, &database, error)) return false;
     bool shares_snapshot = data_snapshots_cover_all_tables(data);
     struct page_read read = {.context = {.session = shares_snapshot ? txn->data : data_session_fork(txn->data),
                                          .caller = txn->data,

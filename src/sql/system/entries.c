@@ -78,7 +78,8 @@ static bool list_keys(struct call *call, const struct value *args, struct listin
 {
     struct sql_txn *txn = call->context->txn;
     struct bytes name = value_view(args[0]), pattern = call->argument_count > 1 ? value_view(args[1]) : BYTES_LIT("*");
-    if (!branch_resolve(txn, BRANCH_TABLE, BRANCH_READS, &name, call->context->error) || !may_read(call, name))
+    if (!branch_resolve(&txn->runtime, BRANCH_TABLE, BRANCH_READS, &name, call->context->error) ||
+        !may_read(call, name))
         return false;
     *listing = (struct listing){.arena = call->state_arena, .error = call->context->error};
     listing->rows = ARENA_ARRAY(listing->arena, struct value, PAGE_KEYS * COLUMN_COUNT);
@@ -90,7 +91,7 @@ static bool list_keys(struct call *call, const struct value *args, struct listin
         return false;
     st = listing->at_snapshot ? list_at_snapshot(txn, pattern, listing)
                               : data_each_key(txn->data, listing->table, pattern, add_key, listing, &txn->data_error);
-    return model_keys_ok(txn, NAME, listing->table, st, listing->error) && !listing->too_large;
+    return model_keys_ok(&txn->runtime, NAME, listing->table, st, listing->error) && !listing->too_large;
 }
 
 static struct value text_or_null(struct value bytes)
@@ -137,7 +138,7 @@ static bool run_on_key(struct page_reader *reader, uint16_t opcode, struct bytes
     enum status st = reader->at_snapshot ? txn_read_key(reader->data, &op, &reader->answer, &txn->data_error)
                                          : data_run(reader->data, op.table, opcode, OP_READ, op.body, &reader->answer,
                                                     &txn->data_error);
-    return model_keys_ok(txn, NAME, op.table, st, reader->context.error) && sql_keep_going(&reader->context);
+    return model_keys_ok(&txn->runtime, NAME, op.table, st, reader->context.error) && sql_keep_going(&reader->context);
 }
 
 /* data_get gives an empty value for a key that is no string, so such a key is asked for its type. */
@@ -166,7 +167,7 @@ static bool read_page(struct page_reader *reader, struct listing *listing)
     listing->row_count = listing->next_row = 0;
     enum status st = data_get(reader->data, listing->table, keys, count, DATA_NO_LOCK,
                               reader->at_snapshot ? 0 : DATA_LATEST, values, &txn->data_error);
-    if (!model_keys_ok(txn, NAME, listing->table, st, reader->context.error)) return false;
+    if (!model_keys_ok(&txn->runtime, NAME, listing->table, st, reader->context.error)) return false;
     for (size_t i = 0; i < count; i++) {
         if (!values[i].found) continue;
         if (!value_check_size(&reader->context, values[i].value.n)) return false;

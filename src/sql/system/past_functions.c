@@ -77,7 +77,8 @@ bool set_bucket_retention(struct call *call, const struct value *args, struct va
                                     (const char *)value_view(args[0]).p);
     uint64_t ms = 0, longest_ms = 0;
     struct blob_client files;
-    if (!read_retention(call, args[1], &ms) || !branch_resolve_text(txn, BRANCH_BUCKET, BRANCH_WRITES, &name, err) ||
+    if (!read_retention(call, args[1], &ms) ||
+        !branch_resolve_text(&txn->runtime, BRANCH_BUCKET, BRANCH_WRITES, &name, err) ||
         !privileges_check(txn, (struct access_object){ON_FILES, name}, MAY_ADMINISTER, err))
         return false;
     blob_client_fork(&files, txn->engine->options.files, txn->data);
