@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """cairn import: the check, the copy, following and the cutover, and each way in which they refuse."""
 # SPDX-License-Identifier: Apache-2.0
+# test-postgres: live, it is the source of an import
 import os
 import subprocess
 import sys

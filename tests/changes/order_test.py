@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Streams give every write in its order: slots beside a real PostgreSQL's, their LSNs, and watch()."""
 # SPDX-License-Identifier: Apache-2.0
+# test-postgres: live, it is a source of logical replication
 import itertools
 import struct
 import subprocess

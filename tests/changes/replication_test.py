@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Logical replication out of three nodes: to a real PostgreSQL, to pg_recvlogical, and message by message."""
 # SPDX-License-Identifier: Apache-2.0
+# test-postgres: live, it follows Cairn
 import json
 import subprocess
 import sys

@@ -1,5 +1,6 @@
 """Subscriptions to publications that overlap, filter or vanish; the server name that a source is told."""
 # SPDX-License-Identifier: Apache-2.0
+# test-postgres: live, Cairn follows it
 import socket
 import ssl
 import sys

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """CREATE SUBSCRIPTION: three nodes follow a real PostgreSQL, also one that changes its schema or loses the slot."""
 # SPDX-License-Identifier: Apache-2.0
+# test-postgres: live, Cairn follows it
 import os
 import shutil
 import subprocess

@@ -1,5 +1,6 @@
 """`cairn sql` runs scripts: as one transaction where they can be one, and pg_dump's output. Errors name the line."""
 # SPDX-License-Identifier: Apache-2.0
+# test-postgres: live, it writes the dumps
 import gzip
 import subprocess
 import sys

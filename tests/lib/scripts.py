@@ -7,6 +7,7 @@ from typing import Any, Sequence
 
 import psycopg2
 from postgres import BIN
+from recording import recorded
 
 ERROR_FIELDS = ("sqlstate", "message_primary", "message_detail", "message_hint", "statement_position", "context",
                 "internal_query", "internal_position", "schema_name", "table_name", "column_name", "datatype_name",
@@ -20,6 +21,7 @@ def statements(text: str) -> list[str]:
     return [statement.strip() for statement in found if statement.strip()]
 
 
+@recorded
 def answer(connection: Any, statement: str, fields: Sequence[str]) -> dict[str, Any]:
     """The lines after the first of a COPY are its data."""
     with connection.cursor() as cursor:
@@ -31,8 +33,10 @@ def answer(connection: Any, statement: str, fields: Sequence[str]) -> dict[str, 
                 cursor.execute(statement)
         except psycopg2.Error as error:
             assert error.pgcode, f"{statement[:200]}: {error}"
-            return {field: getattr(error.diag, field) for field in fields}
-        return {"tag": cursor.statusmessage, "rows": cursor.fetchall() if cursor.description else None}
+            return {field: value for field in fields if (value := getattr(error.diag, field)) is not None}
+        rows = [tuple(bytes(value) if isinstance(value, memoryview) else value for value in row)
+                for row in (cursor.fetchall() if cursor.description else ())]
+        return {"tag": cursor.statusmessage} | ({"rows": rows} if cursor.description else {})
 
 
 def compare(cairn: Any, postgres: Any, script: str, fields: Sequence[str] = ERROR_FIELDS) -> int:

@@ -3,10 +3,12 @@
 from typing import Any
 
 import psycopg2
+from recording import opens_session
 
 ONE_SHARD = ["--shards", "1"]  # so that all sessions of a node share their caches and commits
 
 
+@opens_session
 def connect(port: int, database: str = "cairn", user: str = "cairn", **options: Any) -> Any:
     connection = psycopg2.connect(host="127.0.0.1", port=port, user=user, dbname=database, **options)
     connection.autocommit = True

@@ -9,7 +9,7 @@ from pathlib import Path
 from cluster import is_sanitized, wait_until
 from interleaving import count_differences
 from oracle import ask, connect
-from postgres import Postgres
+from recording import RecordedPostgres
 from shared_cluster import shared_cluster
 
 # Reading it takes an advisory lock, so that another connection can tell that the statement has its snapshot.
@@ -70,7 +70,7 @@ def check_workers_take_different_jobs(port):
 
 def check_interleavings(port):
     scripts = sorted(Path(__file__).with_name("interleavings").glob("*.txt"))
-    with Postgres() as postgres:
+    with RecordedPostgres() as postgres:
         assert scripts and sum(count_differences(script, postgres.port, port) for script in scripts) == 0
 
 

@@ -6,7 +6,7 @@ import sys
 
 from cluster import WITHOUT_UNDO, Cluster, wait_until
 from oracle import ask, connect, report
-from postgres import Postgres
+from recording import RecordedPostgres
 
 TABLES = [
     ("customer (id int PRIMARY KEY, name text, nation int)", "partitioning = 'hash', partitions = 6",
@@ -195,7 +195,7 @@ def check_definitions(connections):
 
 def main():
     options = ["--shards", "2", *WITHOUT_UNDO]  # exchanges cross shards; dropped tables must go
-    with Postgres(["fsync=off", "jit=off"]) as oracle, Cluster(sys.argv[1], 3, options) as cluster:
+    with RecordedPostgres(["fsync=off", "jit=off"]) as oracle, Cluster(sys.argv[1], 3, options) as cluster:
         postgres, connections = connect(oracle.port), [connect(node.port) for node in cluster.nodes]
         cairn = connections[0]
         for definition, placement, query in TABLES:

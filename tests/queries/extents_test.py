@@ -10,8 +10,9 @@ import sys
 
 from cluster import Cluster, by_tier
 from oracle import ask, connect
-from postgres import BIN, Postgres
+from postgres import BIN
 from reads import count_reads
+from recording import RecordedPostgres
 
 ROWS, SEARCHES, WRITES = by_tier((500, 30, 20), (3000, 250, 150))
 chance = random.Random(int(sys.argv[2]) if len(sys.argv) > 2 else 1)
@@ -208,7 +209,7 @@ def check_rebuilds(port):
 
 
 def main():
-    with Postgres() as peer, Cluster(sys.argv[1], 3) as cluster:
+    with RecordedPostgres() as peer, Cluster(sys.argv[1], 3) as cluster:
         postgres, cairn = connect(peer.port), connect(cluster.port)
         agree(postgres, cairn, """CREATE EXTENSION btree_gist; CREATE EXTENSION cube;
             CREATE TYPE floatrange AS RANGE (subtype = float8); CREATE TYPE uuidrange AS RANGE (subtype = uuid)""")

@@ -7,7 +7,7 @@ import random
 import sys
 
 from oracle import ask, connect, report
-from postgres import Postgres
+from recording import RecordedPostgres
 from shared_cluster import shared_cluster
 
 ROWS = 18000  # enough for a join to pack its right rows
@@ -77,7 +77,7 @@ def check_sums_at_their_limits(cairn):
 
 def main():
     rng, differences = random.Random(1), 0
-    with Postgres(["fsync=off", "jit=off"]) as oracle, shared_cluster(sys.argv[1]) as cluster:
+    with RecordedPostgres(["fsync=off", "jit=off"]) as oracle, shared_cluster(sys.argv[1]) as cluster:
         postgres, cairn = connect(oracle.port), connect(cluster.port)
         assert not ask(postgres, "SET enable_nestloop = off").sqlstate
         check_sums_at_their_limits(cairn)

@@ -7,7 +7,7 @@ import sys
 
 from cluster import Cluster
 from oracle import ask, connect, report
-from postgres import Postgres
+from recording import RecordedPostgres
 from statements import ONE_SHARD
 
 # What stands between « and » is left out for PostgreSQL.
@@ -147,7 +147,7 @@ def check_options(node, cairn):
 
 
 def main():
-    with Postgres(["fsync=off", "jit=off"]) as oracle, Cluster(sys.argv[1], 3, ONE_SHARD) as cluster:
+    with RecordedPostgres(["fsync=off", "jit=off"]) as oracle, Cluster(sys.argv[1], 3, ONE_SHARD) as cluster:
         postgres, connections = connect(oracle.port), [connect(node.port) for node in cluster.nodes]
         rows(connections[1], "SET enable_seqscan = off; SET enable_hashjoin = off; SET cairn.distribute = never")
         rows(connections[2], "SET enable_seqscan = off; SET cairn.distribute = always")

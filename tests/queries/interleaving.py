@@ -19,6 +19,7 @@ from typing import Iterator, Sequence
 
 from cluster import PATIENCE_SECONDS
 from oracle import Answer, ask, connect, report
+from recording import recorded_whole
 
 SESSIONS = 4
 STEP = re.compile(r"(\d)( waits| ends)?(?:: (.*))?")
@@ -126,13 +127,20 @@ class Sessions:
                 return
 
 
+@recorded_whole
+def answers_of_postgres(port: int, schema: str, steps: Sequence[Step]) -> list[Answer]:
+    with Sessions([port], schema, True) as postgres:
+        return list(postgres.answers(steps))
+
+
 def count_differences(script: Path, postgres_port: int, cairn_port: int) -> int:
     differences = 0
     for number, case in enumerate(script.read_text().split("\n== ")[1:]):
         name, *lines = [line for line in case.splitlines() if line]
         steps, schema = [parse_step(line) for line in lines], f"{script.stem}_{number}"
-        with Sessions([postgres_port], schema, True) as postgres, Sessions([cairn_port], schema, False) as cairn:
-            for step, wanted, answer in zip(steps, list(postgres.answers(steps)), cairn.answers(steps)):
+        expected = answers_of_postgres(postgres_port, schema, steps)
+        with Sessions([cairn_port], schema, False) as cairn:
+            for step, wanted, answer in zip(steps, expected, cairn.answers(steps)):
                 assert step.waits == (wanted == WAITS), f"{name}: {step}: {wanted}"
                 if wanted != answer:
                     report(f"{name}: {step}", wanted, answer)

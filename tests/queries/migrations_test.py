@@ -16,7 +16,7 @@ from pathlib import Path
 
 from cluster import PATIENCE_SECONDS
 from oracle import ask, connect
-from postgres import Postgres
+from recording import RecordedPostgres, opens_session, recorded
 from shared_cluster import shared_cluster
 
 SCHEMA = """
@@ -166,14 +166,24 @@ class Server:
         return events
 
 
+@opens_session
+def one_server(port):
+    return Server([port])
+
+
+@recorded
+def events_in(postgres, migration):
+    return postgres.in_new_schema(postgres.migrate, migration)
+
+
 def main():
     migrations, failures = read_migrations(), 0
     assert not kinds_without_migration(migrations), kinds_without_migration(migrations)
-    with Postgres() as peer, shared_cluster(sys.argv[1]) as cluster:
-        postgres, cairn = Server([peer.port]), Server([node.port for node in cluster.nodes])
+    with RecordedPostgres() as peer, shared_cluster(sys.argv[1]) as cluster:
+        postgres, cairn = one_server(peer.port), Server([node.port for node in cluster.nodes])
         for migration, listed in migrations.items():
             began = time.monotonic()
-            allowed = postgres.in_new_schema(postgres.migrate, migration)
+            allowed = events_in(postgres, migration)
             assert not any(re.fullmatch(r"migration \d.*", event) for event in allowed), f"{migration}: {allowed}"
             more = cairn.in_new_schema(cairn.migrate_beside_readers, migration) - allowed
             print(f"{time.monotonic() - began:.1f} s: {migration[:100]}", flush=True)

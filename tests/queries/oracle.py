@@ -5,10 +5,12 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import psycopg2
+from recording import opens_session, recorded, recorded_whole
 
 FLOAT_TYPES = (700, 701)
 
 
+@opens_session
 def connect(port: int) -> Any:
     """A connection that commits each statement, and gives every value as the server's own text."""
     connection = psycopg2.connect(host="127.0.0.1", port=port, dbname="cairn", user="cairn")
@@ -28,6 +30,7 @@ class Answer:
     detail: str | None = field(default=None, compare=False)
 
 
+@recorded
 def ask(connection: Any, sql: str, ordered: bool = True) -> Answer:
     """Floats are cut to 12 digits: a sum depends on the order of its terms.
 
@@ -48,6 +51,14 @@ def ask(connection: Any, sql: str, ordered: bool = True) -> Answer:
                       for value, (_, type_oid) in zip(row, columns))
                 for row in (cursor.fetchall() if columns else [])]
         return Answer(None, cursor.statusmessage, columns, rows if ordered else sorted(rows, key=repr))
+
+
+@recorded_whole
+def read(connection: Any, sql: str) -> list[tuple[str | None, ...]]:
+    """The rows of a query, for a test that looks into PostgreSQL's: `ask` records long answers only as a hash."""
+    answer = ask(connection, sql)
+    assert answer.sqlstate is None, f"{sql}: {answer}"
+    return answer.rows
 
 
 def report(sql: str, expected: Answer, got: Answer) -> None:

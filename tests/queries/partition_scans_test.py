@@ -10,7 +10,7 @@ import sys
 
 from cluster import Cluster
 from oracle import ask, connect, report
-from postgres import Postgres
+from recording import RecordedPostgres
 
 # The partitions of each table. A number is the position of an earlier one, which this one divides.
 LAYOUTS = {
@@ -111,7 +111,7 @@ def check_partition_without_order(cairn):
 def main():
     rng = random.Random(int(sys.argv[2]) if sys.argv[2:] else 1)
     differences = 0
-    with Postgres() as oracle, Cluster(sys.argv[1]) as cluster:
+    with RecordedPostgres() as oracle, Cluster(sys.argv[1]) as cluster:
         postgres, cairn = connect(oracle.port), connect(cluster.port)
         run(postgres, "SET enable_partition_pruning = off")  # it may wrongly skip a default partition of t2
         for number, (key, partitions) in enumerate(LAYOUTS.items()):

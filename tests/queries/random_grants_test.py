@@ -21,7 +21,7 @@ from psycopg2.extensions import TRANSACTION_STATUS_IDLE, TRANSACTION_STATUS_INER
 from cluster import Cluster, by_tier
 from interleaving import Sessions, Step
 from oracle import Answer, ask, connect, report
-from postgres import Postgres
+from recording import Handle, RecordedPostgres, recorded_whole
 
 STATEMENTS_PER_SEED = 250
 SHRINK_RUNS = 60
@@ -217,15 +217,22 @@ def shrink(postgres_port, ports, steps, wanted, answer):
     return steps, wanted, answer
 
 
-def compare_seed(seed, postgres_port, ports, counts):
+@recorded_whole
+def write_script(postgres_port, seed):
     with GrantSessions([postgres_port], "work", True) as postgres:
-        steps, answers = Author(seed, postgres).write()
+        return Author(seed, postgres).write()
+
+
+def compare_seed(seed, postgres_port, ports, counts):
+    steps, answers = write_script(postgres_port, seed)
     found = first_difference(ports, steps, answers)
     if not found:
         for step, answer in zip(steps, answers):
             counts.update(["statements", step.sql.split()[0], answer.sqlstate or "succeeded"])
         return False
-    steps, wanted, answer = shrink(postgres_port, ports, steps[:found[0] + 1], *found[1:])
+    steps, (_, wanted, answer) = steps[:found[0] + 1], found
+    if not isinstance(postgres_port, Handle):  # a recording has no answers to other scripts
+        steps, wanted, answer = shrink(postgres_port, ports, steps, wanted, answer)
     common = Counter(wanted.rows) & Counter(answer.rows)
     for one in wanted, answer:
         one.rows, one.columns = list((Counter(one.rows) - common).elements()), []
@@ -236,7 +243,7 @@ def compare_seed(seed, postgres_port, ports, counts):
 def compare_seeds(binary, first, seed_count, nodes):
     seeds, counts, differences = range(first, first + seed_count), Counter(), 0
     os.environ["PGPASSWORD"] = "a password"
-    with Postgres(["fsync=off", "jit=off"]) as postgres, Cluster(binary, nodes) as cluster:
+    with RecordedPostgres(["fsync=off", "jit=off"]) as postgres, Cluster(binary, nodes) as cluster:
         for port in postgres.port, cluster.port:
             for role in ROLES:
                 assert ask(connect(port), f"CREATE ROLE {role} {'NOINHERIT' * (role == 'cy')}").sqlstate is None

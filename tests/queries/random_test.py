@@ -13,7 +13,7 @@ import sys
 from cluster import Cluster, wait_until
 from generator import Generator
 from oracle import ask, connect, report
-from postgres import Postgres
+from recording import RecordedPostgres
 
 STATEMENTS_PER_SEED = 150
 METHODS = ["enable_hashjoin", "enable_nestloop", "enable_seqscan", "enable_indexscan"]
@@ -98,7 +98,7 @@ def partition_count(cluster):
 
 def compare_seeds(binary, seeds, nodes, options):
     settings = ["fsync=off", "jit=off"]
-    with Postgres(settings) as oracle, Cluster(binary, nodes, [*options]) as cluster:
+    with RecordedPostgres(settings, f"{nodes}-nodes") as oracle, Cluster(binary, nodes, [*options]) as cluster:
         postgres, cairn = connect(oracle.port), connect(cluster.nodes[-1].port)
         before = partition_count(cluster)
 

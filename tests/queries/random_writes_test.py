@@ -19,10 +19,10 @@ from dataclasses import dataclass, field
 
 from psycopg2.extensions import TRANSACTION_STATUS_IDLE, TRANSACTION_STATUS_INERROR
 
-from cluster import Cluster, by_tier, is_sanitized
+from cluster import Cluster, by_tier
 from interleaving import WAITS, Sessions, Step
 from oracle import Answer, ask, connect, report
-from postgres import Postgres
+from recording import Handle, RecordedPostgres, recorded_whole
 from writes import ROLES, STRONG_MODES, WEAK_MODES, Statement, Writes
 
 STATEMENTS_PER_SEED = 250
@@ -505,17 +505,24 @@ def count(script, counts):
             counts.update(["changes", *["changed rows"] * (not answer.sqlstate and not answer.tag.endswith(" 0"))])
 
 
+@recorded_whole
+def write_script(postgres_port, seed):
+    with Sessions([postgres_port], f"seed{seed}", True) as postgres:
+        return Author(seed, postgres).write()
+
+
 def compare_seed(seed, postgres_port, cluster, counts):
     ports = [postgres_port], [node.port for node in cluster.nodes]
-    with Sessions(ports[0], f"seed{seed}", True) as postgres:
-        script = Author(seed, postgres).write()
+    script = write_script(postgres_port, seed)
     with Sessions(ports[1], f"seed{seed}", False) as cairn:
         found = first_difference(cairn, script.steps, script.answers)
         cairn.end_transactions()
         check = subprocess.run([cluster.binary, "check", "--address", cluster.nodes[0].address], capture_output=True,
                                text=True)
     if found:
-        steps, wanted, answer = shrink(ports, script.steps[:found[0] + 1], *found[1:])
+        steps, (_, wanted, answer) = script.steps[:found[0] + 1], found
+        if not isinstance(postgres_port, Handle):  # a recording has no answers to other scripts
+            steps, wanted, answer = shrink(ports, steps, wanted, answer)
         common = Counter(wanted.rows) & Counter(answer.rows)
         for one in wanted, answer:
             one.rows, one.columns = list((Counter(one.rows) - common).elements()), []
@@ -529,7 +536,8 @@ def compare_seed(seed, postgres_port, cluster, counts):
 
 def compare_seeds(binary, first, seed_count, nodes):
     seeds, counts = range(first, first + seed_count), Counter()
-    with Postgres(["fsync=off", "jit=off", "deadlock_timeout=1h"]) as postgres, Cluster(binary, nodes) as cluster:
+    settings = ["fsync=off", "jit=off", "deadlock_timeout=1h"]
+    with RecordedPostgres(settings) as postgres, Cluster(binary, nodes) as cluster:
         for port in postgres.port, cluster.port:
             assert ask(connect(port), "; ".join(f"CREATE ROLE {role}" for role in ROLES)).sqlstate is None
         differences = sum(compare_seed(seed, postgres.port, cluster, counts) for seed in seeds)
@@ -546,7 +554,7 @@ def main():
     if sys.argv[2:]:
         compare_seeds(binary, *map(int, sys.argv[2:]))
         return
-    compare_seeds(binary, 1, by_tier(16 if is_sanitized(binary) else 4, 300), 1)
+    compare_seeds(binary, 1, by_tier(16, 300), 1)
     if by_tier(False, True):
         compare_seeds(binary, 1001, 100, 3)
 

@@ -7,8 +7,8 @@ import random
 import sys
 
 from cluster import Cluster, is_sanitized, wait_until
-from oracle import ask, connect, report
-from postgres import Postgres
+from oracle import ask, connect, read, report
+from recording import RecordedPostgres
 
 TABLES = {  # the rows, and Cairn's options
     "land": ("SELECT i AS id, i % 5 AS zone FROM generate_series(0, 19) i", "replicas = 'all'"),
@@ -91,13 +91,13 @@ def check_estimates_of_files(cairn):
 
 def main():
     rng, failures = random.Random(int(os.environ.get("SEED", 1))), 0
-    with Postgres(["fsync=off", "jit=off"]) as oracle, Cluster(sys.argv[1], 3, aged=False) as cluster:
+    with RecordedPostgres(["fsync=off", "jit=off"]) as oracle, Cluster(sys.argv[1], 3, aged=False) as cluster:
         postgres, cairn = connect(oracle.port), connect(cluster.port)
         cluster.nodes[0].http("PUT", "/webhdfs/v1/lake?op=MKDIRS")
         must(cairn, "CREATE SCHEMA files; SET cairn.cache_tables = always")
         for table, (rows, placement) in TABLES.items():
             must(postgres, f"CREATE TABLE {table} AS {rows}; ANALYZE {table}")
-            types = must(postgres, "SELECT attname || ' ' || format_type(atttypid, NULL) FROM pg_attribute "
+            types = read(postgres, "SELECT attname || ' ' || format_type(atttypid, NULL) FROM pg_attribute "
                                    f"WHERE attrelid = '{table}'::regclass AND attnum > 0 ORDER BY attnum")
             must(cairn, f"CREATE TABLE {table} ({', '.join(row[0] for row in types)}, PRIMARY KEY (id)) "
                         f"WITH ({placement})")

@@ -7,7 +7,7 @@ import sys
 
 from cluster import Cluster, wait_until
 from oracle import ask, connect
-from postgres import Postgres
+from recording import RecordedPostgres
 
 COLUMNS = "id int PRIMARY KEY, kind int, big bigint, price numeric, day date, ratio float8, flag char(2), note text, " \
           "tags int[], pause interval"
@@ -203,7 +203,7 @@ def cached_bytes(pair):
 def main():
     for budget in [64 << 20, 64 << 10]:
         options = ["--column-cache", str(budget)]
-        with Postgres(["fsync=off"]) as postgres, Cluster(sys.argv[1], 1, options) as cluster:
+        with RecordedPostgres(part=f"{budget >> 10}-kib") as postgres, Cluster(sys.argv[1], 1, options) as cluster:
             reader, old, writer = (Pair(postgres, cluster.port) for _ in range(3))
             assert cluster.nodes[0].metric("cairn_column_cache_bytes") == 0
             for pair in (reader, old):

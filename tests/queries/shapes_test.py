@@ -5,7 +5,7 @@ import json
 import sys
 
 from cluster import Cluster
-from postgres import Postgres
+from recording import RecordedPostgres, opens_session, recorded
 from shapes import CATALOG_SHAPES, SHAPES, connect, many_tables, schema
 from statements_test import is_ordered
 
@@ -16,17 +16,26 @@ def rows_of(connection, shape, prefix=""):
     return [[result.get_value(row, column) for column in range(result.nfields)] for row in range(result.ntuples)]
 
 
+@recorded
+def answer_to(connection, sql, shape):
+    rows = rows_of(connection, shape)
+    return len(rows) if shape.any_rows else rows if is_ordered(sql) else sorted(rows, key=repr)
+
+
+@recorded
+def execute(connection, sql):
+    connection.execute(sql)
+
+
 def rows_read(plan):
     own = plan.get("Rows Read", plan["Actual Rows"] * plan["Actual Loops"]) if "Alias" in plan else 0
     return own + sum(rows_read(child) for child in plan.get("Plans", []))
 
 
 def check(shape, postgres, cairn):
-    expected, got = rows_of(postgres, shape), rows_of(cairn, shape)
+    expected, got = answer_to(postgres, shape.sql, shape), answer_to(cairn, shape.sql, shape)
     assert expected, shape.name
-    if not is_ordered(shape.sql):
-        expected, got = sorted(expected, key=repr), sorted(got, key=repr)
-    if len(expected) != len(got) or (expected != got and not shape.any_rows):
+    if expected != got:
         print(f"{shape.name}:\n  PostgreSQL: {expected}\n  Cairn:      {got}")
         return False
     count = rows_read(json.loads(rows_of(cairn, shape, "EXPLAIN (ANALYZE, FORMAT JSON) ")[0][0])[0]["Plan"])
@@ -37,10 +46,10 @@ def check(shape, postgres, cairn):
 
 
 def main():
-    with Postgres() as oracle, Cluster(sys.argv[1], aged=False) as cluster:
-        postgres, cairn = connect(oracle.port), connect(cluster.port)
+    with RecordedPostgres() as oracle, Cluster(sys.argv[1], aged=False) as cluster:
+        postgres, cairn = opens_session(connect)(oracle.port), connect(cluster.port)
         for sql in schema(10000) + many_tables(60):
-            postgres.execute(sql)
+            execute(postgres, sql)
             cairn.execute(sql)
         cairn.execute("SET cairn.distribute = 'never'")  # workers do not report the rows they read
         passed = [check(shape, postgres, cairn) for shape in SHAPES + CATALOG_SHAPES]

@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 
 from oracle import ask, connect, report
-from postgres import Postgres
+from recording import RecordedPostgres
 from shared_cluster import shared_cluster
 
 
@@ -34,7 +34,7 @@ def compare_file(path, postgres, cairn):
 
 
 def main():
-    with Postgres() as oracle, shared_cluster(sys.argv[1]) as cluster:
+    with RecordedPostgres() as oracle, shared_cluster(sys.argv[1]) as cluster:
         postgres, cairn = connect(oracle.port), connect(cluster.port)
         paths = sorted(Path(__file__).with_name("statements").glob("*.sql"))
         differences = sum(compare_file(path, postgres, cairn) for path in paths)

@@ -17,14 +17,30 @@ import sys
 
 from expressions import ROWS, TABLE, any_expression
 from generator import Generator
-from oracle import ask, connect, report
-from postgres import BIN, Postgres
+from oracle import ask, connect, read, report
+from postgres import BIN
+from recording import Digest, RecordedPostgres, recorded
 from shared_cluster import shared_cluster
 
 BATCH = 100
 MAKER = "SET search_path = made; SET TIME ZONE 'America/New_York'"
 READER = "SET search_path = decoy; SET TIME ZONE 'Asia/Kolkata'"
 COLUMNS = [declaration.split()[0] for declaration in TABLE.replace(", 2)", ")").split(", ")]
+
+
+@recorded
+def lines_of(connection, sql):
+    return read(connection, sql)[0][0].splitlines()
+
+
+@recorded
+def reload_schema(port):
+    address = ["-h", "127.0.0.1", "-p", str(port), "-U", "cairn", "-d", "cairn"]
+    dump = subprocess.run([BIN / "pg_dump", *address, "-n", "made"], capture_output=True, check=True).stdout
+    read(connect(port), "DROP SCHEMA made CASCADE")
+    restored = subprocess.run([BIN / "psql", "-X1q", "-v", "ON_ERROR_STOP=1", *address], input=dump,
+                              capture_output=True)
+    assert restored.returncode == 0, restored.stderr
 
 
 class Comparison:
@@ -46,7 +62,9 @@ class Comparison:
         """The query has one result for each of the sources, which are what a report shows."""
         expected, got = ask(self.postgres, sql), ask(self.cairn, sql)
         assert expected.sqlstate is None, f"{expected}: {sql}"
-        if got.sqlstate or len(got.rows) != len(expected.rows):
+        if got.rows == expected.rows and not got.sqlstate:
+            return
+        if got.sqlstate or len(got.rows) != len(expected.rows) or isinstance(expected.rows, Digest):
             self.differ(sql, expected, got)
             return
         for source, left, right in zip(sources, zip(*expected.rows), zip(*got.rows)):
@@ -55,8 +73,10 @@ class Comparison:
 
     def compare_text(self, view):
         sql = f"SELECT pg_get_viewdef('made.{view}')"
-        expected, got = (ask(connection, sql).rows[0][0].splitlines() for connection in (self.postgres, self.cairn))
-        if len(expected) != len(got):
+        expected, got = (lines_of(connection, sql) for connection in (self.postgres, self.cairn))
+        if expected == got:
+            return
+        if len(expected) != len(got) or isinstance(expected, Digest):
             self.differ(sql, expected, got)
             return
         for left, right in zip(expected, got):
@@ -71,8 +91,8 @@ class Comparison:
         self.run(f"CREATE VIEW computed AS SELECT {results}, base.* FROM base")
         self.run("CREATE TABLE checked AS SELECT * FROM computed WITH NO DATA; ALTER TABLE checked " +
                  ", ".join(f"ADD CHECK (({text}) IS NOT DISTINCT FROM e{i})" for i, text in enumerate(expressions)))
-        types = ask(self.postgres, "SELECT format_type(atttypid, atttypmod) FROM pg_attribute "
-                                   "WHERE attrelid = 'computed'::regclass AND attnum > 0 ORDER BY attnum").rows
+        types = read(self.postgres, "SELECT format_type(atttypid, atttypmod) FROM pg_attribute "
+                                    "WHERE attrelid = 'computed'::regclass AND attnum > 0 ORDER BY attnum")
         immutable, columns = [], []
         for text, (type_name,) in zip(expressions, types):
             sql = f"BEGIN; CREATE INDEX ON base (({text}))"
@@ -138,13 +158,8 @@ class Comparison:
 
     def dump_and_restore(self):
         self.run("TRUNCATE made.checked")  # its checks hold only in the zone that filled it
-        for port, connection in zip(self.ports, (self.postgres, self.cairn)):
-            address = ["-h", "127.0.0.1", "-p", str(port), "-U", "cairn", "-d", "cairn"]
-            dump = subprocess.run([BIN / "pg_dump", *address, "-n", "made"], capture_output=True, check=True).stdout
-            assert ask(connection, "DROP SCHEMA made CASCADE").sqlstate is None
-            restored = subprocess.run([BIN / "psql", "-X1q", "-v", "ON_ERROR_STOP=1", *address], input=dump,
-                                      capture_output=True)
-            assert restored.returncode == 0, restored.stderr
+        for port in self.ports:
+            reload_schema(port)
 
     def compare_batch(self, seed, count):
         chance = random.Random(seed)
@@ -167,7 +182,7 @@ class Comparison:
 
 def main():
     count, seed = (int(argument) for argument in (sys.argv[2:] + ["300", "1"][len(sys.argv) - 2:]))
-    with Postgres(["fsync=off", "jit=off"]) as oracle, shared_cluster(sys.argv[1]) as cluster:
+    with RecordedPostgres(["fsync=off", "jit=off"]) as oracle, shared_cluster(sys.argv[1]) as cluster:
         comparison = Comparison(oracle.port, cluster.port)
         comparison.run("CREATE SCHEMA decoy; CREATE TYPE decoy.mood AS ENUM ('glad', 'fine', 'sad')")
         for start in range(0, count, BATCH):

@@ -11,7 +11,7 @@ import psycopg2
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from cluster import Cluster, wait_until  # noqa: E402
-from postgres import Postgres  # noqa: E402
+from recording import RecordedPostgres, recorded  # noqa: E402
 
 WAITING_LOCKS = """SELECT waiter.pid, holder.pid
     FROM pg_locks waiter JOIN pg_locks holder USING (locktype, transactionid)
@@ -174,9 +174,14 @@ def check_node_down(cluster):
     assert "on the nodes that answered" in notices[-1], notices
 
 
-with Postgres() as postgres:
-    check_blocking([postgres.port] * 3)
-    check_reload([postgres.port] * 3)
+@recorded
+def check_postgres(port):
+    check_blocking([port] * 3)
+    check_reload([port] * 3)
+
+
+with RecordedPostgres() as postgres:
+    check_postgres(postgres.port)
 with Cluster(sys.argv[1], 3) as cluster:
     check_blocking([node.port for node in cluster.nodes])
     check_shown_text(cluster)

@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
-from postgres import Postgres  # noqa: E402
+from recording import RecordedPostgres  # noqa: E402
 from scripts import ERROR_FIELDS, compare  # noqa: E402
 from statements import connect, run  # noqa: E402
 from shared_cluster import shared_cluster  # noqa: E402
@@ -30,7 +30,7 @@ def copies():
     yield "COPY loose FROM STDIN\n1\tx;\nCOPY orders (who, cost) FROM STDIN\n9\t1;\n"
 
 
-with shared_cluster(sys.argv[1]) as cluster, Postgres() as postgres:
+with shared_cluster(sys.argv[1]) as cluster, RecordedPostgres() as postgres:
     both = connect(cluster.port), connect(postgres.port)
     script = (Path(__file__).parent / "testdata" / "errors.sql").read_text()
     same, heading, similar = script.partition("-- These differ")

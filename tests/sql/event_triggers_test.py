@@ -2,6 +2,7 @@
 """Event triggers are told what PostgreSQL tells them. They survive a dump, a branch and a backup, and so do the comment
 of a database and grants to predefined roles."""
 # SPDX-License-Identifier: Apache-2.0
+# test-postgres: live, it restores Cairn's dump
 import subprocess
 import sys
 from pathlib import Path
@@ -11,6 +12,7 @@ import psycopg2
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from cluster import Cluster  # noqa: E402
 from postgres import BIN, Postgres  # noqa: E402
+from recording import RecordedPostgres, recorded_whole  # noqa: E402
 from scripts import statements  # noqa: E402
 from statements import connect, fails, run  # noqa: E402
 
@@ -28,6 +30,7 @@ def outcome(session, statement):
     return result, run(session, "WITH gone AS (DELETE FROM log RETURNING *) SELECT event, line FROM gone ORDER BY n")
 
 
+@recorded_whole
 def observe(port, script, database="cairn"):
     session = connect(port, database)
     return [outcome(session, statement) for statement in script]
@@ -47,9 +50,9 @@ def backup(cluster, *arguments):
     subprocess.run([sys.argv[1], "backup", *arguments, "--address", cluster.nodes[0].address], check=True)
 
 
-with Cluster(sys.argv[1]) as cluster, Postgres() as postgres:
-    compare(SCRIPT, observe(cluster.port, SCRIPT), observe(postgres.port, SCRIPT))
-    expected, sql = observe(postgres.port, AFTERWARDS), connect(cluster.port)
+with Cluster(sys.argv[1]) as cluster, RecordedPostgres() as oracle, Postgres() as postgres:
+    compare(SCRIPT, observe(cluster.port, SCRIPT), observe(oracle.port, SCRIPT))
+    expected, sql = observe(oracle.port, AFTERWARDS), connect(cluster.port)
     assert fails(sql, "CREATE EVENT TRIGGER e ON table_rewrite EXECUTE FUNCTION note()") == "0A000"
 
     run(sql, "SELECT cairn.create_branch('twig', 'cairn')")

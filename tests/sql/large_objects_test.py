@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Large objects, by SQL and by libpq's function calls, compared with PostgreSQL; dumps, copies and concurrent use."""
 # SPDX-License-Identifier: Apache-2.0
+# test-postgres: live, dumps go to it and come from it
 import random
 import socket
 import struct
@@ -11,6 +12,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from cluster import Cluster  # noqa: E402
 from postgres import Postgres  # noqa: E402
+from recording import RecordedPostgres, recorded  # noqa: E402
 from scripts import compare, dump_and_restore  # noqa: E402
 from statements import connect, fails, run  # noqa: E402
 
@@ -80,6 +82,11 @@ def function_calls(port):
                 yield kind, reply.partition(b"\0C")[2][:5] if kind == b"E" else reply
 
 
+@recorded
+def results_of(port, name):
+    return tuple({"random": random_calls, "functions": function_calls}[name](port))
+
+
 def check_logins(port):
     """A grant on a table says nothing of the large object with the same number, and a reader stores nothing."""
     run(connect(port), "CREATE USER boss SUPERUSER PASSWORD 'a long secret'")
@@ -94,17 +101,18 @@ def check_logins(port):
 
 
 # Not aged: a descriptor's past must outlast any pause of this test.
-with Cluster(sys.argv[1], 3, aged=False) as cluster, Postgres() as postgres:
+with Cluster(sys.argv[1], 3, aged=False) as cluster, RecordedPostgres() as oracle, Postgres() as postgres:
     cairn, *others = [connect(node.port) for node in cluster.nodes]
     port = cluster.nodes[0].port
     script = (Path(__file__).parent / "testdata" / "large_objects.sql").read_text()
-    assert not compare(cairn, connect(postgres.port), script)
-    for calls in (random_calls, function_calls):
-        for got, wanted in zip(calls(port), calls(postgres.port), strict=True):
+    assert not compare(cairn, connect(oracle.port), script)
+    for calls in "random", "functions":
+        for got, wanted in zip(results_of(port, calls), results_of(oracle.port, calls), strict=True):
             assert got == wanted, (got, wanted)
     check_isolation(*others)
     check_writers_of_one_page([cairn, *others])
     assert fails(cairn, "SELECT lo_import('file')") == fails(cairn, "SELECT lo_export(2, 'file')") == "0A000"
+    run(connect(postgres.port), "CREATE ROLE ann; CREATE ROLE bob")
     dump_and_restore(port, "cairn", postgres.port, "there")
     dump_and_restore(postgres.port, "there", port, "back")
     run(cairn, "CREATE DATABASE copied TEMPLATE back")

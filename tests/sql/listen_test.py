@@ -13,7 +13,7 @@ import psycopg2
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from cluster import Cluster  # noqa: E402
-from postgres import Postgres  # noqa: E402
+from recording import RecordedPostgres, recorded, recorded_whole  # noqa: E402
 
 
 def connect(port, database="cairn", **options):
@@ -157,13 +157,18 @@ def check_waiting_writers(ports):
     assert run(first, "SELECT * FROM counts ORDER BY k") == [(1, 6), (2, 100), (3, 3)]
 
 
+@recorded_whole
+def sorted_rows(port, query):
+    return sorted(run(connect(port), query))
+
+
 def check_relations(port, oracle_port):
     """Each relation of PostgreSQL's exists once, with its columns, and can be read or is refused by name."""
     listing = """SELECT nspname || '.' || relname, array_agg(attname::text ORDER BY attnum) FROM pg_class c
         JOIN pg_namespace n ON n.oid = relnamespace JOIN pg_attribute ON attrelid = c.oid AND attnum > 0
         WHERE relkind IN ('r', 'v') GROUP BY 1"""
     connection = connect(port)
-    wanted = sorted(run(connect(oracle_port), listing))
+    wanted = sorted_rows(oracle_port, listing)
     got = sorted(row for row in run(connection, listing) if row[0] != "pg_catalog.pg_stat_statements")  # an extension's
     assert got == wanted, [row for row in got + wanted if row not in got or row not in wanted]
     for name, _ in wanted:
@@ -176,16 +181,25 @@ def check_relations(port, oracle_port):
     assert run(connection, own) == [(0,)] and run(connection, f"SET cairn.show_own_schema = on; {own}") == [(1,)]
 
 
+def check_sessions(ports):
+    check_notifications(ports)
+    check_activity(ports)
+    check_stored_settings(ports)
+    check_template(ports)
+    check_exported_snapshot(ports)
+    check_waiting_writers(ports)
+
+
+@recorded
+def check_postgres(port):
+    check_sessions([port] * 3)
+
+
 def main():
-    with Cluster(sys.argv[1], 3) as cluster, Postgres() as postgres:
+    with Cluster(sys.argv[1], 3) as cluster, RecordedPostgres() as postgres:
         check_relations(cluster.nodes[0].port, postgres.port)
-        for ports in ([postgres.port] * 3, [node.port for node in cluster.nodes]):
-            check_notifications(ports)
-            check_activity(ports)
-            check_stored_settings(ports)
-            check_template(ports)
-            check_exported_snapshot(ports)
-            check_waiting_writers(ports)
+        check_postgres(postgres.port)
+        check_sessions([node.port for node in cluster.nodes])
         listener = connect(cluster.nodes[0].port)
         run(listener, "LISTEN at_shutdown")
         for node in cluster.nodes:

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Heirs, range types, statistics objects and cubes survive pg_dump, a backup, a branch and cairn.undo."""
 # SPDX-License-Identifier: Apache-2.0
+# test-postgres: live, dumps go to it and come from it
 import sys
 from pathlib import Path
 

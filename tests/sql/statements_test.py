@@ -14,14 +14,9 @@ import psycopg2
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from cluster import Cluster  # noqa: E402
-from postgres import Postgres  # noqa: E402
+from recording import RecordedPostgres, recorded  # noqa: E402
 from scripts import statements  # noqa: E402
-
-
-def connect(port):
-    connection = psycopg2.connect(host="127.0.0.1", port=port, user="cairn", dbname="cairn")
-    connection.autocommit = True
-    return connection
+from statements import connect  # noqa: E402
 
 
 def outcome(connection, statement):
@@ -37,6 +32,11 @@ def outcome(connection, statement):
         return (cursor.statusmessage, columns, repr(rows), connection.info.transaction_status), ""
 
 
+@recorded
+def outcome_without_message(connection, statement):
+    return outcome(connection, statement)[0]
+
+
 def differences(script, ports, postgres_port):
     text, _, refused = script.read_text().partition("-- refused\n")
     text, _, accepted = text.partition("-- accepted\n")
@@ -46,12 +46,12 @@ def differences(script, ports, postgres_port):
     for statement in [f"CREATE SCHEMA {script.stem}"] + statements(text):
         if sessions[turn].info.transaction_status == psycopg2.extensions.TRANSACTION_STATUS_IDLE:
             turn = (turn + 1) % len(sessions)
-        (got, message), (wanted, _) = outcome(sessions[turn], statement), outcome(oracle, statement)
+        (got, message), wanted = outcome(sessions[turn], statement), outcome_without_message(oracle, statement)
         if got != wanted:
             yield f"{script.name}: {statement}\n  Cairn:      {got} {message}\n  PostgreSQL: {wanted}"
         if statement == f"CREATE SCHEMA {script.stem}":
             for connection in [*sessions, oracle]:
-                connection.cursor().execute(f"SET search_path = {script.stem}")
+                assert outcome_without_message(connection, f"SET search_path = {script.stem}")[0] == "SET"
     for statement in statements(accepted):
         got, message = outcome(sessions[0], statement)
         if got[0] == "error":
@@ -66,7 +66,7 @@ def main():
     scripts = sorted(Path(__file__).with_name("statements").glob("*.sql"))
     scripts = [script for script in scripts if script.stem in sys.argv[2:] or len(sys.argv) == 2]
     failed = False
-    with Cluster(sys.argv[1], 3) as cluster, Postgres() as postgres:
+    with Cluster(sys.argv[1], 3) as cluster, RecordedPostgres() as postgres:
         for script in scripts:
             for difference in differences(script, [node.port for node in cluster.nodes], postgres.port):
                 print(difference, flush=True)

@@ -4,6 +4,7 @@
 After a restart, Cairn's dump must restore to what PostgreSQL has, and each must read the other's binary COPY.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-postgres: live, dumps go to it and come from it
 import difflib
 import re
 import struct

@@ -10,7 +10,7 @@ import psycopg2
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from cluster import Cluster, is_quick_test, wait_until  # noqa: E402
-from postgres import Postgres  # noqa: E402
+from recording import RecordedPostgres, recorded_whole  # noqa: E402
 
 SCHEMA = """
     CREATE TABLE item (id int PRIMARY KEY, kind int, code int UNIQUE, tags int[], unread int, n int);
@@ -185,9 +185,14 @@ def in_new_database(check, ports):
             print(f"{name}: {error}", file=sys.stderr)
 
 
-with Postgres(["fsync=off", "autovacuum=off"]) as postgres:
-    oracle = Session(postgres.port)
-    expected = usage_of_steps(oracle, Session(postgres.port), lambda: oracle("SELECT pg_stat_force_next_flush()"))
+@recorded_whole
+def usage_in_postgres(port):
+    worker = Session(port)
+    return usage_of_steps(worker, Session(port), lambda: worker("SELECT pg_stat_force_next_flush()"))
+
+
+with RecordedPostgres(["fsync=off", "autovacuum=off"]) as postgres:
+    expected = usage_in_postgres(postgres.port)
 with Cluster(sys.argv[1], 3) as cluster:
     all_ports = [node.port for node in cluster.nodes]
     writer, watcher = Session(all_ports[0]), Session(all_ports[1])

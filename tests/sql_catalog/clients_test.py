@@ -4,6 +4,7 @@
 Both servers get schema.sql, and each client's output is compared. Further arguments name the checks to run.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-postgres: live, dumps go to it and come from it
 import difflib
 import os
 import re
@@ -18,9 +19,11 @@ HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "lib"))
 from cluster import Cluster  # noqa: E402
 from postgres import BIN, Postgres  # noqa: E402
+from recording import RecordedPostgres, recorded, recorded_whole  # noqa: E402
 
 USER = "cairn"
 ENVIRONMENT = {**os.environ, "PGTZ": "UTC", "PGCLIENTENCODING": "UTF8", "LC_ALL": "C.UTF-8"}
+SCHEMA = (HERE / "schema.sql").read_text(encoding="utf-8")
 
 INSPECTDB = """
 import sys, django
@@ -102,18 +105,18 @@ def dump(port, database="cairn"):
 
 
 def statements(dumped):
-    return re.sub(r"^(--|\\restrict|\\unrestrict).*\n", "", dumped, flags=re.MULTILINE)
+    return re.sub(r"^(--|\\restrict|\\unrestrict).*\n", "", dumped, flags=re.MULTILINE).splitlines()
 
 
 def agree(name, expected, actual):
-    difference = list(difflib.unified_diff(expected.splitlines(), actual.splitlines(), "PostgreSQL", "Cairn", n=1,
-                                           lineterm=""))
+    difference = list(difflib.unified_diff(expected, actual, "PostgreSQL", "Cairn", n=1, lineterm=""))
     print("\n".join([f"{name}: {'differs' if difference else 'agrees'}", *difference]))
-    return not difference and expected != ""
+    return not difference and expected != []
 
 
 def dumps_move_both_ways(postgres, cairn):
     """A dump of Cairn restores into PostgreSQL as the original; so does one that has passed through Cairn."""
+    load(postgres, SCHEMA)
     original = dump(postgres)
     psql(cairn, "CREATE DATABASE restored")
     psql(cairn, original, "restored")
@@ -126,17 +129,31 @@ def dumps_move_both_ways(postgres, cairn):
     return all(results)
 
 
+CHECKS = {check.__name__: check
+          for check in (psql_commands, psql_databases, information_schema, reflection, inspectdb, jdbc)}
+
+
+@recorded
+def load(port, script):
+    psql(port, script)
+
+
+@recorded_whole
+def output_of(port, check):
+    return CHECKS[check](port).splitlines()
+
+
 def main():
-    checks = [psql_commands, psql_databases, information_schema, reflection, inspectdb, jdbc]
-    wanted = sys.argv[2:] or [check.__name__ for check in checks] + ["pg_dump"]
-    with Postgres() as oracle, Cluster(sys.argv[1], nodes=3) as cluster:
-        postgres = oracle.port
-        psql(postgres, (HERE / "schema.sql").read_text(encoding="utf-8"))
-        psql(cluster.port, (HERE / "schema.sql").read_text(encoding="utf-8"))
+    wanted = sys.argv[2:] or [*CHECKS, "pg_dump"]
+    with RecordedPostgres() as oracle, Cluster(sys.argv[1], nodes=3) as cluster:
+        load(oracle.port, SCHEMA)
+        load(cluster.port, SCHEMA)
         cairn = cluster.nodes[2].port  # not the node that made the schema
-        results = [agree(c.__name__, c(postgres), c(cairn)) for c in checks if c.__name__ in wanted]
+        results = [agree(name, output_of(oracle.port, name), output_of(cairn, name))
+                   for name in CHECKS if name in wanted]
         if "pg_dump" in wanted:
-            results.append(dumps_move_both_ways(postgres, cairn))
+            with Postgres() as postgres:
+                results.append(dumps_move_both_ways(postgres.port, cairn))
     sys.exit(0 if all(results) else 1)
 
 

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """A parallel dump of each kind of object restores in parallel, into Cairn and into PostgreSQL, and behaves the same."""
 # SPDX-License-Identifier: Apache-2.0
+# test-postgres: live, it restores Cairn's dump
 # test-cluster: default
 import subprocess
 import sys

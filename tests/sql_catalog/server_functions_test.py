@@ -6,7 +6,7 @@ import sys
 from pathlib import Path
 
 from cluster import Cluster, wait_until
-from postgres import Postgres
+from recording import RecordedPostgres
 from server_surface import Server
 
 MORE_OBJECTS = """
@@ -125,7 +125,7 @@ def check_ends_of_sessions(cairn, port):
 
 def main():
     # It makes roles and counts sessions, so the cluster is its own.
-    with Cluster(sys.argv[1]) as cluster, Postgres() as peer:
+    with Cluster(sys.argv[1]) as cluster, RecordedPostgres() as peer:
         cairn, postgres = Server(cluster.port), Server(peer.port)
         for statement in ((Path(__file__).parent / "server_surface.sql").read_text() + MORE_OBJECTS).split(";\n")[:-1]:
             cairn.rows(statement)

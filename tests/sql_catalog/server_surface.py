@@ -5,11 +5,12 @@ Each comparison yields (kind, name, what was seen). server_surface.txt lists the
 # SPDX-License-Identifier: Apache-2.0
 import re
 from collections import Counter
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Iterator
 
 import psycopg
 
+from recording import Digest, opens_session, recorded, recorded_whole
 from surface_parts import SERVER, part_of_function
 
 Difference = tuple[str, str, Any]
@@ -26,31 +27,45 @@ class Answer:
     message: str = ""
 
 
+@opens_session
+def connect(port: int) -> Any:
+    return psycopg.connect(f"host=127.0.0.1 port={port} dbname=cairn user=cairn", autocommit=True,
+                           prepare_threshold=None)
+
+
+@recorded_whole
+def ask(connection: Any, sql: str) -> Answer:
+    try:
+        cursor = connection.execute(sql)
+    except psycopg.Error as error:
+        assert error.sqlstate is not None, (sql, error)
+        return Answer(sqlstate=error.sqlstate, message=f"{error.sqlstate} {error.diag.message_primary}")
+    result = cursor.pgresult
+    rows = [[result.get_value(row, column) for column in range(result.nfields)] for row in range(result.ntuples)]
+    return Answer([(column.name, column.type_code) for column in cursor.description or []],
+                  [tuple(None if value is None else value.decode() for value in row) for row in rows])
+
+
+@recorded_whole
+def ask_and_undo(connection: Any, *statements: str) -> Answer:
+    """The answer to the last statement, or the first error."""
+    with connection.transaction(force_rollback=True):
+        for sql in statements:
+            answer = ask(connection, sql)
+            if answer.sqlstate:
+                break
+    return answer
+
+
 class Server:
     def __init__(self, port: int) -> None:
-        self.connection = psycopg.connect(f"host=127.0.0.1 port={port} dbname=cairn user=cairn", autocommit=True,
-                                          prepare_threshold=None)
+        self.connection = connect(port)
 
     def ask(self, sql: str) -> Answer:
-        try:
-            cursor = self.connection.execute(sql)
-        except psycopg.Error as error:
-            assert error.sqlstate is not None, (sql, error)
-            return Answer(sqlstate=error.sqlstate, message=f"{error.sqlstate} {error.diag.message_primary}")
-        result = cursor.pgresult
-        assert result is not None
-        rows = [[result.get_value(row, column) for column in range(result.nfields)] for row in range(result.ntuples)]
-        return Answer([(column.name, column.type_code) for column in cursor.description or []],
-                      [tuple(None if value is None else value.decode() for value in row) for row in rows])
+        return ask(self.connection, sql)
 
     def ask_and_undo(self, *statements: str) -> Answer:
-        """The answer to the last statement, or the first error."""
-        with self.connection.transaction(force_rollback=True):
-            for sql in statements:
-                answer = self.ask(sql)
-                if answer.sqlstate:
-                    break
-        return answer
+        return ask_and_undo(self.connection, *statements)
 
     def rows(self, sql: str) -> list[Row]:
         answer = self.ask(sql)
@@ -62,7 +77,9 @@ def failure(name: str, answer: Answer) -> Difference:
     return "refused" if answer.sqlstate == "0A000" else "error", name, answer.message
 
 
-def unshared(ours: list[Any], theirs: list[Any]) -> str:
+def unshared(ours: list[Any], theirs: list[Any] | Digest) -> str:
+    if isinstance(theirs, Digest):
+        return f"in Cairn: {ours}; in PostgreSQL: {theirs}"
     return (f"only in Cairn: {list(Counter(ours) - Counter(theirs))}; "
             f"only in PostgreSQL: {list(Counter(theirs) - Counter(ours))}")
 
@@ -82,6 +99,7 @@ CATALOG_COLUMNS = {"objid": "classid", "refobjid": "refclassid", "objoid": "clas
 OID_TYPES = (26, 30, 1028)
 NODE_TREE = 194
 PLACEHOLDERS = {None, "", "0", "-"}
+NULLS, ONLY_PLACEHOLDERS, VALUES = "012"  # from the emptiest column to the fullest
 # Cairn has no TOAST tables, checks foreign keys without triggers, and lists no system columns.
 OWN_MACHINERY = re.compile(r"pg_toast|RI_ConstraintTrigger")
 # Its pg_depend also lacks the rows of publications and default privileges, and those from a trigger to a column, from
@@ -99,9 +117,9 @@ OF_VALUES = ("pg_proc", "pg_type", "pg_cast", "pg_operator", "pg_aggregate")
 class SampleReader:
     """Picks the rows about the sample schema, in a form that does not depend on the server."""
 
-    def __init__(self, server: Server, references: dict[tuple[str, str], str]) -> None:
-        self.references = references
-        self.names = {catalog: {row[0]: row[1] for row in server.rows(f"SELECT oid, {name} FROM {catalog}")}
+    def __init__(self, connection: Any, references: dict[tuple[str, str], str]) -> None:
+        self.connection, self.references = connection, references
+        self.names = {catalog: {row[0]: row[1] for row in ask(connection, f"SELECT oid, {name} FROM {catalog}").rows}
                       for catalog, name in OID_NAMES.items()}
 
     def names_in(self, relation: str, column: str, row: dict[str, Any]) -> dict[str, str]:
@@ -138,36 +156,49 @@ class SampleReader:
         return found
 
 
+@dataclass
+class Relation:
+    """What is compared of a system relation."""
+    answer: Answer  # with the rows about the sample schema
+    filling: str = ""  # for each column, if there are any rows at all: NULLS, ONLY_PLACEHOLDERS or VALUES
+
+
+@recorded_whole
+def read_relation(reader: SampleReader, name: str, qualified: str) -> Relation:
+    first = ["SELECT pg_advisory_xact_lock(1, 2)"] if name == "pg_locks" else []
+    answer = ask_and_undo(reader.connection, *first, f"SELECT * FROM {qualified} {FILTERS.get(name, '')}")
+    filling = "".join(NULLS if values == {None} else ONLY_PLACEHOLDERS if values <= PLACEHOLDERS else VALUES
+                      for values in map(set, zip(*answer.rows)))
+    return Relation(replace(answer, rows=sorted(reader.rows(name, answer), key=repr)), filling)
+
+
 def compare_relations(cairn: Server, postgres: Server) -> Iterator[Difference]:
     references = {(table, column): target for table, column, target in postgres.rows(
         "SELECT fktable, fkcols[1], pktable FROM pg_get_catalog_foreign_keys() WHERE pkcols = '{oid}'")}
-    our_reader, their_reader = SampleReader(cairn, references), SampleReader(postgres, references)
+    readers = [opens_session(SampleReader)(server.connection, references) for server in (cairn, postgres)]
     relations = postgres.rows(f"SELECT oid::regclass, relname FROM pg_class WHERE relnamespace IN {SYSTEM_SCHEMAS} "
                               "AND relkind IN ('r', 'v') ORDER BY 2")
     assert len(relations) > 200
     for qualified, name in relations:
-        first = ["SELECT pg_advisory_xact_lock(1, 2)"] if name == "pg_locks" else []
-        ours, theirs = (server.ask_and_undo(*first, f"SELECT * FROM {qualified} {FILTERS.get(name, '')}")
-                        for server in (cairn, postgres))
+        our_relation, their_relation = (read_relation(reader, name, qualified) for reader in readers)
+        ours, theirs = our_relation.answer, their_relation.answer
         if ours.sqlstate:
             yield failure(name, ours)
             continue
         assert [column for column, _ in ours.columns] == [column for column, _ in theirs.columns], name
-        our_sample, their_sample = our_reader.rows(name, ours), their_reader.rows(name, theirs)
-        if theirs.rows and not ours.rows:
-            yield "empty", name, theirs.rows[0]
-        elif len(our_sample) != len(their_sample):
-            yield "rows", name, unshared(our_sample, their_sample)
+        if their_relation.filling and not our_relation.filling:
+            yield "empty", name, "PostgreSQL has rows"
+        elif len(ours.rows) != len(theirs.rows):
+            yield "rows", name, unshared(ours.rows, theirs.rows)
         for at, (column, type_oid) in enumerate(theirs.columns):
             if ours.columns[at][1] != type_oid:
                 yield "type", f"{name}.{column}", (ours.columns[at][1], type_oid)
-            our_values, their_values = ([row[at] for row in rows] for rows in (our_sample, their_sample))
-            if len(our_sample) == len(their_sample) and Counter(our_values) != Counter(their_values):
+            our_values, their_values = ([row[at] for row in answer.rows] for answer in (ours, theirs))
+            if len(our_values) == len(their_values) and Counter(our_values) != Counter(their_values):
                 yield "value", f"{name}.{column}", unshared(our_values, their_values)
-            elif ours.rows and not their_sample and name not in OF_VALUES:
-                our_all, their_all = ({row[at] for row in answer.rows} for answer in (ours, theirs))
-                if (our_all <= PLACEHOLDERS and their_all - PLACEHOLDERS) or (our_all == {None} and their_all - {None}):
-                    yield "value", f"{name}.{column}", f"only {our_all}"
+            elif our_relation.filling and their_relation.filling and not their_values and name not in OF_VALUES:
+                if our_relation.filling[at] < their_relation.filling[at]:
+                    yield "value", f"{name}.{column}", "only NULL or placeholders"
 
 
 # ---- settings ----
@@ -178,8 +209,8 @@ def other_value(setting: dict[str, Any]) -> str:
         return "no" if setting["setting"] == "on" else "yes"
     if setting["vartype"] == "enum":
         return str([word for word in re.findall(r"[^{},\"]+", setting["enumvals"]) if word != setting["setting"]][0])
-    if setting["vartype"] == "string":
-        return str(setting["setting"])
+    if setting["vartype"] == "string":  # those that need a restart are refused anyway, and include this run's paths
+        return "any" if setting["context"] == "postmaster" else str(setting["setting"])
     long_enough = 600000 if setting["unit"] == "ms" else 2048
     return f"{min(float(setting['max_val']), max(float(setting['min_val']), long_enough)):.0f}"
 
@@ -203,7 +234,7 @@ def compare_settings(cairn: Server, postgres: Server) -> Iterator[Difference]:
         for column in ("min_val", "max_val", "enumvals", "boot_val", "reset_val", "source"):
             if ours[name][column] is None and setting[column] is not None:
                 yield "value", f"{name}.{column}", None
-        if ours[name]["setting"] == setting["setting"] and shown != postgres.ask(f"SHOW {name}"):
+        if shown != postgres.ask(f"SHOW {name}") and ours[name]["setting"] == setting["setting"]:
             yield "value", name, shown
         change = f"SET LOCAL {name} = " + (f"'{other_value(setting)}'" if other_value(setting) else "DEFAULT")
         our_change, their_change = (server.ask_and_undo(change, f"SHOW {name}") for server in (cairn, postgres))
@@ -287,17 +318,23 @@ def arguments_of(name: str, types: list[str]) -> list[str]:
             for at, type_name in enumerate(types)]
 
 
+@recorded
+def call(connection: Any, sql: str) -> Answer:
+    answer = ask_and_undo(connection, sql)
+    return replace(answer, rows=sorted(answer.rows, key=repr))
+
+
 def compare_answers(name: str, sql: str, cairn: Server, postgres: Server) -> Iterator[Difference]:
-    ours = cairn.ask_and_undo(sql)
+    ours = call(cairn.connection, sql)
     if ours.sqlstate == "0A000":
         yield failure(name, ours)
         return
-    theirs = postgres.ask_and_undo(sql)
+    theirs = call(postgres.connection, sql)
     if ours.sqlstate != theirs.sqlstate:
         yield "error", name, (sql, ours.message, theirs.message)
     elif ours.columns != theirs.columns:
         yield "type", name, unshared(ours.columns, theirs.columns)
-    elif Counter(ours.rows) != Counter(theirs.rows):
+    elif ours.rows != theirs.rows:
         yield "null" if ours.rows == [(None,)] else "value", name, unshared(ours.rows, theirs.rows)
 
 
@@ -314,8 +351,8 @@ def compare_functions(cairn: Server, postgres: Server) -> Iterator[Difference]:
             continue
         arguments = [value if type_name in UNTYPED or value == "NULL" else f'({value})::"{type_name}"'
                      for value, type_name in zip(arguments_of(name, types), types)]
-        call = f'{schema}."{name}"({", ".join(arguments)})'
+        text = f'{schema}."{name}"({", ".join(arguments)})'
         called += 1
-        sql = f"SELECT * FROM {call}" if type_names[result] == "record" and kind == "f" else f"SELECT {call}"
+        sql = f"SELECT * FROM {text}" if type_names[result] == "record" and kind == "f" else f"SELECT {text}"
         yield from compare_answers(f"{name}()", sql, cairn, postgres)
     assert called > 500, called

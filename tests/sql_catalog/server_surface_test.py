@@ -7,10 +7,15 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 
 from cluster import Cluster
-from postgres import SETTINGS_OF_MINOR_RELEASES, Postgres
+from postgres import SETTINGS_OF_MINOR_RELEASES
+from recording import RecordedPostgres
 from server_surface import Server, compare_functions, compare_relations, compare_settings
 
 HERE = Path(__file__).parent
+# The answers to these have counts, times, positions or places of one run of PostgreSQL.
+VARYING = (r"pg_stat(io)?_|pg_locks|pg_settings|SHOW (port|data_directory|\w+_file)$|inet_|_time\b|_size\b|_lsn\"\(\)"
+           r"|pg_(backend_pid|control_system|cursor|lock_status|logical_emit|ls_|prepared_statement|show_all_"
+           r"|get_\w+mem|timezone_|available_ext)")
 
 
 def read_explanations():
@@ -38,7 +43,8 @@ def check(explanations, differences):
 
 def main():
     # It makes roles, and compares lists of sessions and databases, so the cluster is its own.
-    with Cluster(sys.argv[1]) as cluster, Postgres(["fsync=off", "wal_level=logical", "autovacuum=off"]) as postgres:
+    settings = ["fsync=off", "wal_level=logical", "autovacuum=off"]
+    with Cluster(sys.argv[1]) as cluster, RecordedPostgres(settings, varying=VARYING) as postgres:
         servers = Server(cluster.port), Server(postgres.port)
         for statement in (HERE / "server_surface.sql").read_text().split(";\n")[:-1]:
             for server in servers:

@@ -10,6 +10,7 @@ from typing import Any, Iterator, NamedTuple
 import psycopg2
 
 import value_exceptions as exceptions
+from recording import opens_session, recorded_whole
 from surface_parts import VALUES, part_of_function, part_of_type
 from value_samples import OWN_TYPES, SAMPLES, argument, literal
 
@@ -46,6 +47,7 @@ class Entry(NamedTuple):
         return f"{self.name}({','.join(self.types)}) {self.result}"
 
 
+@opens_session
 def connect(port: int) -> Any:
     psycopg2.extensions.string_types.clear()  # values stay as the server's text
     connection = psycopg2.connect(host="127.0.0.1", port=port, dbname="cairn", user="cairn")
@@ -56,6 +58,7 @@ def connect(port: int) -> Any:
     return cursor
 
 
+@recorded_whole
 def answer(cursor: Any, query: str) -> Any:
     """The type and the rows, or an SQLSTATE."""
     try:
@@ -64,6 +67,19 @@ def answer(cursor: Any, query: str) -> Any:
         assert error.pgcode is not None, f"the connection was lost in: {query}"
         return error.pgcode
     return min(cursor.description[0].type_code, FIRST_USER_OID), cursor.fetchall()
+
+
+@recorded_whole
+def type_of_answer(cursor: Any, query: str) -> Any:
+    found = answer(cursor, query)
+    return found if isinstance(found, str) else found[:1]
+
+
+@recorded_whole
+def catalog_rows(cursor: Any, query: str) -> tuple[list[str], list[Any]]:
+    """With the names of the columns."""
+    cursor.execute(query)
+    return [column.name for column in cursor.description], cursor.fetchall()
 
 
 def rounded(result: Any) -> str:
@@ -82,9 +98,8 @@ class Comparison:
         print(f"{subject}\n  expected: {str(expected)[:200]}\n  Cairn:    {str(actual)[:200]}")
 
     def entries(self, cursor: Any, catalog: str) -> Iterator[Entry]:
-        cursor.execute(CATALOGS[catalog])
-        columns = [column.name for column in cursor.description]
-        for row in cursor.fetchall():
+        columns, rows = catalog_rows(cursor, CATALOGS[catalog])
+        for row in rows:
             *types, result = [self.type_names.get(oid, oid) for oid in [*row[1].split(), row[2]]]
             if part_of_function(row[0], [*types, result]) == VALUES:
                 yield Entry(row[0], types, result, dict(zip(columns[3:], row[3:])))
@@ -95,14 +110,13 @@ class Comparison:
         if exceptions.reason(exceptions.DIFFERENT_CALLS, query):
             return True
         self.counts["calls"] += 1
-        actual = answer(self.cairn, query)
-        expected = "0A000" if exceptions.reason(exceptions.REFUSED, str(entry)) else answer(self.postgres, query)
+        ask = type_of_answer if exceptions.reason(exceptions.ONLY_TYPE, str(entry)) else answer
+        actual = ask(self.cairn, query)
+        expected = "0A000" if exceptions.reason(exceptions.REFUSED, str(entry)) else ask(self.postgres, query)
         if isinstance(expected, str) or isinstance(actual, str):
             # Two complaints about the data agree. One about a missing feature agrees only with itself.
             agree = expected == actual or all(isinstance(state, str) and state not in MISSING
                                               for state in (expected, actual))
-        elif exceptions.reason(exceptions.ONLY_TYPE, str(entry)):
-            agree = expected[0] == actual[0]
         elif re.match(r"\w*cmp(_|$)", entry.name):  # only the sign is defined
             agree = re.sub(r"[1-9]\d*", "1", str(expected)) == re.sub(r"[1-9]\d*", "1", str(actual))
         else:

@@ -10,13 +10,13 @@ Usage: values_test.py CAIRN [SEED]
 import sys
 
 from cluster import by_tier
-from postgres import Postgres
+from recording import RecordedPostgres
 from shared_cluster import shared_cluster
 from value_comparison import Comparison
 
 
 def main(binary, seed="1"):
-    with Postgres() as postgres, shared_cluster(binary) as cluster:
+    with RecordedPostgres() as postgres, shared_cluster(binary) as cluster:
         comparison = Comparison(postgres.port, cluster.port, seed, calls=by_tier(2, 16))
         comparison.compare_all()
     assert comparison.counts["calls"] > 5000

@@ -7,7 +7,7 @@ import unicodedata
 
 import psycopg2
 
-from postgres import Postgres
+from recording import Digest, RecordedPostgres, opens_session, recorded
 from shared_cluster import shared_cluster
 
 NAMED = "alpha alnum word upper lower space blank punct graph print cntrl xdigit ascii digit".split()
@@ -29,6 +29,7 @@ EXPRESSIONS = [
 ]
 
 
+@opens_session
 def connect(port):
     connection = psycopg2.connect(host="127.0.0.1", port=port, dbname="cairn", user="cairn")
     connection.autocommit = True
@@ -37,6 +38,7 @@ def connect(port):
     return cursor
 
 
+@recorded
 def answers(cursor, expression, texts):
     try:
         cursor.execute(f"SELECT ({expression})::text FROM unnest(%s) t", (texts,))
@@ -56,14 +58,15 @@ def characters():
 
 def main(binary):
     differences, texts = 0, characters()
-    with Postgres() as postgres, shared_cluster(binary) as cluster:
+    with RecordedPostgres() as postgres, shared_cluster(binary) as cluster:
         oracle, cairn = connect(postgres.port), connect(cluster.port)
         for pattern in CLASSES:
             expression = f"regexp_replace(t, '{pattern}+', '', 'g')"
-            expected, found = ("".join(answers(cursor, expression, texts)) for cursor in (oracle, cairn))
+            expected, found = (answers(cursor, expression, texts) for cursor in (oracle, cairn))
             if expected != found:
                 differences += 1
-                print(pattern, "differs at", [f"{ord(c):04x}" for c in sorted(set(expected) ^ set(found))[:8]])
+                unlike = () if isinstance(expected, Digest) else set("".join(expected)) ^ set("".join(found))
+                print(pattern, "differs at", [f"{ord(c):04x}" for c in sorted(unlike)[:8]] or expected)
         for expression in EXPRESSIONS + [r"t ~ '[\w-a]'", r"t ~ '[a-\s]'", r"t ~ '[\W-a]'"]:
             if (expected := answers(oracle, expression, SAMPLES)) != (found := answers(cairn, expression, SAMPLES)):
                 differences += 1

@@ -13,7 +13,7 @@ import psycopg2
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "lib"))
 from cluster import by_tier  # noqa: E402
-from postgres import Postgres  # noqa: E402
+from recording import Digest, RecordedPostgres, opens_session, recorded  # noqa: E402
 from shared_cluster import shared_cluster  # noqa: E402
 
 ATOMS = ["a", "a", "b", "b", "é", ".", "[ab]", "[^a]", r"\w", r"\u0061"]
@@ -56,6 +56,7 @@ def flat_pattern(chance):
                    for _ in range(chance.randint(2, 3)))
 
 
+@recorded
 def answers(cursor, expression, texts):
     try:
         cursor.execute(QUERY, (expression, texts))
@@ -64,21 +65,26 @@ def answers(cursor, expression, texts):
     return cursor.fetchall()
 
 
+@opens_session
 def connect(port):
     connection = psycopg2.connect(host="127.0.0.1", port=port, dbname="cairn", user="cairn")
     connection.autocommit = True
     return connection.cursor()
 
 
+@recorded
+def end_of_result(cursor, expression, end, repeats):
+    cursor.execute(f"SELECT right(({expression})::text, 30) FROM (SELECT repeat('lorem ipsum ', %s) || %s) s (t)",
+                   (repeats, end))
+    return cursor.fetchall()
+
+
 def check_large_texts(oracle, cairn):
     """PostgreSQL takes quadratic time for some of these, so it gets a short text, with an answer that ends alike."""
     for expression, end in LARGE:
-        query = f"SELECT right(({expression})::text, 30) FROM (SELECT repeat('lorem ipsum ', %s) || %s) s (t)"
-        oracle.execute(query, (20, end))
-        expected = oracle.fetchall()
+        expected = end_of_result(oracle, expression, end, 20)
         for repeats in 700, by_tier(8000, 400000):
-            cairn.execute(query, (repeats, end))
-            assert cairn.fetchall() == expected, (expression, repeats)
+            assert end_of_result(cairn, expression, end, repeats) == expected, (expression, repeats)
     cairn.execute("SELECT regexp_instr(repeat('a', 200000) || 'xb', '(?=.*y)a|(?!.*x)b')")
     assert cairn.fetchall() == [(200002,)]
 
@@ -98,7 +104,7 @@ def check_junk(chance, cairn):
 
 def main(binary, count="2100", seed="1"):
     chance, differences = random.Random(seed), 0
-    with Postgres() as postgres, shared_cluster(binary) as cluster:
+    with RecordedPostgres() as postgres, shared_cluster(binary) as cluster:
         oracle, cairn = connect(postgres.port), connect(cluster.port)
         for number in range(int(count)):
             expression = flat_pattern(chance) if number % 3 == 2 else pattern(chance, 2)
@@ -108,7 +114,8 @@ def main(binary, count="2100", seed="1"):
                 expression, texts = TRAP + expression, [BAIT, *texts]
             if (expected := answers(oracle, expression, texts)) != (found := answers(cairn, expression, texts)):
                 differences += 1
-                print(expression, next(case for case in zip(texts, expected, found) if case[1] != case[2]))
+                cases = () if isinstance(expected, Digest) else zip(texts, expected, found)
+                print(expression, next((case for case in cases if case[1] != case[2]), expected))
         check_large_texts(oracle, cairn)
         check_junk(chance, cairn)
         assert answers(cairn, "(a|ab)(c|bc)", ["abc"]) == [(["ab", "c"],)]

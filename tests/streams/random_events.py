@@ -5,8 +5,11 @@ A view must equal its query over those."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import random
+from collections import Counter
 from typing import Any
 
+from cluster import wait_until
+from recording import Digest, recorded
 from stream_client import Client, notices
 from topic_admin import create_topic
 
@@ -27,6 +30,26 @@ HOP = """
     RETURNS TABLE (window_start timestamp, window_end timestamp) LANGUAGE sql
     AS $$ SELECT start, start + size FROM generate_series(
         date_bin(slide, at, '1970-01-01'), at - size + interval '1 us', -slide) AS start $$"""
+
+
+@recorded
+def rows_of(cursor: Any, statement: str) -> Any:
+    """Sorted, to be compared."""
+    cursor.execute(statement)
+    return sorted(cursor.fetchall() if cursor.description else [], key=repr)
+
+
+def difference(found: list[Any], wanted: Any) -> str:
+    if isinstance(wanted, Digest):
+        return f"{len(found)} rows, and PostgreSQL has {wanted}"
+    return f"missing {Counter(wanted) - Counter(found)}\nextra {Counter(found) - Counter(wanted)}"
+
+
+def expect(client: Client, query: str, wanted: Any) -> None:
+    try:
+        wait_until(lambda: rows_of(client.cursor, query) == wanted, f"{query} has the expected rows")
+    except AssertionError as error:
+        raise AssertionError(difference(rows_of(client.cursor, query), wanted)) from error
 
 
 class View:
@@ -78,13 +101,12 @@ class View:
         watermark = f"(SELECT max(at) FROM met_{self.name}) - interval '{ROUND_SECONDS} s'"
         told = f"SELECT * FROM ({self.query.format(pairs='met_' + self.name)}) r WHERE " + \
             (f"at <= {watermark}" if self.is_final else "true")
-        oracle.execute(told)
         sums = f"SELECT at, k, v, t, sum(_weight) FROM read_topic('{self.name}') AS r ({RESULT}, _weight int)"
-        client.expect(f"SELECT at, k, v, t FROM ({sums} GROUP BY 1, 2, 3, 4) r, generate_series(1, abs(sum)::int)",
-                      oracle.fetchall())
-        oracle.execute(told + f" AND at > {watermark} - interval '{RETENTION_SECONDS} s'" * self.has_retention)
+        expect(client, f"SELECT at, k, v, t FROM ({sums} GROUP BY 1, 2, 3, 4) r, generate_series(1, abs(sum)::int)",
+               rows_of(oracle, told))
+        kept = told + f" AND at > {watermark} - interval '{RETENTION_SECONDS} s'" * self.has_retention
         if self.has_rows:
-            client.expect(f"TABLE {self.name}", oracle.fetchall())
+            expect(client, f"TABLE {self.name}", rows_of(oracle, kept))
         if self.is_final:
             assert not client.sql(f"SELECT 1 FROM read_topic('{self.name}') AS r (_weight int) WHERE _weight < 0")
 
@@ -94,7 +116,7 @@ def run_event_seed(seed: int, client: Client, oracle: Any) -> None:
 
     def both(statement: str) -> None:
         client.sql(statement)
-        oracle.execute(statement)
+        rows_of(oracle, statement)
 
     def change_tables() -> None:
         for table in KEYS:
@@ -112,17 +134,17 @@ def run_event_seed(seed: int, client: Client, oracle: Any) -> None:
                    f"FROM json_array_elements('{json.dumps(events)}') e")
         for view in views:
             new = f"json_to_recordset('{json.dumps(events)}') AS e ({EVENTS})"
-            oracle.execute(f"INSERT INTO met_{view.name} {view.pairs.format(events=new)}")
+            rows_of(oracle, f"INSERT INTO met_{view.name} {view.pairs.format(events=new)}")
         return len(events)
 
     both(f"CREATE SCHEMA seed; SET search_path = seed; {TABLES}")
-    oracle.execute(HOP)
+    rows_of(oracle, HOP)
     create_topic(client.node, f"events{seed}", 3)
     client.sql(f"CREATE VIEW of_stream AS SELECT * FROM read_stream('events{seed}') AS e ({EVENTS}); "
                f"CREATE VIEW of_topic AS SELECT * FROM read_topic('events{seed}') AS e ({EVENTS})")
     views = [View(rng, f"e{seed}_{number}") for number in range(VIEWS)]
     for view in views:
-        oracle.execute(f"CREATE TABLE met_{view.name} ({RESULT})")
+        rows_of(oracle, f"CREATE TABLE met_{view.name} ({RESULT})")
     change_tables()
     count = append(0)
     for view in views:

@@ -10,8 +10,8 @@ from collections import Counter
 from typing import Any
 
 from cluster import Cluster, wait_until
-from postgres import Postgres
-from random_events import run_event_seed
+from random_events import difference, rows_of, run_event_seed
+from recording import RecordedPostgres, opens_session
 from stream_client import OPTIONS, Client, connect
 
 VIEWS, ROUNDS = 25, 6
@@ -224,9 +224,8 @@ def with_types(query: str) -> str:
     return f"SELECT k::int, v::int, n::numeric, t::text, f::float8 FROM ({query}) typed"
 
 
-def as_text(cursor: Any, query: str) -> "Counter[Any]":
-    cursor.execute(f"SELECT k, v, n::text, t, f + 0 FROM ({query}) AS result")
-    return Counter(cursor.fetchall())
+def as_text(cursor: Any, query: str) -> Any:
+    return rows_of(cursor, f"SELECT k, v, n::text, t, f + 0 FROM ({query}) AS result")
 
 
 def check(client: Client, oracle: Any, queries: list[str]) -> None:
@@ -239,8 +238,8 @@ def check(client: Client, oracle: Any, queries: list[str]) -> None:
             is_complete = client.sql(f"SELECT complete_until > '{changed_at}' FROM cairn.continuous_views "
                                      f"WHERE name = 'v{number}'")[0][0]
             found = as_text(client.cursor, f"TABLE v{number}")
-            assert found == wanted or not is_complete, f"{query}\nmissing {wanted - found}\nextra {found - wanted}"
-            return found == wanted
+            assert found == wanted or not is_complete, f"{query}\n{difference(found, wanted)}"
+            return bool(found == wanted)
 
         wait_until(is_equal, f"the view has caught up: {query}")
 
@@ -250,17 +249,17 @@ def run_seed(seed: int, client: Client, oracle: Any) -> None:
 
     def both(statement: str) -> None:
         client.sql(statement)
-        oracle.execute(statement)
+        rows_of(oracle, statement)
 
     def append(count: int) -> None:
         rows = [generator.values() for _ in range(count)]
         client.add(f"s{seed}", (row | {"other": "1"} for row in rows))
-        oracle.execute(generator.insert("s", rows))
+        rows_of(oracle, generator.insert("s", rows))
 
     both(f"CREATE SCHEMA seed; SET search_path = seed; CREATE TABLE a ({COLUMNS}, id int PRIMARY KEY); "
          f"CREATE TABLE b ({COLUMNS}, id int)")
     both("CREATE FUNCTION folded(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN n % 7; END'")
-    oracle.execute(f"CREATE TABLE s ({COLUMNS}, id int)")
+    rows_of(oracle, f"CREATE TABLE s ({COLUMNS}, id int)")
     client.sql(f"CREATE VIEW s AS SELECT * FROM read_stream('s{seed}') AS s ({COLUMNS})")
     for table in "ab":
         both(generator.insert(table, [generator.values() for _ in range(60)]))
@@ -290,8 +289,8 @@ def run_seed(seed: int, client: Client, oracle: Any) -> None:
 def main() -> None:
     first, count = map(int, sys.argv[2:4] or (1, 1))
     # Three shards on any machine, so that a view has several tasks.
-    with Postgres() as postgres, Cluster(sys.argv[1], options=[*OPTIONS, "--shards", "3"]) as cluster:
-        oracle = connect(postgres.port).cursor()
+    with RecordedPostgres() as postgres, Cluster(sys.argv[1], options=[*OPTIONS, "--shards", "3"]) as cluster:
+        oracle = opens_session(lambda port: connect(port).cursor())(postgres.port)
         for seed in range(first, first + count):
             run_seed(seed, Client(cluster.nodes[0]), oracle)
             run_event_seed(seed, Client(cluster.nodes[0]), oracle)

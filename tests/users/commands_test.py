@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Every command and every route of the console, on three nodes with TLS and users. A node that refuses is not down."""
 # SPDX-License-Identifier: Apache-2.0
+# test-postgres: live, it is the source of an import
 import json
 import os
 import re

@@ -4,6 +4,7 @@
 The function `who(place)` sets one of the place's sequences, which no rollback undoes: that of the role that it runs as.
 The value says whether it could read a key that only administrators of the cluster may read."""
 # SPDX-License-Identifier: Apache-2.0
+# test-postgres: live, Cairn subscribes to it
 import json
 import time
 
