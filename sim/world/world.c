@@ -1,6 +1,7 @@
 /* world.c - virtual time, machines, processes.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/diag.h"
@@ -127,6 +128,14 @@ static void on_assert(const char *file, int line, const char *condition)
             running->counters.events);
 }
 
+/* The hunt gives a test other faults and timings through every world that it makes, so no test has to pass a fresh seed on.
+ * The test's own seeds still choose its variants, such as the number of nodes. */
+static uint64_t salt_of_hunt(void)
+{
+    const char *seed = getenv("CAIRN_TEST_SEED");
+    return seed != NULL ? hash_u64(strtoull(seed, NULL, 10)) : 0;
+}
+
 struct world *world_new(uint64_t seed)
 {
     heap_install();
@@ -138,7 +147,7 @@ struct world *world_new(uint64_t seed)
     queue_init(&w->queue, &w->heap);
     list_init(&w->events_free);
     struct rng *rngs[] = {&w->rng_cpu, &w->rng_net, &w->rng_disk, &w->rng_clock, &w->rng_driver};
-    for (size_t i = 0; i < ARRAY_COUNT(rngs); i++) rng_init(rngs[i], hash_u64(seed) + i);
+    for (size_t i = 0; i < ARRAY_COUNT(rngs); i++) rng_init(rngs[i], (hash_u64(seed) ^ salt_of_hunt()) + i);
     w->cpu = (struct sim_cpu_options){.callback_ns_min = 1 * NS_PER_US,
                                       .callback_ns_max = 20 * NS_PER_US,
                                       .look_ns_max = NS_PER_US,

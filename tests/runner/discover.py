@@ -23,6 +23,9 @@ FROM_TIER = {QUICK: frozenset({QUICK, PLAIN, CI, FULL}), PLAIN: frozenset({PLAIN
 COMPUTE, REAL_TIME, ALONE = "compute", "real-time", "alone"
 CLUSTERS = ("default", "aged", "node")
 
+RECORDING = "recording"  # the area whose tests compare a test's recorded answers with a live PostgreSQL
+CHECK, WRITE = "check", "write"  # modes of lib/recording.py
+
 # CI runs the tests of these areas on nodes with AddressSanitizer, instead of plain ones.
 SANITIZED_AREAS = {"sql", "sql_catalog", "sql_values", "queries", "mongo", "cql", "kafka", "models"}
 
@@ -30,7 +33,10 @@ SANITIZED_AREAS = {"sql", "sql_catalog", "sql_values", "queries", "mongo", "cql"
 INTERPRETERS = {".sh": "bash", ".py": "/usr/bin/python3", ".mjs": "node"}
 
 STARTS_THREADS = re.compile(r"env_real_thread_new|env_real_loop_run|env_worker_new\(env_real")
-STARTS_PEER = re.compile(r"\bPostgres\(|redis[_-]server|dynalite|\bmongod\b")
+STARTS_PEER = re.compile(r"Postgres\(|redis[_-]server|dynalite|\bmongod\b")
+STARTS_POSTGRES = re.compile(r"\bPostgres\(")
+HAS_RECORDING = re.compile(r"\bRecordedPostgres\(")
+DRAWS_AT_RANDOM = re.compile(r"\b(sim_cluster_disturb|scenario_run|world_rng|rng_init)\(")
 PLANTS_BUGS = re.compile(r"mutation_set|CAIRN_MUTATIONS")
 
 
@@ -50,10 +56,12 @@ class Test:
     source: Path | None = None
     final: str | None = None  # why it never gets a second try
     seed_arguments: tuple[str, ...] = ()  # with which it runs the seed SEED
+    is_storm: bool = False  # it simulates clusters under random faults or load, and takes a seed from its environment
     crashes: bool = False  # it crashes a process on purpose
     # The rest describes one run of the test.
     quick: bool = False  # it does the quick tier's amount of work
     seed: int | None = None
+    recording: str | None = None  # what it does with its recorded answers, if it has a live peer: CHECK or WRITE
     pause_seed: int | None = None
 
     @property
@@ -62,6 +70,10 @@ class Test:
         if self.seed is not None:
             return f"{self.name}.seed-{self.seed}"
         return self.name if self.pause_seed is None else f"{self.name}.pauses-{self.pause_seed}"
+
+    @property
+    def takes_seed(self) -> bool:
+        return self.is_storm or bool(self.seed_arguments)
 
     @property
     def is_long(self) -> bool:
@@ -81,6 +93,8 @@ def read_directives(path: Path, known: dict[str, tuple[str, ...]]) -> dict[str, 
             sys.exit(f"{path}: there is no directive 'test-{name}: {value}' for this kind of test: see tests/README.md")
         if name in ("sanitizer", "rotation") and not value.startswith("no, "):
             sys.exit(f"{path}: write 'test-{name}: no, ' and the reason")
+        if name == "postgres" and not value.startswith("live, "):
+            sys.exit(f"{path}: write 'test-postgres: live, ' and the reason")
         if name == "retry" and not value.startswith(("no, ", "yes, ")):
             sys.exit(f"{path}: write 'test-retry: no, ' or 'test-retry: yes, ' and the reason")
     return directives
@@ -108,9 +122,24 @@ def why_never_retried(source: Path, directives: dict[str, str]) -> str | None:
     return "it compares with a peer" if STARTS_PEER.search(source.read_text()) else None
 
 
+def is_storm(source: Path, directives: dict[str, str]) -> bool:
+    """Every scenario that leaves something to chance is one, unless it says why not."""
+    if not directives.get("seed", "no, ").startswith("no, "):
+        sys.exit(f"{source}: a storm gets fresh seeds unasked. To refuse them, write 'test-seed: no, ' and the reason")
+    helpers = [ROOT / name for name in re.findall(r'^#include "(sim/.*_test_util\.h)"', source.read_text(), re.M)]
+    return (source.parent == ROOT / "sim" / "scenario" and "seed" not in directives
+            and any(DRAWS_AT_RANDOM.search(path.read_text()) for path in [source, *helpers]))
+
+
 def with_sanitizer(test: Test, tiers: frozenset[str]) -> Test:
     name = "asan/" + test.name.removeprefix("unit/")
     return replace(test, name=name, tiers=tiers, preset="asan", cluster=test.cluster and aged(test.cluster))
+
+
+def check_of_recording(test: Test) -> Test:
+    """CI never runs it, so that a new PostgreSQL keeps no change out."""
+    return replace(test, name=f"{RECORDING}/{test.name}", tiers=FROM_TIER[FULL], recording=CHECK, rotates=False,
+                   seed_arguments=(), replaces=())
 
 
 def unit_tests() -> Iterator[Test]:
@@ -120,12 +149,13 @@ def unit_tests() -> Iterator[Test]:
     for source in sources("*_test.c"):
         text = source.read_text()
         threaded = STARTS_THREADS.search(text) is not None
-        directives = read_directives(source, {"tier": (CI, FULL), "sanitizer": (), "retry": ()})
+        directives = read_directives(source, {"tier": (CI, FULL), "sanitizer": (), "retry": (), "seed": ()})
         slow = directives.get("tier") == FULL
         plain_tiers = frozenset(() if slow else {PLAIN} if "tier" in directives else {QUICK, PLAIN})
         plain = Test(f"unit/{module_name(source)}", plain_tiers, "release", (source.stem,),
                      (f"{BUILD_DIR}/{source.stem}",), source.parent, REAL_TIME if threaded else COMPUTE, "unit",
-                     source=source, final=why_never_retried(source, directives))
+                     source=source, final=why_never_retried(source, directives),
+                     is_storm=is_storm(source, directives))
         tiers = FROM_TIER[FULL if slow else CI]
         is_plain_in_ci = "sanitizer" in directives and not slow
         yield replace(plain, tiers=plain_tiers | {CI}) if is_plain_in_ci else plain
@@ -142,11 +172,12 @@ def fuzz_tests() -> Iterator[Test]:
         target = source.stem
         corpus = source.parent / "testdata" / f"{target.removesuffix('_fuzz')}_corpus"
         replay = Test(f"unit/{module_name(source)}", frozenset({QUICK, PLAIN}), "release", (target,),
-                      (f"{BUILD_DIR}/{target}", str(corpus)), ROOT, COMPUTE, "unit")
+                      (f"{BUILD_DIR}/{target}", str(corpus)), ROOT, COMPUTE, "unit", source=source)
         yield replay
         yield with_sanitizer(replay, frozenset({CI}))
         fuzz = ("bash", "tests/fuzz.sh", f"/{target}.c", os.environ.get("CAIRN_FUZZ_SECONDS", "6"))
-        yield Test(f"fuzz/{module_name(source)}", FROM_TIER[FULL], "fuzz", (target,), fuzz, ROOT, COMPUTE, "fuzz")
+        yield Test(f"fuzz/{module_name(source)}", FROM_TIER[FULL], "fuzz", (target,), fuzz, ROOT, COMPUTE, "fuzz",
+                   source=source)
 
 
 def cases_of(script: Path) -> list[str]:
@@ -160,23 +191,28 @@ def cases_of(script: Path) -> list[str]:
 def tests_of_script(script: Path) -> list[Test]:
     directives = read_directives(script, {"build": (), "kind": (COMPUTE, ALONE), "cases": ("yes",), "tier": (QUICK,),
                                           "cluster": CLUSTERS, "replaces": (), "sanitizer": (), "rotation": (),
-                                          "retry": (), "seed": (), "crashes": ("yes",)})
+                                          "retry": (), "seed": (), "crashes": ("yes",), "postgres": ()})
     preset, *targets = directives.get("build", "release").split()
     if preset != "none":
         targets.append("cairn")
     folders = script.relative_to(ROOT / "tests").parts[:-1]
     name = "/".join([*(folder for folder in folders if folder != "full"), script.stem.removesuffix("_test")])
     tier = FULL if "full" in folders else directives.get("tier", PLAIN if preset in ("none", "release") else CI)
+    compares_live = STARTS_POSTGRES.search(script.read_text()) is not None and "postgres" not in directives
+    if compares_live and tier != FULL:
+        sys.exit(f"{script}: use RecordedPostgres, or write 'test-postgres: live, ' and why the gate needs a real one")
     tests = [Test("/".join([name, *case]), FROM_TIER[tier], preset, tuple(targets),
                   (INTERPRETERS[script.suffix], str(script), BINARY, *case), ROOT, directives.get("kind", REAL_TIME),
                   folders[0], directives.get("cluster"), tuple(directives.get("replaces", "").split()),
-                  rotates="rotation" not in directives, source=script, final=why_never_retried(script, directives),
+                  rotates="rotation" not in directives and not compares_live, source=script,
+                  final=why_never_retried(script, directives),
                   seed_arguments=tuple(directives.get("seed", "").split()), crashes="crashes" in directives)
              for case in ([[case] for case in cases_of(script)] if "cases" in directives else [[]])]
+    checks = [check_of_recording(test) for test in tests if HAS_RECORDING.search(script.read_text())]
     if tier != FULL and preset == "release" and folders[0] in SANITIZED_AREAS and "sanitizer" not in directives:
         return [*(replace(test, tiers=test.tiers - {CI}) for test in tests),
-                *(with_sanitizer(test, frozenset({CI})) for test in tests)]
-    return tests
+                *(with_sanitizer(test, frozenset({CI})) for test in tests), *checks]
+    return tests + checks
 
 
 def script_tests() -> Iterator[Test]:

@@ -18,6 +18,7 @@ from discover import BINARY, BUILD_DIR, COMPUTE, FULL, QUICK, ROOT, Test, aged
 from history import History
 from hunt import Findings, stops_nodes_itself
 from pauses import pausing
+from recording import VARIABLE as RECORDING_VARIABLE
 from schedule import Schedule, real_time_slots, schedule_for
 from second_try import PASSES_NEEDED, TESTS_MAX, why_final
 from shared_cluster import describe
@@ -108,6 +109,10 @@ class Runner:
         """Runs a command with its output in the log of that name, and returns its exit code."""
         log_of(name).parent.mkdir(parents=True, exist_ok=True)
         environment = self.environment | ({"CAIRN_TEST_QUICK": "yes"} if test and test.quick else {})
+        if test and test.recording:  # a recording is of the gate's amount of work
+            environment |= {"CAIRN_TEST_QUICK": "yes", RECORDING_VARIABLE: test.recording}
+        if test and test.is_storm and test.seed is not None:
+            environment["CAIRN_TEST_SEED"] = str(test.seed)  # world_new reads it
         directory, timeout = (test.directory, HANG_SECONDS) if test else (ROOT, None)
         with log_of(name).open("wb", buffering=0) as log:
             with self.lock:

@@ -5,11 +5,13 @@
 import contextlib
 import io
 import os
+import random
 import sys
 import tempfile
 import unittest
 from collections import Counter
 from dataclasses import replace
+from itertools import islice
 from pathlib import Path
 from unittest.mock import patch
 
@@ -117,13 +119,26 @@ class Hunt(Planted):
     def test_nodes_are_paused_and_go_on(self):
         self.assertEqual(self.run_once([hunt.with_pauses(self.planted("paused", SEES_PAUSE), 1)]).failed, [])
 
-    def test_a_long_test_is_followed_by_as_much_other_work(self):
+    def test_a_long_test_is_followed_by_half_as_much_other_work(self):
         tests = [*map(self.planted, "AB"), *(self.planted("s", seed=seed) for seed in range(5))]
         schedule, order = hunt.HuntSchedule(schedule_for(tests, 1, quick=False)), ""
         while test := schedule.take():
             schedule.end(test, 100 if test.seed is None else 40, failed=False)
             order += test.name
-        self.assertEqual(order, "AsssBss")
+        self.assertEqual(order, "AssBsss")
+
+    def test_every_storm_gets_a_fresh_seed_before_any_gets_two(self):
+        tests = all_tests()
+        storms = {test.name for test in tests if test.is_storm and test.preset == "release"}
+        self.assertLess({f"unit/sim/scenario/{name}_test" for name in
+                         ("relation_locks", "kafka", "continuous", "backup_storms", "standby")}, storms)
+        runs = list(islice(hunt.fresh_seeds(tests, random.Random(1)), 3 * len(storms)))
+        self.assertEqual({test.name for test in [test for test in runs if test.is_storm][:len(storms)]}, storms)
+        self.assertGreater(sum(test.name == "sim/any_seed" for test in runs), len(storms))
+
+    def test_a_storm_gets_its_seed_in_the_environment(self):
+        storm = self.planted("storm", "sys.exit(os.environ.get('CAIRN_TEST_SEED') != '42')", is_storm=True)
+        self.assertEqual(self.run_once([hunt.with_seed(storm, 42)]).failed, [])
 
     def test_the_plan_has_every_kind_of_work_and_repeats_a_change_once(self):
         long = frozenset({FULL})

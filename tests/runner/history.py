@@ -11,12 +11,15 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Iterable
 
+from changes import has_changed
 from discover import FULL, QUICK, Test
 
 HEADER = "# test\tamount of work\tseconds\tlast passed (UTC)\ton commit\n"
+TIME_FORMAT = "%Y-%m-%dT%H:%M:%S"
 UNKNOWN_SECONDS = 10.0
 NOTABLE_SECONDS = 5  # a quicker run of the quick tier does not affect the order of tests
 REPEATED = "repeated"  # an amount of work: the hunt's many runs of a changed test
+PEER = Path("/usr/lib/postgresql/15/bin/postgres")
 TIDY = "lint/tidy"  # it reads what has changed since its last pass
 
 
@@ -25,6 +28,10 @@ class Pass:
     when: str  # ISO 8601, so that the order of the text is that of time
     seconds: float
     commit: str = ""
+
+
+def built_at(program: Path) -> str:
+    return time.strftime(TIME_FORMAT, time.gmtime(program.stat().st_mtime)) if program.exists() else ""
 
 
 class History:
@@ -50,7 +57,7 @@ class History:
 
     def add(self, name: str, work: str, seconds: float, commit: str) -> None:
         """Only a pass that later runs depend on rewrites the committed file, so quick runs leave the tree clean."""
-        self.passes[name, work] = Pass(time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime()), seconds, commit)
+        self.passes[name, work] = Pass(time.strftime(TIME_FORMAT, time.gmtime()), seconds, commit)
         self.local.parent.mkdir(parents=True, exist_ok=True)
         with self.local.open("a", buffering=1) as file:
             fcntl.flock(file, fcntl.LOCK_EX)
@@ -87,12 +94,17 @@ class History:
         return found.seconds if found else UNKNOWN_SECONDS if work == FULL else 0
 
     def stalest(self, tests: list[Test], seconds: float) -> list[Test]:
-        """The tests that have waited longest, in that order, until their durations add up to the seconds.
+        """First the tests whose code has changed since their last pass, and then the others. Each group begins with
+        those that have waited longest. The list ends where the durations add up to the seconds.
 
         Among equals the long tests come first, since nothing else runs them. Those of one build stay together, so that
         few builds are needed."""
-        def urgency(test: Test) -> tuple[str, bool, bool, str]:
-            return self.last_passed(test), not test.is_long, test.preset != "release", test.preset
+        def urgency(test: Test) -> tuple[bool, str, bool, bool, str]:
+            when = self.last_passed(test)
+            if test.recording and when < built_at(PEER):  # a pass beside an earlier PostgreSQL says nothing
+                when = ""
+            is_current = when != "" and not has_changed(test, self.last_commit(test.name, FULL))
+            return is_current, when, not test.is_long, test.preset != "release", test.preset
 
         chosen = []
         for test in sorted(tests, key=urgency):

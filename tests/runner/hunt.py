@@ -1,20 +1,20 @@
 """The hunt looks for faults that the gate has not met. It keeps no change out, and never runs a failed test again.
 
-Three kinds of work share its time equally: fresh seeds, the stalest long tests, and changed tests many times over.
+It begins with the stalest tests whose code has changed, and gives them half of its time. Fresh seeds, and short tests
+that have been edited and run many times over, share the rest.
 """
 # SPDX-License-Identifier: Apache-2.0
-import functools
 import random
 import re
 import shutil
-import subprocess
 import time
 from collections import Counter, defaultdict
 from dataclasses import replace
-from itertools import islice
+from itertools import cycle, islice
 from pathlib import Path
 from typing import Iterator
 
+from changes import changed_since
 from discover import COMPUTE, FULL, PLAIN, QUICK, ROOT, Test
 from history import REPEATED, History
 from schedule import Schedule
@@ -24,13 +24,14 @@ FIRST_COMMIT = "28657e19"  # tests that have not changed since then need no repe
 SOAK, SOAK_FROM_SECONDS = "soak/short", 1800
 SEED_SECONDS_MIN = 3
 SEEDS = range(10**4, 2**31 - 10**4)  # above the fixed ones
+SHARES = {"stalest": 2, "seeds": 1, "repeats": 1}  # of the time
 HEADER = "# failed (UTC)\ton commit\treplay\tsymptom\toutcome\n"
 SYMPTOM = re.compile(r"VIOLATION|^CRASH: |^[\w.]*(Error|Failure)\b|SUMMARY:|RESULT fail|FAILED")
 STOPS_NODES = re.compile(r"SIGSTOP|-STOP")
 
 
 def with_seed(test: Test, seed: int) -> Test:
-    assert test.seed_arguments
+    assert test.takes_seed
     words = [word.replace("SEED", str(seed)) for word in test.seed_arguments]
     return replace(test, command=(*test.command, *words), seed=seed, quick=False)
 
@@ -53,24 +54,26 @@ def stops_nodes_itself(test: Test) -> bool:
     return test.source is not None and STOPS_NODES.search(test.source.read_text()) is not None
 
 
-@functools.cache
-def changed_since(commit: str) -> set[Path]:
-    done = subprocess.run(["git", "diff", "--name-only", commit, "--"], cwd=ROOT, capture_output=True, text=True)
-    return {ROOT / name for name in done.stdout.splitlines()}
+def in_turn(tests: list[Test], chance: random.Random) -> Iterator[Test]:
+    return cycle(chance.sample(tests, len(tests)))
 
 
 def fresh_seeds(tests: list[Test], chance: random.Random) -> Iterator[Test]:
-    """The simulator gets four turns in five."""
-    seeded = [test for test in tests if test.seed_arguments and test.preset == "release"]
-    weights = [4 * len(seeded) if test.kind == COMPUTE else 1 for test in seeded]
+    """Of five turns, two go to `cairn sim`, two to the storms and one to the tests with real nodes. Within each of
+    these, no test has its second turn before all have had their first."""
+    seeded = [test for test in tests if test.takes_seed and test.preset == "release"]
+    storms = in_turn([test for test in seeded if test.is_storm], chance)
+    simulator = in_turn([test for test in seeded if not test.is_storm and test.kind == COMPUTE], chance)
+    real = in_turn([test for test in seeded if not test.is_storm and test.kind != COMPUTE], chance)
     while seeded:
-        yield with_seed(chance.choices(seeded, weights)[0], chance.choice(SEEDS))
+        for group in storms, simulator, real, storms, simulator:
+            yield from (with_seed(test, chance.choice(SEEDS)) for test in islice(group, 1))
 
 
 def repeats(tests: list[Test], history: History, chance: random.Random) -> Iterator[Test]:
     """The shortest first, so that many are done with. Deterministic tests would only do the same again."""
     changed = [test for test in tests if PLAIN in test.tiers and test.kind != COMPUTE and test.preset == "release"
-               and test.source in changed_since(history.last_commit(test.name, REPEATED) or FIRST_COMMIT)]
+               and test.source in (changed_since(history.last_commit(test.name, REPEATED) or FIRST_COMMIT) or ())]
     for test in sorted(changed, key=lambda test: history.seconds(test, QUICK)):
         for seed in chance.sample(SEEDS, REPEATS):
             yield with_pauses(test, seed)
@@ -89,7 +92,7 @@ def work_of(test: Test) -> str:
 
 
 class HuntSchedule(Schedule):
-    """The kind of work that has had the least time goes next."""
+    """The kind of work that is furthest behind its share of the time goes next."""
 
     def __init__(self, plain: Schedule) -> None:
         super().__init__(plain.waiting, plain.slots, plain.total_slots)
@@ -97,7 +100,7 @@ class HuntSchedule(Schedule):
 
     def end(self, test: Test, seconds: float, failed: bool) -> None:
         super().end(test, seconds, failed)
-        self.seconds[work_of(test)] += seconds
+        self.seconds[work_of(test)] += seconds / SHARES[work_of(test)]
         if failed and work_of(test) == "repeats":  # one failure says enough
             self.waiting = [other for other in self.waiting if (other.name, work_of(other)) != (test.name, "repeats")]
         self.waiting.sort(key=lambda other: self.seconds[work_of(other)])

@@ -15,7 +15,8 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import hunt  # noqa: E402
 from background import start_in_background  # noqa: E402
-from discover import CI, FULL, PLAIN, QUICK, ROOT, Test, all_tests, select, with_packaged_build  # noqa: E402
+from discover import (CI, FULL, PLAIN, QUICK, RECORDING, ROOT, WRITE, Test, all_tests, select,  # noqa: E402
+                      with_packaged_build)
 from execution import Runner, head_commit, passed_mark  # noqa: E402
 from history import History  # noqa: E402
 from rotation import rotate, rotation_of  # noqa: E402
@@ -32,6 +33,7 @@ def parse_arguments() -> argparse.Namespace:
     tier.add_argument("--full", action="store_true", help="run the long suites too")
     tier.add_argument("--stalest", type=float, metavar="MINUTES",
                       help="the hunt: fresh seeds, the stalest long tests, and changed tests under pauses")
+    tier.add_argument("--record", action="store_true", help="record PostgreSQL's answers to all tests, or to NAME")
     tier.add_argument("--seed", type=int, help="with NAME: replay a seed of the hunt")
     tier.add_argument("--pauses", type=int, metavar="SEED", help="with NAME: pause its nodes, as the hunt does")
     parser.add_argument("--cores", type=int, default=len(os.sched_getaffinity(0)), metavar="N",
@@ -59,7 +61,7 @@ def tier_of(arguments: argparse.Namespace) -> str | None:
         return FULL
     if arguments.ci:
         return CI
-    if not arguments.names:
+    if not arguments.names and not arguments.record:
         return QUICK
     return PLAIN if arguments.quick else None
 
@@ -70,6 +72,10 @@ def choose(arguments: argparse.Namespace, everything: list[Test], history: Histo
     tests = [test for test in everything if tier is None or hunts or tier in test.tiers]
     if tier == CI:
         tests += rotation_of(ROOT, everything)
+    if arguments.record:
+        tests = [replace(test, recording=WRITE) for test in tests if test.recording]
+    elif tier is None and not any(name.startswith(RECORDING) for name in arguments.names):
+        tests = [test for test in tests if not test.recording]  # the named tests meet a live PostgreSQL anyway
     if arguments.names:
         tests = select(tests, arguments.names, every_build=tier is not None)
     tests = [replace(test, quick=tier in (QUICK, PLAIN, CI) and not test.is_long) for test in tests]
@@ -85,7 +91,7 @@ def choose(arguments: argparse.Namespace, everything: list[Test], history: Histo
         return hunt.plan(tests, history, 60 * arguments.stalest, schedule_for([], arguments.cores, False).total_slots)
     if arguments.seed is not None:
         for test in tests:
-            if not test.seed_arguments:
+            if not test.takes_seed:
                 sys.exit(f"{test.name} takes no seed")
         return [hunt.with_seed(test, arguments.seed) for test in tests]
     if arguments.pauses is not None:

@@ -9,9 +9,11 @@ import tempfile
 import unittest
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import patch
 
+from changes import concerns
 from clusters import SharedClusters
-from discover import ALONE, CI, COMPUTE, FULL, PLAIN, QUICK, REAL_TIME, ROOT, Test, all_tests, select
+from discover import ALONE, CHECK, CI, COMPUTE, FULL, PLAIN, QUICK, REAL_TIME, ROOT, Test, all_tests, select
 from history import TIDY, History
 from rotation import rotate, rotation_of
 from schedule import schedule_for
@@ -112,6 +114,18 @@ class Choice(unittest.TestCase):
         for test in rotation_of(ROOT, all_tests()):
             self.assertTrue(history.last_passed(test) and test.rotates, test.name)
 
+    def test_a_change_concerns_the_tests_that_cover_it(self):
+        tests = {test.name: test for test in all_tests()}
+        raft, storm = "unit/consensus/raft/raft_random_test", "unit/sim/scenario/sql_test"
+        fuzzer = "fuzz/wire/networks_fuzz"
+        watched = {raft, fuzzer, storm, "faults/operator", "kafka/topics"}
+        for path, expected in {"src/consensus/raft/raft.c": watched - {fuzzer}, "src/sql/README.md": set(),
+                               "src/wire/networks.c": watched - {raft}, "src/wire/port_test.c": set(),
+                               "src/wire/mongo/x.c": {storm, "faults/operator"}, "sim/disturb.c": {storm},
+                               "tests/faults/lib.sh": {"faults/operator"}, "tests/kafka/topics_test.py": {"kafka/topics"},
+                               "src/wire/testdata/networks_corpus/a": {fuzzer}}.items():
+            self.assertEqual({name for name in watched if concerns(tests[name], ROOT / path)}, expected, path)
+
     def test_a_test_waits_for_room(self):
         schedule = schedule_for([fake("a"), fake("alone", ALONE), fake("b", COMPUTE), fake("c"), fake("d")], 8, False)
         for expected in ["a"], ["alone"], ["b", "c"], ["d"]:
@@ -141,6 +155,23 @@ class Records(unittest.TestCase):
         clone = self.fresh_clone()
         self.assertEqual([test.name for test in clone.stalest(tests, 1000)], ["never", "quick", "old", "recent"])
         self.assertEqual([test.name for test in clone.stalest(tests, 60)], ["never", "quick", "old"])
+
+    def test_tests_of_changed_code_come_before_staler_ones(self):
+        tests = {name: fake(name, source=ROOT / f"tests/{name}/a_test.py", folder=name)
+                 for name in ("kafka", "faults", "mongo", "cql", "redis")}
+        passes = [("kafka", 1, "c1"), ("faults", 3, "c1"), ("mongo", 2, "c1"), ("cql", 4, "lost"), ("redis", 0, "c2")]
+        self.committed.write_text("".join("{}\tfull\t1\t202{}-01-01T00:00:00\t{}\n".format(*row) for row in passes))
+        self.enterContext(patch("changes.changed_since", {"c1": {ROOT / "src/wire/mongo/x.c"}, "c2": set()}.get))
+        self.assertEqual([test.name for test in History(self.root).stalest(list(tests.values()), 1000)],
+                         ["mongo", "faults", "cql", "redis", "kafka"])
+
+    def test_a_new_postgresql_has_the_recordings_checked_first(self):
+        tests, peer = [fake("recent"), fake("old", recording=CHECK)], self.root / "postgres"
+        peer.touch()
+        self.enterContext(patch("history.PEER", peer))
+        self.assertEqual(History(self.root).stalest(tests, 1000), tests[::-1])
+        os.utime(peer, (0, 0))
+        self.assertEqual(History(self.root).stalest(tests, 1000), tests)
 
     def test_runs_side_by_side_keep_each_others_passes(self):
         one, other, before = History(self.root), History(self.root), self.committed.read_text()
