@@ -122,7 +122,8 @@ class Choice(unittest.TestCase):
         for path, expected in {"src/consensus/raft/raft.c": watched - {fuzzer}, "src/sql/README.md": set(),
                                "src/wire/networks.c": watched - {raft}, "src/wire/port_test.c": set(),
                                "src/wire/mongo/x.c": {storm, "faults/operator"}, "sim/disturb.c": {storm},
-                               "tests/faults/lib.sh": {"faults/operator"}, "tests/kafka/topics_test.py": {"kafka/topics"},
+                               "tests/faults/lib.sh": {"faults/operator"},
+                               "tests/kafka/topics_test.py": {"kafka/topics"},
                                "src/wire/testdata/networks_corpus/a": {fuzzer}}.items():
             self.assertEqual({name for name in watched if concerns(tests[name], ROOT / path)}, expected, path)
 
