@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Beside a writer, SQL and MongoDB read at a follower. They see whole transactions, and all that were acknowledged."""
 # SPDX-License-Identifier: Apache-2.0
+# test-distributed: no, it counts the reads of a session's own scans
 # test-retry: no, it checks invariants or a model
 import sys
 import threading

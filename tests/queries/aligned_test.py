@@ -2,6 +2,7 @@
 """Joins and groups on the first column of primary keys send no rows between workers, and give the answers of one
 session that reads rows."""
 # SPDX-License-Identifier: Apache-2.0
+# test-distributed: no, it asserts which plans are distributed
 import sys
 
 from cluster import Cluster

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Tables with their own partitioning on three nodes: their options, join methods, spilling, and what ends a query."""
 # SPDX-License-Identifier: Apache-2.0
+# test-distributed: no, it asserts which plans are distributed
 import json
 import sys
 

@@ -2,6 +2,7 @@
 """An idle node gives a large table its files of segments, on the shards that a report uses, and checks them after a
 restart. It leaves clients, caches, statistics and branches alone."""
 # SPDX-License-Identifier: Apache-2.0
+# test-distributed: no, it looks at one node's files
 import contextlib
 import re
 import sys

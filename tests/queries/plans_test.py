@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """The plans in plans/*.txt. A block is statements, a line `----`, and their output; SCRIPT_REWRITE=1 updates that."""
 # SPDX-License-Identifier: Apache-2.0
+# test-distributed: no, it asserts plans
 # test-tier: quick
 import difflib
 import os

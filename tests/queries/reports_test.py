@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Large queries on three nodes, over tables and over Parquet: PostgreSQL's answers, and few rows on the way to them."""
 # SPDX-License-Identifier: Apache-2.0
+# test-distributed: no, it counts the rows that flow in each plan
 import json
 import os
 import random

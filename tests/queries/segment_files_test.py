@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Column segments outlive a restart in their files. Stale, damaged and foreign files change no answer."""
 # SPDX-License-Identifier: Apache-2.0
+# test-distributed: no, it looks at one node's files
 # test-retry: no, it checks invariants or a model
 # test-sanitizer: no, as it would take a minute or more
 import contextlib

@@ -2,6 +2,7 @@
 """Counts the work that column segments take where it once grew with the table: on many shards, in transactions that
 write, for a column that is wanted late, and after a restart."""
 # SPDX-License-Identifier: Apache-2.0
+# test-distributed: no, it counts the work of one node's cache
 import contextlib
 import re
 import shutil

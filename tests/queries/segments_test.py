@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Scans through column segments give PostgreSQL's answers while the tables change: fresh, stale, folded and evicted."""
 # SPDX-License-Identifier: Apache-2.0
+# test-distributed: no, it counts the bytes of one node's cache
 import random
 import re
 import sys

@@ -28,6 +28,8 @@ CHECK, WRITE = "check", "write"  # modes of lib/recording.py
 
 # CI runs the tests of these areas on nodes with AddressSanitizer, instead of plain ones.
 SANITIZED_AREAS = {"sql", "sql_catalog", "sql_values", "queries", "mongo", "cql", "kafka", "models"}
+# The short tests of these areas also run on three nodes with cairn.distribute = always.
+SQL_AREAS = {"sql", "sql_catalog", "sql_values", "queries", "transactions", "models"}
 
 # Debian's Python, as only that one sees the client libraries that packages.txt installs.
 INTERPRETERS = {".sh": "bash", ".py": "/usr/bin/python3", ".mjs": "node"}
@@ -58,6 +60,7 @@ class Test:
     seed_arguments: tuple[str, ...] = ()  # with which it runs the seed SEED
     is_storm: bool = False  # it simulates clusters under random faults or load, and takes a seed from its environment
     crashes: bool = False  # it crashes a process on purpose
+    is_distributed: bool = False  # its clients ask for every query to run on workers
     # The rest describes one run of the test.
     quick: bool = False  # it does the quick tier's amount of work
     seed: int | None = None
@@ -91,7 +94,7 @@ def read_directives(path: Path, known: dict[str, tuple[str, ...]]) -> dict[str, 
     for name, value in directives.items():
         if name not in known or (known[name] and value not in known[name]):
             sys.exit(f"{path}: there is no directive 'test-{name}: {value}' for this kind of test: see tests/README.md")
-        if name in ("sanitizer", "rotation") and not value.startswith("no, "):
+        if name in ("sanitizer", "rotation", "distributed") and not value.startswith("no, "):
             sys.exit(f"{path}: write 'test-{name}: no, ' and the reason")
         if name == "postgres" and not value.startswith("live, "):
             sys.exit(f"{path}: write 'test-postgres: live, ' and the reason")
@@ -139,6 +142,12 @@ def with_sanitizer(test: Test, tiers: frozenset[str]) -> Test:
 def check_of_recording(test: Test) -> Test:
     """CI never runs it, so that a new PostgreSQL keeps no change out."""
     return replace(test, name=f"{RECORDING}/{test.name}", tiers=FROM_TIER[FULL], recording=CHECK, rotates=False,
+                   seed_arguments=(), replaces=())
+
+
+def distributed(test: Test) -> Test:
+    cluster = "aged" if test.cluster == "node" else test.cluster
+    return replace(test, name=f"distributed/{test.name}", tiers=FROM_TIER[CI], cluster=cluster, is_distributed=True,
                    seed_arguments=(), replaces=())
 
 
@@ -191,7 +200,8 @@ def cases_of(script: Path) -> list[str]:
 def tests_of_script(script: Path) -> list[Test]:
     directives = read_directives(script, {"build": (), "kind": (COMPUTE, ALONE), "cases": ("yes",), "tier": (QUICK,),
                                           "cluster": CLUSTERS, "replaces": (), "sanitizer": (), "rotation": (),
-                                          "retry": (), "seed": (), "crashes": ("yes",), "postgres": ()})
+                                          "retry": (), "seed": (), "crashes": ("yes",), "postgres": (),
+                                          "distributed": ()})
     preset, *targets = directives.get("build", "release").split()
     if preset != "none":
         targets.append("cairn")
@@ -209,6 +219,8 @@ def tests_of_script(script: Path) -> list[Test]:
                   seed_arguments=tuple(directives.get("seed", "").split()), crashes="crashes" in directives)
              for case in ([[case] for case in cases_of(script)] if "cases" in directives else [[]])]
     checks = [check_of_recording(test) for test in tests if HAS_RECORDING.search(script.read_text())]
+    if tier != FULL and preset == "release" and folders[0] in SQL_AREAS and "distributed" not in directives:
+        checks += map(distributed, tests)
     if tier != FULL and preset == "release" and folders[0] in SANITIZED_AREAS and "sanitizer" not in directives:
         return [*(replace(test, tiers=test.tiers - {CI}) for test in tests),
                 *(with_sanitizer(test, frozenset({CI})) for test in tests), *checks]

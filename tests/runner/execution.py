@@ -111,6 +111,8 @@ class Runner:
         environment = self.environment | ({"CAIRN_TEST_QUICK": "yes"} if test and test.quick else {})
         if test and test.recording:  # a recording is of the gate's amount of work
             environment |= {"CAIRN_TEST_QUICK": "yes", RECORDING_VARIABLE: test.recording}
+        if test and test.is_distributed:  # PostgreSQL takes it for an application's setting
+            environment["PGOPTIONS"] = "-c cairn.distribute=always"
         if test and test.is_storm and test.seed is not None:
             environment["CAIRN_TEST_SEED"] = str(test.seed)  # world_new reads it
         directory, timeout = (test.directory, HANG_SECONDS) if test else (ROOT, None)

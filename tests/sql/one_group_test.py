@@ -2,6 +2,7 @@
 """With default settings a loaded database is one partition, on the node and the shard of its clients, and its large
 tables are still read by several workers."""
 # SPDX-License-Identifier: Apache-2.0
+# test-distributed: no, it asserts which plans are distributed
 # test-sanitizer: no, as it would take a minute or more
 import sys
 

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """What sqlx and postgres_fdw read from EXPLAIN is there."""
 # SPDX-License-Identifier: Apache-2.0
+# test-distributed: no, it asserts plans
 # test-postgres: live, its postgres_fdw reads from Cairn
 import sys
 

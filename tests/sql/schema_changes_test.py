@@ -190,7 +190,7 @@ class Writers(Case):
 
 class LargeInserts(Case):
     def loaded(self):
-        return cluster.nodes[0].metric("cairn_bulk_rows_total")
+        return sum(node.metric("cairn_bulk_rows_total") for node in cluster.nodes)
 
     def test_a_reader_keeps_its_snapshot(self):
         for options in "", "WITH (partitions = 2)":

@@ -224,6 +224,7 @@ class Sessions(unittest.TestCase):
 
     def test_a_duplicate_that_was_looked_for_is_a_conflict(self):
         self.a("CREATE UNIQUE INDEX ON t (v) WHERE id > 2")
+        self.a("SET cairn.distribute = auto")  # workers count as having read their whole table
         for look, row, sqlstate in (("id = 3", "3, 8", "40001"), ("id > 2", "3, 8", "40001"),
                                     ("v + 0 = 7", "4, 7", "40001"), ("id = 1", "3, 8", "23505"),
                                     ("id = 1", "4, 7", "23505"), ("true", "1, 0", "23505")):

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Any node tells how much each table, index and database was used through the others, as PostgreSQL counts it."""
 # SPDX-License-Identifier: Apache-2.0
+# test-distributed: no, it counts scans, and each worker makes one
 import io
 import sys
 from concurrent.futures import ThreadPoolExecutor

@@ -417,7 +417,8 @@ static bool order_depends_on_timing(const struct plan *plan)
 
 /* A gather gives rows as they arrive. If they were locked in that order, two runs of one statement could deadlock with each other.
  * So the few rows that workers find for an UPDATE or DELETE are sorted by their keys. Many rows cost less to read in the session,
- * and FOR UPDATE must give its first row without having found its last. */
+ * and FOR UPDATE must give its first row without having found its last. Nor may a sort come between a change and a volatile
+ * function, which must see the changes of the rows before its own. */
 static struct plan *input_in_lock_order(struct planner *planner, const struct plan *plan, struct plan *gathered)
 {
     struct builder *builder = planner->builder;
@@ -426,7 +427,8 @@ static struct plan *input_in_lock_order(struct planner *planner, const struct pl
     bool finds_few = local->rows * ROWS_READ_FOR_A_FEW < local->cost ||
                      planner->settings->distribute == DISTRIBUTE_ALWAYS;
     const struct plan_target *target = plan->targets;
-    if (plan->kind == PLAN_LOCK || target->relation->kind != OBJECT_TABLE || !finds_few) return local;
+    if (plan->kind == PLAN_LOCK || target->relation->kind != OBJECT_TABLE || !finds_few || local->is_volatile)
+        return local;
     struct sort_key key = {expr_column(builder, target->columns.ids[target->columns.count - 1])};
     struct plan sort = {.kind = PLAN_SORT,
                         .keys = {arena_copy(builder->arena, &key, sizeof key), 1},

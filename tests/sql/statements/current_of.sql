@@ -22,6 +22,8 @@ MOVE 2 IN locking;
 UPDATE parted SET id = 0 WHERE CURRENT OF locking RETURNING *;
 DELETE FROM t WHERE CURRENT OF locking RETURNING *;
 FETCH locking;
+-- Workers may give the heir's row first.
+SET LOCAL cairn.distribute = never;
 DECLARE k CURSOR FOR SELECT FROM keyless;
 FETCH k;
 UPDATE keyless SET v = 'first' WHERE CURRENT OF k;
