@@ -28,7 +28,8 @@ def outcome(connection, statement):
             constraint = error.diag.constraint_name
             return ("error", error.pgcode, constraint, connection.info.transaction_status), str(error).strip()
         columns = [(column.name, column.type_code) for column in cursor.description or ()]
-        rows = cursor.fetchall() if cursor.description is not None else []
+        rows = [tuple(bytes(value) if isinstance(value, memoryview) else value for value in row)
+                for row in (cursor.fetchall() if cursor.description is not None else ())]
         return (cursor.statusmessage, columns, repr(rows), connection.info.transaction_status), ""
 
 

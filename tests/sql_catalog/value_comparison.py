@@ -16,6 +16,8 @@ from value_samples import OWN_TYPES, SAMPLES, argument, literal
 
 FIRST_USER_OID = 16384
 MISSING = {"0A000", "42883", "42846", "42725", "42704", "42804"}
+# These run in a zone without summer time, so that their recorded answers hold all year.
+USE_TODAYS_OFFSET = ("timetz(time) timetz", "cast(time,timetz) timetz")
 # Of each catalog: a row's function or name, its types, and the columns to compare. Oids are compared by their names.
 CATALOGS = {
     "pg_proc": """SELECT proname, proargtypes::text, prorettype, prokind, proretset, provariadic, proisstrict,
@@ -110,6 +112,8 @@ class Comparison:
         if exceptions.reason(exceptions.DIFFERENT_CALLS, query):
             return True
         self.counts["calls"] += 1
+        if str(entry) in USE_TODAYS_OFFSET:
+            query = f"SET LOCAL TIME ZONE 'Asia/Kolkata'; {query}"
         ask = type_of_answer if exceptions.reason(exceptions.ONLY_TYPE, str(entry)) else answer
         actual = ask(self.cairn, query)
         expected = "0A000" if exceptions.reason(exceptions.REFUSED, str(entry)) else ask(self.postgres, query)

@@ -12,13 +12,17 @@ import sys
 from cluster import by_tier
 from recording import RecordedPostgres
 from shared_cluster import shared_cluster
-from value_comparison import Comparison
+from value_comparison import Comparison, answer
+
+HAS_TODAYS_OFFSET = """SELECT extract(timezone FROM noon::timetz)
+    = extract(timezone FROM (current_date + noon)::timestamptz) FROM (SELECT time '12:00' AS noon) t"""
 
 
 def main(binary, seed="1"):
     with RecordedPostgres() as postgres, shared_cluster(binary) as cluster:
         comparison = Comparison(postgres.port, cluster.port, seed, calls=by_tier(2, 16))
         comparison.compare_all()
+        assert answer(comparison.cairn, HAS_TODAYS_OFFSET)[1] == [("t",)]
     assert comparison.counts["calls"] > 5000
     comparison.finish()
 
