@@ -24,14 +24,15 @@ from differences import problem_of, read_differences  # noqa: E402
 from released import RELEASE_COMMITS, extract_tree  # noqa: E402
 
 # Into how many cases each area of the release is divided, so that one takes a minute or two.
-PARTS = {"backup": 2, "branches": 1, "changes": 2, "cli": 1, "clients": 1, "console": 1, "cql": 1, "docs": 2,
+PARTS = {"backup": 4, "branches": 1, "changes": 2, "cli": 1, "clients": 1, "console": 1, "cql": 1, "docs": 2,
          "dynamo": 1, "faults": 1, "files": 1, "import": 1, "jobs": 1, "kafka": 1, "load": 1, "models": 1, "mongo": 2,
-         "node": 1, "portable": 1, "projects": 2, "queries": 3, "reach": 1, "redis": 1, "regions": 1, "sql": 3,
+         "node": 1, "portable": 1, "projects": 2, "queries": 4, "reach": 1, "redis": 1, "regions": 1, "sql": 3,
          "sql_catalog": 1, "sql_values": 1, "stalls": 1, "streams": 2, "transactions": 1, "upgrade": 2, "users": 2}
 CASES = {area if count == 1 else f"{area}-{part + 1}": (area, part)
          for area, count in PARTS.items() for part in range(count)}
-# These areas are no clients of the binary: they check the source, the runner, or the simulator inside the binary.
-NOT_PROGRAMS = {"lint", "runner", "sim"}
+# These areas are no clients of the binary: they check the source, the runner, or the simulator inside the binary,
+# or that the release's faults are still there.
+NOT_PROGRAMS = {"known_faults", "lint", "runner", "sim"}
 
 EXIT_SKIPPED = 77
 UNRECORDED_SECONDS = 4
