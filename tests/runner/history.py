@@ -94,17 +94,17 @@ class History:
         return found.seconds if found else UNKNOWN_SECONDS if work == FULL else 0
 
     def stalest(self, tests: list[Test], seconds: float) -> list[Test]:
-        """First the tests whose code has changed since their last pass, and then the others. Each group begins with
-        those that have waited longest. The list ends where the durations add up to the seconds.
+        """First the tests whose code has changed since their last pass, and then the others. The list ends where the
+        durations add up to the seconds.
 
-        Among equals the long tests come first, since nothing else runs them. Those of one build stay together, so that
-        few builds are needed."""
-        def urgency(test: Test) -> tuple[bool, str, bool, bool, str]:
+        In each group the long tests come first, stalest first: the gate runs the short ones, and hundreds of these
+        have no pass with the full tier's work. Equals of one build stay together, so that few builds are needed."""
+        def urgency(test: Test) -> tuple[bool, bool, str, bool, str]:
             when = self.last_passed(test)
             if test.recording and when < built_at(PEER):  # a pass beside an earlier PostgreSQL says nothing
                 when = ""
             is_current = when != "" and not has_changed(test, self.last_commit(test.name, FULL))
-            return is_current, when, not test.is_long, test.preset != "release", test.preset
+            return is_current, not test.is_long, when, test.preset != "release", test.preset
 
         chosen = []
         for test in sorted(tests, key=urgency):

@@ -154,8 +154,8 @@ class Records(unittest.TestCase):
         History(self.root).add("quick", QUICK, 20, "c1")
         History(self.root).add("recent", FULL, 50, "c1")
         clone = self.fresh_clone()
-        self.assertEqual([test.name for test in clone.stalest(tests, 1000)], ["never", "quick", "old", "recent"])
-        self.assertEqual([test.name for test in clone.stalest(tests, 60)], ["never", "quick", "old"])
+        self.assertEqual([test.name for test in clone.stalest(tests, 1000)], ["never", "old", "recent", "quick"])
+        self.assertEqual([test.name for test in clone.stalest(tests, 60)], ["never", "old"])
 
     def test_tests_of_changed_code_come_before_staler_ones(self):
         tests = {name: fake(name, source=ROOT / f"tests/{name}/a_test.py", folder=name)
