@@ -99,7 +99,7 @@ CATALOG_COLUMNS = {"objid": "classid", "refobjid": "refclassid", "objoid": "clas
 OID_TYPES = (26, 30, 1028)
 NODE_TREE = 194
 PLACEHOLDERS = {None, "", "0", "-"}
-NULLS, ONLY_PLACEHOLDERS, VALUES = "012"  # from the emptiest column to the fullest
+NULLS, ONLY_PLACEHOLDERS, VALUES = "0", "1", "2"  # from the emptiest column to the fullest
 # Cairn has no TOAST tables, checks foreign keys without triggers, and lists no system columns.
 OWN_MACHINERY = re.compile(r"pg_toast|RI_ConstraintTrigger")
 # Its pg_depend also lacks the rows of publications and default privileges, and those from a trigger to a column, from
