@@ -132,6 +132,8 @@ enum cluster_feature {
     FEATURE_ANNOUNCED_VERSION = CLUSTER_VERSION_6, /* a setting says which version of PostgreSQL clients are told */
     FEATURE_MARKED_EXPIRY = CLUSTER_VERSION_6,     /* a DynamoDB stream says which deletions a time to live made */
     FEATURE_REQUIRED_KEYS = CLUSTER_VERSION_6,     /* an encrypted cluster admits no node without a key */
+
+    FEATURE_EDITION_2 = CLUSTER_VERSION_7, /* transactions compute in edition 2 of the functions */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */

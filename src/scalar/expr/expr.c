@@ -61,11 +61,23 @@ static struct column_set columns_of_arguments(struct builder *builder, const str
     return column_set_of(builder->arena, all);
 }
 
+static bool is_cast_column(const struct expr *expr)
+{
+    while (expr->kind == EXPR_CAST) expr = expr->args[0];
+    return expr->kind == EXPR_COLUMN;
+}
+
 uint32_t expr_common_collation(struct expr *const *args, size_t count, bool *out_explicit)
 {
     uint32_t collation = 0;
-    bool is_explicit = false;
+    bool is_explicit = false, has_other = false, has_undecided = false;
     for (size_t i = 0; i < count; i++) {
+        /* A column whose inputs disagree, as after UNION ALL, has no collation. That of any other operand applies. */
+        if (args[i]->collation == COLLATION_UNDECIDED && is_cast_column(args[i])) {
+            has_undecided = true;
+            continue;
+        }
+        has_other |= type_is_collatable(args[i]->type);
         if (args[i]->collation == 0 || collation_is_of_fields(args[i]->collation) ||
             (is_explicit && !args[i]->collation_explicit))
             continue;
@@ -74,7 +86,7 @@ uint32_t expr_common_collation(struct expr *const *args, size_t count, bool *out
         is_explicit = args[i]->collation_explicit;
     }
     if (out_explicit != NULL) *out_explicit = is_explicit;
-    return collation;
+    return has_undecided && !has_other ? COLLATION_UNDECIDED : collation;
 }
 
 static bool holds_records(uint32_t type) { return type == TYPE_RECORD || type == TYPE_RECORD_ARRAY; }

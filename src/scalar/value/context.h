@@ -61,7 +61,8 @@ struct row_type {
 enum edition {
     EDITION_FIRST,
     EDITION_UNICODE_CLASSES, /* the classes of regular expressions are those of PostgreSQL in every script */
-    EDITION_NEWEST = EDITION_UNICODE_CLASSES,
+    EDITION_2,               /* several corrections, which sql/catalog/editions.c lists */
+    EDITION_NEWEST = EDITION_2,
 };
 
 struct value;

@@ -164,9 +164,14 @@ static bool bind_whole(struct builder *builder, const PgQuery__Node *node, const
                        struct bound_statement *out)
 {
     out->description = (struct query_description){.kind = kind_of(node), .parameter_count = options->parameter_count};
+    out->declared_count = options->parameter_count;
+    out->declared_modifiers = ARENA_ARRAY(builder->arena, int32_t, options->parameter_count);
     for (size_t i = 0; i < options->parameter_count; i++) {
+        struct type_use declared = {options->parameter_types[i], -1};
+        if (declared.type >= TYPE_FIRST_USER) declared = type_use_of(&builder->txn->names, declared.type);
         out->parameter_types = arena_grow(builder->arena, out->parameter_types, i, sizeof(uint32_t));
-        out->parameter_types[i] = options->parameter_types[i] == TYPE_UNKNOWN ? TYPE_NONE : options->parameter_types[i];
+        out->parameter_types[i] = declared.type == TYPE_UNKNOWN ? TYPE_NONE : declared.type;
+        out->declared_modifiers[i] = declared.modifier;
     }
     struct binder binder = {builder, builder->arena, .statement = out, .no_parameters = options->no_parameters};
     binder.variables = options->variables;

@@ -24,6 +24,8 @@ struct bound_statement {
 
     /* The arrays behind the description. */
     uint32_t *parameter_types;
+    int32_t *declared_modifiers; /* of the first parameters, whose types the client has given: a domain, or -1 */
+    size_t declared_count;
     struct query_dependency *dependencies;
 
     /* See current_of.h. The last `results` are row keys, one of each of these tables. */

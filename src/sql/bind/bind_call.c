@@ -228,12 +228,10 @@ struct expr *bind_pending(struct binder *binder, struct pending_calls *calls, st
         }
     } else {
         call->result_count = 1;
-        builder_add_column(
-            builder, (struct column_info){.name = function != NULL ? function->name : "grouping",
-                                          .type = call->resolved.result_type,
-                                          .typmod = result_domain(binder, call),
-                                          .collation = expr_result_collation(call->resolved.result_type,
-                                                                             call->args.items, call->argument_count)});
+        builder_add_column(builder, (struct column_info){.name = function != NULL ? function->name : "grouping",
+                                                         .type = call->resolved.result_type,
+                                                         .typmod = result_domain(binder, call),
+                                                         .collation = bind_call_collation(binder, call)});
     }
     calls->items = arena_grow(binder->arena, calls->items, calls->count, sizeof *pending);
     calls->items[calls->count++] = *pending;
@@ -317,7 +315,7 @@ static bool bind_aggregate_order(struct binder *binder, const PgQuery__FuncCall 
     struct builder *builder = binder->builder;
     struct expr_list arguments = {call->args.items, call->argument_count};
     call->order = ARENA_ARRAY(binder->arena, struct sort_key, syntax->n_agg_order + arguments.count);
-    for (size_t i = 0; syntax->agg_within_group && i < arguments.count - syntax->n_agg_order; i++)
+    for (size_t i = 0; syntax->agg_within_group && i < syntax->n_args; i++)
         if (!bind_check_direct_argument(binder, arguments.items[i])) return false;
     for (size_t i = 0; i < syntax->n_agg_order; i++) {
         const PgQuery__SortBy *by = syntax->agg_order[i]->sort_by;

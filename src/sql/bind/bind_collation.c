@@ -25,7 +25,9 @@
 #include "scalar/func/collated_key.h"
 #include "scalar/func/collator.h"
 #include "scalar/value/type_io.h"
+#include "sql/catalog/routine.h"
 #include "sql/catalog/txn.h"
+#include "sql/catalog/user_types.h"
 
 struct expr *bind_with_collation(struct binder *binder, struct expr *expr, uint32_t collation)
 {
@@ -35,6 +37,43 @@ struct expr *bind_with_collation(struct binder *binder, struct expr *expr, uint3
     expr->collation = collation;
     expr->collation_explicit = false;
     return expr;
+}
+
+/* Whether COLLATE stands around the expression itself, apart from casts, and not around one of its arguments. */
+static bool ends_in_collate(const struct expr *expr)
+{
+    while (expr->kind == EXPR_CAST && expr->collation_explicit && expr->args[0]->collation_explicit)
+        expr = expr->args[0];
+    for (size_t i = 0; i < expr->arg_count; i++)
+        if (expr->args[i]->collation_explicit && expr->args[i]->collation == expr->collation) return false;
+    return expr->collation_explicit;
+}
+
+struct expr *bind_with_domain_collation(struct binder *binder, struct expr *expr, int32_t modifier)
+{
+    uint32_t collation = modifier_is_domain(modifier) ? domain_collation(&binder->builder->txn->names, modifier) : 0;
+    if (expr != NULL && expr->type == TYPE_NAME && collation == 0 && modifier_is_domain(modifier) &&
+        bind_derives_all_collations(binder))
+        collation = COLLATION_C; /* a domain inherits it from name */
+    if (expr == NULL || collation == 0) return expr;
+    bool stays = bind_derives_all_collations(binder) ? ends_in_collate(expr) : expr->collation_explicit;
+    return stays ? expr : bind_with_collation(binder, expr, collation);
+}
+
+uint32_t bind_call_collation(struct binder *binder, const struct plan_call *call)
+{
+    const struct function *function = call->resolved.function;
+    bool is_declared = function != NULL && (function->flags & FUNCTION_ROUTINE) != 0 &&
+                       bind_derives_all_collations(binder);
+    for (size_t i = 0; is_declared && i < call->argument_count; i++)
+        is_declared = !type_is_collatable(call->args.items[i]->type);
+    struct sql_names *names = is_declared ? &binder->builder->txn->names : NULL;
+    const struct relation *object = is_declared ? schema_object(names, (uint32_t)function->variant) : NULL;
+    if (object != NULL && object->routine->final_oid != 0) /* an aggregate, whose final function may be built in */
+        object = schema_object(names, object->routine->final_oid);
+    if (object != NULL && object->routine != NULL && type_is_collatable(call->resolved.result_type))
+        return domain_collation(names, object->routine->result_domain);
+    return expr_result_collation(call->resolved.result_type, call->args.items, call->argument_count);
 }
 
 struct expr *bind_collate(struct binder *binder, const PgQuery__CollateClause *syntax)

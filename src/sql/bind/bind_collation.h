@@ -14,6 +14,15 @@ uint32_t bind_field_collation(struct binder *binder, const struct expr *record, 
 struct expr *bind_collate(struct binder *binder, const PgQuery__CollateClause *syntax);
 /* The same expression, as a column of this collation would have it. */
 struct expr *bind_with_collation(struct binder *binder, struct expr *expr, uint32_t collation);
+/* The same expression, after a cast to this modifier. A domain's collation replaces any but that of a COLLATE around it. */
+struct expr *bind_with_domain_collation(struct binder *binder, struct expr *expr, int32_t modifier);
+/* Of a call's result: that of its arguments, or of the domain that it returns if no argument can have one. */
+uint32_t bind_call_collation(struct binder *binder, const struct plan_call *call);
+/* Before edition 2, some expressions lost their collation. What was stored by them needs that (catalog/editions.c). */
+static inline bool bind_derives_all_collations(const struct binder *binder)
+{
+    return binder->builder->context.edition >= EDITION_2;
+}
 
 /* What to compare in place of `expr` under a collation: its sort key, or else `expr` itself. */
 struct expr *bind_key_in(struct binder *binder, struct expr *expr, uint32_t collation, enum key_use use);

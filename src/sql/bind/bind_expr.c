@@ -60,7 +60,10 @@ static struct expr *bind_parameter(struct binder *binder, const PgQuery__ParamRe
                          .typmod = -1,
                          .location = syntax->location,
                          .number = syntax->number - 1};
-    return expr_make(binder->builder, &model, NULL, 0);
+    struct expr *parameter = expr_make(binder->builder, &model, NULL, 0);
+    int32_t modifier = (size_t)model.number < statement->declared_count ? statement->declared_modifiers[model.number]
+                                                                        : -1;
+    return modifier_is_domain(modifier) ? bind_cast(binder, parameter, type, modifier, syntax->location) : parameter;
 }
 
 static bool bind_all(struct binder *binder, PgQuery__Node **nodes, size_t count, struct expr_list *out)
@@ -230,10 +233,12 @@ static struct expr *bind_type_cast(struct binder *binder, const PgQuery__TypeCas
     uint32_t type;
     int32_t typmod;
     if (!bind_type(binder, syntax->type_name, &type, &typmod)) return NULL;
-    if (NODE_IS(syntax->arg, A_ARRAY_EXPR) && type_stacks(type))
-        return bind_coerce(
+    if (NODE_IS(syntax->arg, A_ARRAY_EXPR) && type_stacks(type)) {
+        struct expr *array = bind_coerce(
             binder, bind_array(binder, syntax->arg->a_array_expr, type, modifier_of_array(modifier_of_element(typmod))),
             type, typmod, CAST_EXPLICIT);
+        return bind_derives_all_collations(binder) ? bind_with_domain_collation(binder, array, typmod) : array;
+    }
     return bind_cast(binder, bind_expr_for(binder, syntax->arg, type, CAST_EXPLICIT), type, typmod, syntax->location);
 }
 

@@ -272,6 +272,8 @@ __attribute__((noinline)) static struct expr *bind_nullif(struct binder *binder,
                          .type = left->type,
                          .typmod = is_row ? left->typmod : modifier_below_domains(&builder->txn->names, left->typmod),
                          .location = syntax->location};
+    if (args[0] != NULL && type_is_collatable(left->type) && bind_derives_all_collations(binder))
+        model.collation = expr_common_collation((struct expr *[]){left, right}, 2, &model.collation_explicit);
     return bind_shared_body(binder, shared, expr_make(builder, &model, args, 3));
 }
 
@@ -304,8 +306,9 @@ __attribute__((noinline)) static struct expr *bind_between(struct binder *binder
     return bind_shared_body(binder, shared, negated ? expr_test(binder->builder, EXPR_NOT, test) : test);
 }
 
+/* `list` is the note of an IN list, or NULL. It gets the array's type before a collation replaces the array by its keys. */
 static struct expr *compare_with_array(struct binder *binder, const char *name, enum expr_kind kind, struct expr *left,
-                                       struct expr *array, int location)
+                                       struct expr *array, struct note *list, int location)
 {
     if (left == NULL || array == NULL || binder->builder->failed) return NULL;
     uint32_t element = array->type == TYPE_UNKNOWN ? TYPE_UNKNOWN : type_element(array->type);
@@ -323,6 +326,7 @@ static struct expr *compare_with_array(struct binder *binder, const char *name, 
                              bind_type_name(binder, call.argument_types[1]));
         array = bind_coerce(binder, array, type, -1, CAST_IMPLICIT);
     }
+    if (array != NULL) note_add_coercion(binder, list, (struct coercion){array->type});
     left = bind_coerce(binder, left, call.argument_types[0], -1, CAST_IMPLICIT);
     return bind_operator_call(binder, kind, call, left, array);
 }
@@ -370,9 +374,8 @@ __attribute__((noinline)) static struct expr *bind_in(struct binder *binder, con
             fixed.items[i] = bind_coerce(binder, fixed.items[i], type_element(type), -1, CAST_IMPLICIT);
         struct expr *array = expr_node(builder, EXPR_ARRAY, type, fixed.items, fixed.count);
         struct expr *any = compare_with_array(binder, name, negated ? EXPR_ALL : EXPR_ANY, left.fields.items[0].value,
-                                              array, syntax->location);
+                                              array, note, syntax->location);
         if (any == NULL) return NULL;
-        note_add_coercion(binder, note, (struct coercion){any->args[1]->type});
         expr_list_add(builder, &parts, any);
     }
     for (size_t i = 0; i < list->n_items && builder_step(builder); i++) {
@@ -410,9 +413,9 @@ static struct expr *bind_any_form(struct binder *binder, const PgQuery__AExpr *s
     left = bind_expr(binder, syntax->lexpr);
     struct expr *right = bind_expr(binder, syntax->rexpr);
     if (syntax->kind == PG_QUERY__A__EXPR__KIND__AEXPR_OP_ANY)
-        return compare_with_array(binder, name, EXPR_ANY, left, right, syntax->location);
+        return compare_with_array(binder, name, EXPR_ANY, left, right, NULL, syntax->location);
     if (syntax->kind == PG_QUERY__A__EXPR__KIND__AEXPR_OP_ALL)
-        return compare_with_array(binder, name, EXPR_ALL, left, right, syntax->location);
+        return compare_with_array(binder, name, EXPR_ALL, left, right, NULL, syntax->location);
     return bind_operator(binder, name, left, right, syntax->location);
 }
 

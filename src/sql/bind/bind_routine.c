@@ -195,20 +195,54 @@ static bool arrange_arguments(struct binder *binder, const struct match *match, 
     return true;
 }
 
+/* An argument is cast to its parameter's domain only when the routine runs, but has that domain's collation at once. */
+static void take_parameter_collations(struct binder *binder, const struct routine *routine, struct expr_list args)
+{
+    for (size_t p = 0, i = 0; p < routine->parameter_count && i < args.count; p++) {
+        const struct routine_parameter *parameter = &routine->parameters[p];
+        if (!parameter_is_passed(routine, parameter)) continue;
+        if (args.items[i]->typmod != parameter->domain)
+            args.items[i] = bind_with_domain_collation(binder, args.items[i], parameter->domain);
+        i++;
+    }
+}
+
+static bool is_in_from(const struct binder *binder)
+{
+    const char *clause = binder->scope != NULL ? binder->scope->clause.name : NULL;
+    return clause != NULL && strcmp(clause, "functions in FROM") == 0;
+}
+
+/* A polymorphic output has the collation of the arguments. PostgreSQL does this only for a call in FROM. */
+static void give_outputs_collation(const struct routine *routine, struct function_column *columns, uint32_t collation)
+{
+    for (size_t p = 0; p < routine->parameter_count; p++) {
+        if (!parameter_is_output(&routine->parameters[p])) continue;
+        if (type_is_polymorphic(routine->parameters[p].type) && type_is_collatable(columns->type))
+            columns->collation = collation != COLLATION_DEFAULT ? collation : 0;
+        columns++;
+    }
+}
+
 static bool describe_routine(struct binder *binder, const struct match *match, struct plan_call *call)
 {
     const struct routine *routine = match->object->routine;
+    if (bind_derives_all_collations(binder)) take_parameter_collations(binder, routine, call->args);
     uint32_t collation = expr_common_collation(call->args.items, call->args.count, NULL);
     if (collation == COLLATION_MISMATCH)
         return bind_false(binder, -1, "42P21", "collation mismatch between explicit collations");
     /* As in PostgreSQL, a resolved body has had its collations since it was created. */
-    if (collation != COLLATION_UNDECIDED && collation != COLLATION_DEFAULT && !routine->body_resolved)
+    if (collation != COLLATION_UNDECIDED && (collation != COLLATION_DEFAULT || bind_derives_all_collations(binder)) &&
+        !routine->body_resolved)
         ((struct function *)call->resolved.function)->collation = collation;
     if (!(routine->step_oid != 0 ? aggregate_describe_call : routine_describe_call)(&binder->builder->context, routine,
                                                                                     &call->resolved)) {
         bind_failed_at(binder, -1);
         return false;
     }
+    if (call->resolved.function->columns != NULL && call->resolved.result_type == TYPE_RECORD &&
+        routine->result_relation == 0 && is_in_from(binder) && bind_derives_all_collations(binder))
+        give_outputs_collation(routine, (struct function_column *)call->resolved.function->columns, collation);
     if (routine->volatility != ROUTINE_IMMUTABLE && routine_body_is_immutable(binder, match->object))
         ((struct function *)call->resolved.function)->flags &= ~(unsigned)(FUNCTION_STABLE | FUNCTION_VOLATILE);
     binder->statement->description.calls_routines = true;
@@ -335,6 +369,8 @@ struct expr *bind_routine_result(struct binder *binder, const struct plan_call *
     if (expr != NULL && (call->resolved.function->flags & FUNCTION_ROUTINE) != 0)
         expr->typmod = schema_object(&binder->builder->txn->names, (uint32_t)call->resolved.function->variant)
                            ->routine->result_domain;
+    uint32_t collation = expr != NULL && type_is_collatable(expr->type) ? bind_call_collation(binder, call) : 0;
+    if (collation != 0) expr->collation = collation;
     if (expr == NULL || columns == NULL) return expr;
     struct record_shape *shape = ARENA_NEW(binder->arena, struct record_shape);
     while (columns[shape->count].name != NULL) shape->count++;

@@ -97,6 +97,12 @@ static bool unify_column(struct binder *binder, const char *construct, struct ex
     return true;
 }
 
+static uint32_t combined_collation(uint32_t type, struct expr *const *column, size_t count)
+{
+    uint32_t collation = expr_result_collation(type, column, count);
+    return collation == COLLATION_DEFAULT ? 0 : collation;
+}
+
 /* Gives INTERSECT, EXCEPT or a recursive UNION one more column for each that is compared by its sort key. */
 static bool add_compared_keys(struct binder *binder, struct plan *plan)
 {
@@ -155,7 +161,7 @@ bool bind_combine(struct binder *binder, struct plan model, struct bound_query *
         if (!unify_column(binder, construct, column, count, &info) ||
             (compares && !bind_check_ordered(binder, column[0], "an equality operator")))
             return false;
-        collations[c] = info.collation = expr_result_collation(info.type, column, count);
+        collations[c] = info.collation = combined_collation(info.type, column, count);
         for (size_t i = 0; i < count; i++)
             model.exprs.items[i * width + c] = plan_mapper_column(&mappers[i], column[i]);
         add_result_column(binder, &model, info, &out->results);
@@ -176,7 +182,37 @@ static bool continues_union(const PgQuery__SelectStmt *inner, const PgQuery__Sel
            inner->limit_offset == NULL && inner->n_locking_clause == 0;
 }
 
-/* A chain of UNIONs becomes one operator. */
+/* The type and the collation of a column of `left UNION right`, in an expression that stands for nothing else. */
+static struct expr united(struct binder *binder, struct expr *left, struct expr *right)
+{
+    struct sql_context quiet = binder->builder->context;
+    struct sql_error ignored; /* bind_combine reports it */
+    struct expr result = {.type = left->type};
+    quiet.error = &ignored;
+    if (left->type != right->type || left->type == TYPE_UNKNOWN)
+        (void)common_type(&quiet, "UNION", (uint32_t[]){left->type, right->type}, 2, &result.type);
+    result.collation = combined_collation(result.type, (struct expr *[]){left, right}, 2);
+    return result;
+}
+
+/* How many of the first inputs one operator can combine. UNION works pair by pair, so the operator ends before an input that
+ * changes the type or the collation of a column: the rows before it must be compared by their own. */
+static size_t count_alike(struct binder *binder, const struct bound_query *inputs, size_t count)
+{
+    size_t width = inputs[0].results.count;
+    for (size_t i = 1; i < count; i++)
+        if (inputs[i].results.count != width) return count; /* bind_combine reports it */
+    for (size_t c = 0; c < width && bind_derives_all_collations(binder); c++) {
+        struct expr first = united(binder, inputs[0].results.items[c].value, inputs[1].results.items[c].value);
+        for (size_t i = 2; i < count && builder_step(binder->builder); i++) {
+            struct expr *own = inputs[i].results.items[c].value, next = united(binder, &first, own);
+            if (next.type != first.type || next.collation != first.collation) count = i;
+        }
+    }
+    return count;
+}
+
+/* A chain of UNIONs becomes as few operators as may be. */
 static bool bind_set_operation(struct binder *binder, const PgQuery__SelectStmt *syntax, struct bound_query *out)
 {
     size_t count = 2;
@@ -193,7 +229,15 @@ static bool bind_set_operation(struct binder *binder, const PgQuery__SelectStmt 
     enum plan_kind kind = syntax->op == PG_QUERY__SET_OPERATION__SETOP_UNION       ? PLAN_APPEND
                           : syntax->op == PG_QUERY__SET_OPERATION__SETOP_INTERSECT ? PLAN_INTERSECT
                                                                                    : PLAN_EXCEPT;
-    return bind_combine(binder, (struct plan){.kind = kind, .all = syntax->all != 0}, inputs, count, out);
+    while (count > 1) {
+        size_t alike = count_alike(binder, inputs, count);
+        if (!bind_combine(binder, (struct plan){.kind = kind, .all = syntax->all != 0}, inputs, alike, out))
+            return false;
+        inputs += alike - 1;
+        count -= alike - 1;
+        inputs[0] = *out;
+    }
+    return true;
 }
 
 /* ---- ORDER BY and DISTINCT ---- */
@@ -544,7 +588,11 @@ static bool bind_in_scope(struct binder *binder, const PgQuery__SelectStmt *synt
         select.plan->scan->nearest.is_unfiltered = true;
     /* Grouping and sorting replace the targets by columns, which two targets of different collations may share. */
     uint32_t *collations = ARENA_ARRAY(binder->arena, uint32_t, select.targets.count);
-    for (size_t i = 0; i < select.targets.count; i++) collations[i] = select.targets.items[i].value->collation;
+    bool *is_explicit = ARENA_ARRAY(binder->arena, bool, select.targets.count);
+    for (size_t i = 0; i < select.targets.count; i++) {
+        collations[i] = select.targets.items[i].value->collation;
+        is_explicit[i] = select.targets.items[i].value->collation_explicit;
+    }
     if (!bind_locks(binder, syntax, select.plan, lock) || !bind_groups(binder, syntax, &select)) return false;
     bind_cursor_keys(binder, syntax, lock);
     bool sets_last = sets_follow_distinct(binder->scope, syntax, &select, &order);
@@ -567,6 +615,10 @@ static bool bind_in_scope(struct binder *binder, const PgQuery__SelectStmt *synt
         if (binder->under_grouping_sets) column_list_add(binder->arena, &taken, result->value->number);
         result->value->location = value->location;
         result->value = bind_with_collation(binder, result->value, collations[i]);
+        if (keep_unknown && is_explicit[i] && bind_derives_all_collations(binder)) { /* for a set operation */
+            result->value->collation = collations[i];
+            result->value->collation_explicit = true;
+        }
     }
     out->plan = bind_limit(binder, syntax, plan_mapper_finish(&mapper), order.keys);
     return out->plan != NULL;

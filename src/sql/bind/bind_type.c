@@ -229,11 +229,10 @@ struct expr *bind_cast(struct binder *binder, struct expr *expr, uint32_t type, 
     if (!can_coerce(binder, expr, type, CAST_EXPLICIT))
         return bind_fail(binder, location, "42846", "cannot cast type %s to %s", bind_type_name(binder, expr->type),
                          bind_type_name(binder, type));
+    bool keeps_collation = expr->type == type && expr->typmod == typmod && bind_derives_all_collations(binder);
     expr = expr->type == type && expr->typmod != typmod ? make_cast(binder, expr, type, typmod, CAST_EXPLICIT)
                                                         : bind_coerce(binder, expr, type, typmod, CAST_EXPLICIT);
-    uint32_t collation = modifier_is_domain(typmod) ? domain_collation(&binder->builder->txn->names, typmod) : 0;
-    return expr != NULL && collation != 0 && !expr->collation_explicit ? bind_with_collation(binder, expr, collation)
-                                                                       : expr;
+    return keeps_collation ? expr : bind_with_domain_collation(binder, expr, typmod);
 }
 
 struct expr *bind_assign(struct binder *binder, struct expr *expr, uint32_t type, int32_t typmod, const char *column)

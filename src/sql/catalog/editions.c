@@ -10,16 +10,23 @@
 #include "router/gate/gate.h"
 #include "scalar/func/collator.h"
 #include "scalar/value/scalar.h"
+#include "sql/catalog/collations.h"
 #include "sql/catalog/links.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/txn.h"
+#include "sql/catalog/user_types.h"
 #include "sql/catalog/zone_rules.h"
 
 /* A search that would go further takes the expression for changed. */
 enum { ROUTINES_MAX = 32, BODY_BYTES_MAX = 64 << 10, LOOKUPS_MAX = 100000 };
 
 static bool is_word_byte(char c) { return ascii_is_letter(c) || ascii_is_digit(c) || c == '_' || (c & 0x80) != 0; }
+
+static const struct function *built_in_of(const struct expr *expr)
+{
+    return expr->function != NULL && (expr->function->flags & FUNCTION_ROUTINE) == 0 ? expr->function : NULL;
+}
 
 /* ---- EDITION_UNICODE_CLASSES ---- */
 
@@ -49,8 +56,8 @@ static bool path_may_have_pattern(struct sql_context *context, const struct expr
 
 static bool call_has_classes(struct sql_context *context, const struct expr *call)
 {
-    const struct function *function = call->function;
-    if (call->arg_count < 2) return false;
+    const struct function *function = built_in_of(call);
+    if (function == NULL || call->arg_count < 2) return false;
     if (function->parameters[1] == TYPE_JSONPATH) return path_may_have_pattern(context, call->args[1]);
     bool knows_unicode = function->parameters[0] == TYPE_CITEXT ||
                          ((function->flags & FUNCTION_HIDDEN) != 0 && (function->variant & BY_UNICODE) != 0);
@@ -63,16 +70,54 @@ static bool call_has_classes(struct sql_context *context, const struct expr *cal
            pattern_may_have_classes(call->args[1]);
 }
 
+/* ---- EDITION_2 ---- */
+
+static bool has_collation(const struct expr *expr)
+{
+    bool has = expr->collation != 0;
+    for (size_t i = 0; !has && i < expr->arg_count; i++) has = expr->args[i] != NULL && has_collation(expr->args[i]);
+    return has;
+}
+
+/* NULLIF lost the collation of its second argument, and some casts to a domain had the wrong one. */
+static bool derives_other_collation(struct sql_context *context, const struct expr *expr)
+{
+    if (expr->collation == COLLATION_DEFAULT) return true; /* a routine did not take it from an argument */
+    if (expr->kind == EXPR_CASE && expr->arg_count == 3 && expr_is_null(expr->args[1]))
+        return type_is_collatable(expr->type) && has_collation(expr->args[0]);
+    uint32_t collation = modifier_is_domain(expr->typmod) ? domain_collation(&context->txn->names, expr->typmod) : 0;
+    if (collation == 0 && expr->type == TYPE_NAME && modifier_is_domain(expr->typmod)) collation = COLLATION_C;
+    return collation != 0 && (expr->kind != EXPR_COLUMN || expr->collation != collation);
+}
+
+/* A call ignored the collations of the domains that its routine takes and returns, and gave none to a polymorphic output. */
+static bool routine_derives_other_collation(struct sql_names *names, const struct routine *routine)
+{
+    for (size_t i = 0; i < routine->parameter_count; i++) {
+        const struct routine_parameter *parameter = &routine->parameters[i];
+        if (domain_collation(names, parameter->domain) != 0 ||
+            (parameter_is_output(parameter) && type_is_polymorphic(parameter->type)))
+            return true;
+    }
+    return domain_collation(names, routine->result_domain) != 0;
+}
+
+static bool changes_in_edition_2(struct sql_context *context, const struct expr *expr)
+{
+    return derives_other_collation(context, expr);
+}
+
 /* ---- the list of corrections ---- */
 
 static const struct correction {
     enum cluster_feature feature;
-    bool (*changes_call)(struct sql_context *context, const struct expr *call); /* of a built-in function */
-    const char *spellings[8]; /* a routine's body that makes such a call has one of these, in either case */
+    bool (*changes)(struct sql_context *context, const struct expr *node);
+    const char *spellings[16]; /* a routine's body that has such a node has one of these, in either case */
 } corrections[EDITION_NEWEST + 1] = {
     [EDITION_UNICODE_CLASSES] = {FEATURE_REBUILT_INDEXES,
                                  call_has_classes,
                                  {"~", "regex", "substring", "similar", "jsonb_path", "@?", "@@"}},
+    [EDITION_2] = {FEATURE_EDITION_2, changes_in_edition_2, {"nullif", "union", "intersect", "except"}},
 };
 
 enum edition edition_of_cluster(struct data *data)
@@ -110,13 +155,10 @@ static void meet_routine(struct search *search, uint32_t oid)
 static void search_expr(struct search *search, const struct expr *expr)
 {
     if (expr == NULL) return;
-    if (expr->function != NULL && (expr->function->flags & FUNCTION_ROUTINE) != 0) {
-        meet_routine(search, (uint32_t)expr->function->variant);
-    } else if (expr->function != NULL) {
-        zone_uses_add_call(search->zones, expr);
-        for (unsigned edition = EDITION_FIRST + 1; edition <= EDITION_NEWEST; edition++)
-            search->found |= (uint32_t)corrections[edition].changes_call(search->context, expr) << edition;
-    }
+    if (built_in_of(expr) != NULL) zone_uses_add_call(search->zones, expr);
+    else if (expr->function != NULL) meet_routine(search, (uint32_t)expr->function->variant);
+    for (unsigned edition = EDITION_FIRST + 1; edition <= EDITION_NEWEST; edition++)
+        search->found |= (uint32_t)corrections[edition].changes(search->context, expr) << edition;
     for (size_t i = 0; i < expr->arg_count; i++) search_expr(search, expr->args[i]);
 }
 
@@ -139,6 +181,11 @@ static void meet_name(struct search *search, struct bytes written, bool is_quote
         if (++search->lookups > LOOKUPS_MAX) search->found = ALL_CORRECTIONS;
         while ((routine = schema_next_linked(names, link, &after)) != NULL)
             if (routine->routine != NULL) meet_routine(search, routine->oid);
+        after = 0;
+        for (const struct relation *type;
+             (type = schema_next_linked(names, link_of_name(LINK_NAME, schema->oid, name), &after)) != NULL;)
+            if (type->kind == OBJECT_DOMAIN && type->columns[0].collation != 0)
+                search->found |= 1u << EDITION_2; /* see derives_other_collation */
     }
     names->lookups = lookups;
 }
@@ -166,6 +213,7 @@ static uint32_t search_with_routines(struct sql_context *context, const struct e
     for (size_t i = 0; i < search.routine_count; i++) {
         const struct relation *object = schema_object(&context->txn->names, search.routines[i]);
         if (object == NULL || object->routine->step_oid != 0) return ALL_CORRECTIONS;
+        search.found |= (uint32_t)routine_derives_other_collation(&context->txn->names, object->routine) << EDITION_2;
         search_text(&search, object->routine->body);
         for (size_t k = 0; k < object->routine->parameter_count; k++)
             search_text(&search, object->routine->parameters[k].default_sql);

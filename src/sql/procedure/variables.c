@@ -65,7 +65,8 @@ struct full_type full_type_of(struct routine_frame *frame, uint32_t type, int32_
 
 struct full_type with_call_collation(const struct routine_frame *frame, struct full_type type)
 {
-    if (frame->collation != 0 && type_is_collatable(type.type)) type.collation = frame->collation;
+    if (frame->collation != 0 && type_is_collatable(type.type))
+        type.collation = frame->collation != COLLATION_DEFAULT ? frame->collation : 0;
     return type;
 }
 

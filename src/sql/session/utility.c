@@ -171,6 +171,7 @@ static bool run_prepare(struct sql_session *session, struct portal *portal, cons
     for (size_t i = 0; i < node->n_argtypes; i++) {
         int32_t typmod;
         if (!query_resolve_type(session->txn, node->argtypes[i]->type_name, &types[i], &typmod, err)) return false;
+        types[i] = type_declared(types[i], typmod);
     }
     if (!statement_is_query(node->query)) return sql_unsupported(err, "PREPARE of this kind of statement");
     struct statement *statement = statement_new(portal->statement->source, node->query, types, node->n_argtypes, false);
