@@ -130,16 +130,20 @@ def check_mixed(cluster):
                "DROP TABLE meanwhile") is None
 
 
+def replace_binary(cluster, node, binary):
+    node.stop()
+    node.binary = Path(binary).resolve()
+    node.start()
+    cluster.wait_healthy()
+
+
 def upgrade(cluster, binary):
     for node in cluster.nodes:
         check_mixed(cluster)
         if node is cluster.nodes[-1]:
             held = connect(cluster.nodes[0])
             assert run(held, f"PREPARE held AS {QUERIES[0][1]}", "EXECUTE held") == []
-        node.stop()
-        node.binary = Path(binary).resolve()
-        node.start()
-        cluster.wait_healthy()
+        replace_binary(cluster, node, binary)
     for cursor in map(connect, cluster.nodes):
         wait_until(lambda: run(cursor, r"SELECT 'दु' ~ '^\w+$'") == [True], "the cluster version has risen")
     assert run(held, "EXECUTE held") == [1]
@@ -212,22 +216,29 @@ def check_other_objects(cursor):
     assert run(cursor, "REFRESH MATERIALIZED VIEW counts", shown) == ["plain plain 1", "किताब किताब 1"]
 
 
+def restore_or_write(cluster, backup, objects, record):
+    """Makes the database `old` from the backup, or else by the statements of `objects`."""
+    node = cluster.nodes[0]
+    if objects is None:
+        with tarfile.open(backup) as archive:
+            archive.extractall(cluster.directory)
+        must_run(node, "cairn backup restore --address $address --from backup")
+        return
+    must_run(node, 'cairn sql --address $address "CREATE DATABASE old"')
+    cursor = connect(node)
+    for statement in objects.replace("\\\n", "").strip().splitlines():
+        cursor.execute(statement)
+    if record:
+        must_run(node, "cairn backup create --address $address --to backup")
+        with tarfile.open(backup, "w:xz") as archive:
+            archive.add(cluster.directory / "backup", "backup", filter=without_owner)
+
+
 def main(binary, old=None, record=None):
     with Cluster(old or binary, 3 if old else 1) as cluster:
         node = cluster.nodes[0]
-        if old is None:
-            with tarfile.open(BACKUP) as archive:
-                archive.extractall(cluster.directory)
-            must_run(node, "cairn backup restore --address $address --from backup")
-        else:
-            must_run(node, 'cairn sql --address $address "CREATE DATABASE old"')
-            cursor = connect(node)
-            for statement in OLD_OBJECTS.replace("\\\n", "").strip().splitlines():
-                cursor.execute(statement)
-            if record:
-                must_run(node, "cairn backup create --address $address --to backup")
-                with tarfile.open(BACKUP, "w:xz") as archive:
-                    archive.add(cluster.directory / "backup", "backup", filter=without_owner)
+        restore_or_write(cluster, BACKUP, OLD_OBJECTS if old else None, record)
+        if old:
             upgrade(cluster, binary)
         check_rebuilding(cluster)
         check_leftovers(connect(node))
@@ -236,4 +247,5 @@ def main(binary, old=None, record=None):
         assert findings(node) == [], findings(node)
 
 
-main(*sys.argv[1:])
+if __name__ == "__main__":
+    main(*sys.argv[1:])

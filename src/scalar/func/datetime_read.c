@@ -13,6 +13,7 @@
 #include "scalar/func/datetime_template_internal.h"
 #include "scalar/func/support.h"
 #include "scalar/value/datetime.h"
+#include "scalar/value/zone_abbreviations.h"
 
 enum calendar { NO_CALENDAR, GREGORIAN, ISO_WEEKS };
 
@@ -26,7 +27,8 @@ struct reading {
     int64_t milliseconds;
     int year_width, precision;
     bool twelve_hours, zone_is_west;
-    bool has_date, has_time, has_zone;
+    bool has_date, has_time, has_zone, has_zone_name;
+    struct time_zone zone; /* that the name stands for */
 };
 
 static bool fail_format(struct reading *reading, const char *message)
@@ -112,6 +114,40 @@ static void read_zone_sign(struct reading *reading)
     else reading->zone_is_west = reading->spare > 0 && reading->at[-1] == '-';
 }
 
+/* OF is TZH, with or without :TZM. */
+static bool read_zone_offset(struct reading *reading, const struct token *token, size_t width)
+{
+    int64_t *numbers = reading->numbers, hours, minutes = 0;
+    read_zone_sign(reading);
+    if (!read_integer(reading, token, width, &hours)) return false;
+    if (*reading->at == ':') {
+        reading->at++;
+        if (!read_integer(reading, token, width, &minutes)) return false;
+    }
+    return set_once(reading, token, &numbers[ZONE_HOURS], hours) &&
+           set_once(reading, token, &numbers[ZONE_MINUTES], minutes);
+}
+
+/* TZ is the longest abbreviation that the text begins with, or else as OF. */
+static bool read_zone_name(struct reading *reading, const struct token *token, size_t width)
+{
+    if (!ascii_is_letter(*reading->at)) return read_zone_offset(reading, token, width);
+    size_t length = strncasecmp(reading->at, "msk", 3) == 0 ? 3 : 0; /* the one whose offset is not fixed */
+    const struct zone_abbreviation *zone;
+    for (size_t i = 0; (zone = zone_abbreviation_at(i)) != NULL; i++)
+        if (strncasecmp(reading->at, zone->name, strlen(zone->name)) == 0) length = MAX(length, strlen(zone->name));
+    reading->has_zone_name = length != 0 && time_zone_find_in_value(bytes_of(reading->at, length), &reading->zone);
+    if (!reading->has_zone_name) return fail_value(reading, token);
+    reading->at += length;
+    return true;
+}
+
+static bool begins_with_digit(const struct token *token)
+{
+    return token->keyword != NULL ? token->keyword->field < MONTH_NAME && token->keyword->field != ZONE_HOURS
+                                  : ascii_is_digit(*token->spelling);
+}
+
 static enum field place_of(enum field field)
 {
     switch (field) {
@@ -129,8 +165,7 @@ static bool read_number(struct reading *reading, const struct token *token, cons
 {
     const struct keyword *keyword = token->keyword;
     enum field field = place_of(keyword->field);
-    bool digit_follows = next->keyword != NULL ? next->keyword->field < MONTH_NAME && next->keyword->field != ZONE_HOURS
-                                               : ascii_is_digit(*next->spelling);
+    bool digit_follows = begins_with_digit(next);
     size_t width = keyword->width != 0 ? (size_t)keyword->width : strlen(keyword->text);
     int64_t number, *place = &reading->numbers[field];
     if (field == ZONE_HOURS) read_zone_sign(reading);
@@ -171,7 +206,7 @@ static bool read_field(struct reading *reading, const struct token *token, const
     if (calendar != NO_CALENDAR && calendar != reading->calendar)
         return fail_format(reading, "invalid combination of date conventions");
     bool is_time = (field >= HOUR && field <= FRACTION) || field == MERIDIEM;
-    bool is_zone = field == ZONE_HOURS || field == ZONE_MINUTES;
+    bool is_zone = field == ZONE_HOURS || field == ZONE_MINUTES || field == ZONE_NAME || field == ZONE_OFFSET;
     reading->has_time |= is_time;
     reading->has_zone |= is_zone;
     reading->has_date |= !is_time && !is_zone;
@@ -182,10 +217,8 @@ static bool read_field(struct reading *reading, const struct token *token, const
     case ROMAN_MONTH: return read_word(reading, token, roman_months, 12, 0, MONTH);
     case MERIDIEM: return read_word(reading, token, meridiems[width == 4], 2, 0, MERIDIEM);
     case ERA: return read_word(reading, token, eras[width == 4], 2, 0, ERA);
-    case ZONE_NAME:
-    case ZONE_OFFSET:
-        return sql_fail(reading->context->error, "0A000", "formatting field \"%s\" is only supported in to_char",
-                        token->keyword->text);
+    case ZONE_NAME: return read_zone_name(reading, token, begins_with_digit(next) ? 2 : 0);
+    case ZONE_OFFSET: return read_zone_offset(reading, token, begins_with_digit(next) ? 2 : 0);
     default: return read_number(reading, token, next);
     }
 }
@@ -339,6 +372,10 @@ bool datetime_read(struct sql_context *context, struct bytes text, struct bytes 
     struct value *out = &moment->value;
     struct time_zone given = {.offset_s = (int32_t)(numbers[ZONE_HOURS] * 3600 + numbers[ZONE_MINUTES] * 60) *
                                           (reading.zone_is_west ? -1 : 1)};
+    if (reading.has_zone_name) { /* a date beyond the last timestamp takes the usual offset */
+        int64_t local_us = llabs(date) < INT64_MAX / DAY_US / 2 ? date * DAY_US + time_us : 0;
+        given.offset_s = (int32_t)time_zone_offset_of_local(&reading.zone, local_us);
+    }
     moment->offset_s = given.offset_s;
     time_us = round_to_precision(time_us, reading.precision);
     if (moment->type == TYPE_DATE) return date_result(context, date, out);

@@ -140,18 +140,41 @@ static bool like_escape(struct call *call, const struct value *args, struct valu
     return value_from_buf(call->context, true, &result, out);
 }
 
+/* Where a SIMILAR TO pattern is within a bracket expression. There, % and _ stand for themselves. */
+struct brackets {
+    size_t depth;                                           /* [:alpha:] and its kin nest */
+    enum { AT_START, AFTER_NEGATION, AMONG_MEMBERS } place; /* before the first member, ] is a member */
+};
+
+/* As in PostgreSQL, any [ nests. Before edition 2, the first ] ended the expression. */
+static void follow_brackets(struct brackets *brackets, uint8_t c, enum edition edition)
+{
+    if (brackets->depth == 0) {
+        *brackets = (struct brackets){c == '[', AT_START};
+    } else if (edition < EDITION_2) {
+        brackets->depth = c != ']';
+    } else {
+        if (c == '[') brackets->depth++;
+        if (c == ']' && brackets->place == AMONG_MEMBERS) brackets->depth--;
+        brackets->place = c == '^' && brackets->place == AT_START ? AFTER_NEGATION : AMONG_MEMBERS;
+    }
+}
+
 static bool similar_to_regex(struct call *call, struct bytes pattern, struct bytes escape, struct value *out)
 {
     static const char *const separators[] = {"){1,1}?(", "){1,1}(?:"};
     if (!check_escape(call, escape)) return false;
     struct buf result = {0};
     size_t separator_count = 0;
-    bool in_brackets = false, ok = true;
+    struct brackets brackets = {0};
+    bool ok = true;
     buf_put_text(&result, "^(?:");
     for (size_t at = 0; at < pattern.n && ok; at++) {
+        bool in_brackets = brackets.depth != 0;
         if (escape_is_at(pattern, at, escape)) {
             at += escape.n;
             if (at == pattern.n) break;
+            brackets.place = AMONG_MEMBERS;
             if (pattern.p[at] != '"' || in_brackets) buf_printf(&result, "\\%c", pattern.p[at]);
             else if (separator_count < 2) buf_put_text(&result, separators[separator_count++]);
             else
@@ -164,7 +187,7 @@ static bool similar_to_regex(struct call *call, struct bytes pattern, struct byt
         if (!in_brackets && c == '%') buf_put_text(&result, ".*");
         else if (!in_brackets && c == '(') buf_put_text(&result, "(?:");
         else buf_put_u8(&result, !in_brackets && c == '_' ? '.' : c);
-        in_brackets = in_brackets ? c != ']' : c == '[';
+        follow_brackets(&brackets, c, call->context->edition);
     }
     buf_put_text(&result, ")$");
     return value_from_buf(call->context, ok, &result, out);

@@ -22,15 +22,18 @@ static struct read_moment moment_of(struct bytes item)
 static bool read_iso(struct sql_context *context, struct bytes text, struct read_moment *out)
 {
     static const char *const starts[] = {"HH24:MI:SS", "YYYY-MM-DD HH24:MI:SS", "YYYY-MM-DD\"T\"HH24:MI:SS"};
-    static const char *const ends[] = {".USTZH:TZM", ".USTZH", "TZH:TZM", "TZH", ".US", ""};
+    static const char *const with_names[] = {".USTZ", "TZ", ".US", ""}, *const with_offsets[] = {".USOF", "OF", ".US",
+                                                                                                 ""};
+    const char *const *ends = context->edition >= EDITION_2 ? with_names : with_offsets;
     const char *template = "YYYY-MM-DD";
     for (size_t i = 0; !datetime_read(context, text, bytes_str(template), out); i++) {
         if (strncmp(context->error->sqlstate, "22", 2) != 0 || !sql_work(context, text.n + 1000) ||
             !value_check_size(context, text.n))
             return false;
-        if (i == ARRAY_COUNT(starts) * ARRAY_COUNT(ends))
+        if (i == ARRAY_COUNT(starts) * ARRAY_COUNT(with_names))
             return sql_fail(context->error, "22031", "datetime format is not recognized: \"%.*s\"", SHOWN(text));
-        template = arena_printf(context->arena, "%s%s", starts[i / ARRAY_COUNT(ends)], ends[i % ARRAY_COUNT(ends)]);
+        template = arena_printf(context->arena, "%s%s", starts[i / ARRAY_COUNT(with_names)],
+                                ends[i % ARRAY_COUNT(with_names)]);
         out->type = TYPE_NONE;
     }
     return true;
@@ -45,7 +48,7 @@ static struct bytes item_of(struct arena *arena, struct read_moment moment)
     return bytes_of(item, HEADER_BYTES + sizeof moment);
 }
 
-/* Puts the offset in the place of a zone's abbreviation at the end. */
+/* For the editions before 2. Puts the offset in the place of a zone's abbreviation at the end. */
 static struct bytes with_numeric_zone(struct arena *arena, struct bytes text)
 {
     size_t start = text.n;
@@ -65,7 +68,8 @@ bool moment_read(struct sql_context *context, struct bytes text, struct bytes te
 {
     struct read_moment moment = {0};
     if (!value_check_size(context, text.n + template.n) || !sql_work(context, text.n + template.n)) return false;
-    if (template.p == NULL && takes_zone_names) text = with_numeric_zone(context->arena, text);
+    if (template.p == NULL && takes_zone_names && context->edition < EDITION_2)
+        text = with_numeric_zone(context->arena, text);
     if (!(template.p != NULL ? datetime_read(context, text, template, &moment) : read_iso(context, text, &moment)))
         return false;
     *out = item_of(context->arena, moment);

@@ -14,8 +14,8 @@ static inline bool item_is_moment(struct bytes item)
     return jsonb_kind(item) == JSON_KIND_STRING && item.n > 1 && item.p[1] == MOMENT_MARK;
 }
 
-/* Without a template (a NULL pointer) it takes the forms of ISO 8601. With `takes_zone_names`, such a form may end in Z or in
- * an abbreviation such as EST, as it may since PostgreSQL 17. */
+/* Without a template (a NULL pointer) it takes the forms of ISO 8601. Such a form may end in Z or in an abbreviation such as EST,
+ * but before edition 2 only with `takes_zone_names`. */
 bool moment_read(struct sql_context *context, struct bytes text, struct bytes template, bool takes_zone_names,
                  struct bytes *out);
 struct bytes moment_make(struct arena *arena, uint32_t type, struct value value); /* a timestamptz is shown in UTC */

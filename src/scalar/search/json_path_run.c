@@ -349,7 +349,6 @@ static enum outcome apply_step(struct run *run, struct path_node *node, struct b
     case PATH_DATETIME:
         if (!is_string(item))
             return fail(run, "22031", "jsonpath item method .datetime() can only be applied to a string");
-        /* Indexes may hold what the immutable functions gave when they took no names of zones. */
         if (!moment_read(run->context, jsonb_string(item), node->text, run->uses_zone, &other)) return failed(run);
         return pass_on(run, node->next, other, out);
     default: break;

@@ -24,12 +24,13 @@ static enum moment_kind kind_of_variable(const struct survey *survey, struct byt
     return NO_MOMENT;
 }
 
-/* A template with TZ inside quotes may have a zone or not. */
+/* A template with TZ or OF inside quotes may have a zone or not. */
 static enum moment_kind kind_of_template(struct bytes template)
 {
     if (template.p == NULL) return ANY_MOMENT;
     for (size_t i = 0; i + 1 < template.n; i++)
-        if (bytes_equal_nocase(bytes_of(template.p + i, 2), "tz"))
+        if (bytes_equal_nocase(bytes_of(template.p + i, 2), "tz") ||
+            bytes_equal_nocase(bytes_of(template.p + i, 2), "of"))
             return memchr(template.p, '"', i) != NULL && memchr(template.p + i, '"', template.n - i) != NULL
                        ? ANY_MOMENT
                        : ZONED;

@@ -20,7 +20,8 @@ struct row_expression {
     size_t column_count; /* of the relation */
     enum edition_use edition_use;
     enum edition edition;
-    uint32_t holder_oid; /* 0: it is part of a statement */
+    const struct row_expression *newest; /* of IN_EITHER_EDITION, if that edition corrects it; else NULL */
+    uint32_t holder_oid;                 /* 0: it is part of a statement */
     bool needs_session;
 };
 
@@ -57,7 +58,7 @@ static bool needs_session(const struct expr *expr)
 
 static bool bind_expression(struct sql_txn *txn, const PgQuery__Node *node,
                             const struct row_expression_options *options, struct arena *arena,
-                            const struct row_expression **out, struct sql_error *err)
+                            struct row_expression **out, struct sql_error *err)
 {
     struct builder builder;
     builder_init(&builder, &txn->context, arena, err);
@@ -103,8 +104,16 @@ bool row_expression_bind(struct sql_txn *txn, const PgQuery__Node *node, const s
 {
     enum edition current = txn->context.edition;
     if (options->edition_use != IN_CURRENT_EDITION) txn->context.edition = options->edition;
-    bool ok = bind_expression(txn, node, options, arena, out, err);
+    struct row_expression *result, *newest;
+    bool ok = bind_expression(txn, node, options, arena, &result, err);
+    if (ok && options->edition_use == IN_EITHER_EDITION &&
+        editions_differ(result->description.corrections, options->edition, EDITION_NEWEST)) {
+        struct sql_error ignored; /* then only its own edition can accept a row */
+        txn->context.edition = EDITION_NEWEST;
+        if (bind_expression(txn, node, options, arena, &newest, &ignored)) result->newest = newest;
+    }
     txn->context.edition = current;
+    if (ok) *out = result;
     return ok;
 }
 
@@ -184,7 +193,8 @@ bool row_expression_eval(struct sql_txn *txn, const struct row_expression *expre
     if (!editions_differ(expression->description.corrections, expression->edition, current))
         return evaluate_with_rights(txn, expression, row, scratch, out, err);
     if (expression->edition_use == IN_EITHER_EDITION) {
-        bool ok = evaluate_with_rights(txn, expression, row, scratch, out, err);
+        bool is_newest = current == EDITION_NEWEST && expression->newest != NULL;
+        bool ok = evaluate_with_rights(txn, is_newest ? expression->newest : expression, row, scratch, out, err);
         bool rejects = ok ? !out->null && out->i == 0
                           : strncmp(err->sqlstate, "22", 2) == 0 && !expression->needs_session;
         if (!rejects) return ok;

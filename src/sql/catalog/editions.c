@@ -44,12 +44,12 @@ static bool pattern_may_have_classes(struct expr *pattern)
     return false;
 }
 
-static bool path_may_have_pattern(struct sql_context *context, const struct expr *path)
+static bool path_may_have(struct sql_context *context, const struct expr *path, const char *word)
 {
     if (path->kind != EXPR_CONSTANT) return true;
     struct buf text = {0};
     bool may = !path->value.null && (!value_to_text(context, TYPE_JSONPATH, path->value, &text) ||
-                                     memmem(text.p, text.n, "like_regex", strlen("like_regex")) != NULL);
+                                     memmem(text.p, text.n, word, strlen(word)) != NULL);
     buf_deinit(&text);
     return may;
 }
@@ -58,7 +58,7 @@ static bool call_has_classes(struct sql_context *context, const struct expr *cal
 {
     const struct function *function = built_in_of(call);
     if (function == NULL || call->arg_count < 2) return false;
-    if (function->parameters[1] == TYPE_JSONPATH) return path_may_have_pattern(context, call->args[1]);
+    if (function->parameters[1] == TYPE_JSONPATH) return path_may_have(context, call->args[1], "like_regex");
     bool knows_unicode = function->parameters[0] == TYPE_CITEXT ||
                          ((function->flags & FUNCTION_HIDDEN) != 0 && (function->variant & BY_UNICODE) != 0);
     const char *name = function->name + (function->name[0] == '!');
@@ -102,9 +102,26 @@ static bool routine_derives_other_collation(struct sql_names *names, const struc
     return domain_collation(names, routine->result_domain) != 0;
 }
 
+/* SIMILAR TO took the first ] for the end of a bracket expression. */
+static bool may_have_similar_brackets(const struct expr *call)
+{
+    const struct function *function = call->function;
+    bool is_substring = strcmp(function->name, "substring") == 0 && call->arg_count == 3 &&
+                        function->parameters[1] == TYPE_TEXT;
+    if (!is_substring && strcmp(function->name, "similar_to_escape") != 0 &&
+        strcmp(function->name, "similar_escape") != 0)
+        return false;
+    const struct expr *pattern = expr_strip_casts(call->args[is_substring]);
+    if (pattern->kind != EXPR_CONSTANT) return true;
+    return !pattern->value.null && pattern->value.n != 0 && memchr(pattern->value.p, '[', pattern->value.n) != NULL;
+}
+
 static bool changes_in_edition_2(struct sql_context *context, const struct expr *expr)
 {
-    return derives_other_collation(context, expr);
+    /* The date and time methods of a JSON path did not take Z or a zone's abbreviation as PostgreSQL does. */
+    if (expr->type == TYPE_JSONPATH)
+        return path_may_have(context, expr, ".date") || path_may_have(context, expr, ".time");
+    return derives_other_collation(context, expr) || (built_in_of(expr) != NULL && may_have_similar_brackets(expr));
 }
 
 /* ---- the list of corrections ---- */
@@ -117,7 +134,10 @@ static const struct correction {
     [EDITION_UNICODE_CLASSES] = {FEATURE_REBUILT_INDEXES,
                                  call_has_classes,
                                  {"~", "regex", "substring", "similar", "jsonb_path", "@?", "@@"}},
-    [EDITION_2] = {FEATURE_EDITION_2, changes_in_edition_2, {"nullif", "union", "intersect", "except"}},
+    [EDITION_2] = {FEATURE_EDITION_2,
+                   changes_in_edition_2,
+                   {"nullif", "union", "intersect", "except", "collate", "similar", "substring", "jsonb_path", "@?",
+                    "@@", "json_"}},
 };
 
 enum edition edition_of_cluster(struct data *data)
