@@ -193,8 +193,14 @@ static bool width_bucket(struct call *call, const struct value *args, struct val
     if (low == high) return sql_fail(call->context->error, "2201G", "lower bound cannot equal upper bound");
     if (low < high ? x < low : x > low) return give(out, value_int(0));
     if (low < high ? x >= high : x <= high) return integer_result(call->context, TYPE_INT4, count + 1, out);
-    long double scaled = extended_multiply(count, extended_add(x, -low));
-    return give(out, value_int((int64_t)extended_divide(scaled, extended_add(high, -low)) + 1));
+    /* The rounding of doubles puts 0.3 into the fourth tenth, as users expect. More bits do not, but never overflow. */
+    bool is_corrected = call->context->edition >= EDITION_2;
+    double scaled = (double)count * (x - low);
+    int64_t below = is_corrected && isfinite(scaled) && isfinite(high - low)
+                        ? (int64_t)(scaled / (high - low))
+                        : (int64_t)extended_divide(extended_multiply(count, extended_add(x, -low)),
+                                                   extended_add(high, -low));
+    return give(out, value_int(is_corrected && below == count ? count : below + 1));
 }
 
 static bool integer_series(struct call *call, const struct value *args, struct set_state *state, struct value *row)

@@ -179,19 +179,21 @@ const struct type_io lquery_io = {lquery_parse, NULL, receive, send_versioned, .
 
 /* ---- matching ---- */
 
-static bool word_matches(struct choice choice, struct bytes wanted, struct bytes word)
+/* The two cases of a letter may differ in their number of bytes. Before edition 2, a prefix was measured in bytes. */
+static bool word_matches(struct choice choice, struct bytes wanted, struct bytes word, enum edition edition)
 {
-    if (choice.prefix && word.n > wanted.n) word = utf8_clip(word, wanted.n);
+    if (choice.prefix && choice.caseless && edition >= EDITION_2) word.n = utf8_offset(word, utf8_length(wanted));
+    else if (choice.prefix && word.n > wanted.n) word = utf8_clip(word, wanted.n);
     return choice.caseless ? citext_compare(wanted, word) == 0 : bytes_equal(wanted, word);
 }
 
-static bool choice_matches(struct choice choice, struct bytes label)
+static bool choice_matches(struct choice choice, struct bytes label, enum edition edition)
 {
-    if (!choice.by_words) return word_matches(choice, choice.label, label);
+    if (!choice.by_words) return word_matches(choice, choice.label, label, edition);
     for (struct bytes wanted; ltree_next_part(&choice.label, '_', &wanted);) {
         bool found = wanted.n == 0;
         for (struct bytes rest = label, word; !found && ltree_next_part(&rest, '_', &word);)
-            found = word_matches(choice, wanted, word);
+            found = word_matches(choice, wanted, word, edition);
         if (!found) return false;
     }
     return true;
@@ -202,7 +204,7 @@ static bool level_takes(struct sql_context *context, struct level level, struct 
     bool found = level.any;
     for (struct bytes part; !found && ltree_next_part(&level.choices, '|', &part);) {
         if (!sql_work(context, 16 + part.n * label.n)) return false;
-        found = choice_matches(read_choice(part), label);
+        found = choice_matches(read_choice(part), label, context->edition);
     }
     *out = found != level.negated;
     return sql_work(context, 16 + label.n);

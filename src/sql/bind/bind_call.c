@@ -346,6 +346,26 @@ static bool bind_aggregate_order(struct binder *binder, const PgQuery__FuncCall 
     return !builder->failed;
 }
 
+/* A window's arguments are computed before it, for all rows. FILTER must keep them from failing for the rows that it rejects.
+ * A volatile FILTER can't be computed twice. Continuous views of earlier editions keep their columns. */
+static void guard_by_filter(struct binder *binder, struct plan_call *call)
+{
+    struct builder *builder = binder->builder;
+    if (call->filter == NULL || (call->filter->flags & EXPR_VOLATILE) != 0 || builder->context.edition < EDITION_2)
+        return;
+    for (size_t i = 0; i < call->args.count; i++) {
+        struct expr *arg = call->args.items[i];
+        if (expr_strip_casts(arg)->arg_count == 0) continue;
+        struct expr model = {.kind = EXPR_CASE,
+                             .type = arg->type,
+                             .typmod = arg->typmod,
+                             .location = arg->location,
+                             .shape = arg->shape};
+        struct expr *choice[] = {call->filter, arg, expr_constant(builder, arg->type, value_null())};
+        call->args.items[i] = expr_make(builder, &model, choice, ARRAY_COUNT(choice));
+    }
+}
+
 static struct expr *bind_window_call(struct binder *binder, const PgQuery__FuncCall *syntax,
                                      struct pending_call *pending)
 {
@@ -365,6 +385,7 @@ static struct expr *bind_window_call(struct binder *binder, const PgQuery__FuncC
         return bind_fail(binder, location, "0A000",
                          "window function calls cannot contain set-returning function calls");
     if (!bind_window(binder, syntax->over, pending)) return NULL;
+    guard_by_filter(binder, &pending->call);
     for (size_t i = 0; i < scope->windows.count; i++) {
         const struct pending_call *other = &scope->windows.items[i];
         if (same_call(binder->builder, &other->call, &pending->call) &&

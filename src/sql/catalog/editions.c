@@ -121,6 +121,12 @@ static bool changes_in_edition_2(struct sql_context *context, const struct expr 
     /* The date and time methods of a JSON path did not take Z or a zone's abbreviation as PostgreSQL does. */
     if (expr->type == TYPE_JSONPATH)
         return path_may_have(context, expr, ".date") || path_may_have(context, expr, ".time");
+    /* ltree's patterns measured a prefix that ignores case in bytes. */
+    if (expr->type == TYPE_LQUERY || type_element(expr->type) == TYPE_LQUERY) return true;
+    /* width_bucket of floats rounded otherwise than PostgreSQL. */
+    if (built_in_of(expr) != NULL && strcmp(expr->function->name, "width_bucket") == 0 &&
+        expr->function->parameters[0] == TYPE_FLOAT8)
+        return true;
     return derives_other_collation(context, expr) || (built_in_of(expr) != NULL && may_have_similar_brackets(expr));
 }
 
@@ -137,7 +143,7 @@ static const struct correction {
     [EDITION_2] = {FEATURE_EDITION_2,
                    changes_in_edition_2,
                    {"nullif", "union", "intersect", "except", "collate", "similar", "substring", "jsonb_path", "@?",
-                    "@@", "json_"}},
+                    "@@", "json_", "width_bucket", "~", "?", "lq_"}},
 };
 
 enum edition edition_of_cluster(struct data *data)

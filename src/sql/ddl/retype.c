@@ -123,6 +123,8 @@ static bool retype_column(struct ddl *ddl, struct relation *table, const PgQuery
     struct column *column = &table->columns[position];
     if (!has_same_type(&old->columns[position], column))
         return sql_fail(ddl->err, "0A000", "cannot alter type of column \"%s\" twice", column->name);
+    if (definition->raw_default != NULL && column->generated_sql != NULL)
+        return sql_fail(ddl->err, "42611", "cannot specify USING when altering type of generated column");
     if (trigger != NULL)
         return sql_fail(ddl->err, "0A000", "cannot alter type of a column used in a trigger definition");
     if (!query_resolve_type(ddl->txn, definition->type_name, &column->type, &column->typmod, ddl->err) ||
