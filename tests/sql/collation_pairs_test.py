@@ -36,6 +36,8 @@ CREATE FUNCTION of_id(n int) RETURNS folded IMMUTABLE LANGUAGE sql AS $$ SELECT 
 CREATE FUNCTION inlined(v {type}) RETURNS folded IMMUTABLE LANGUAGE sql AS $$ SELECT v $$;
 CREATE FUNCTION called(v {type}) RETURNS folded IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN RETURN v; END $$;
 CREATE FUNCTION resolved(v {type}) RETURNS above IMMUTABLE RETURN v;
+CREATE FUNCTION one_output(n int, OUT x folded) IMMUTABLE LANGUAGE sql AS $$ SELECT of_id(n) $$;
+CREATE FUNCTION defaulted(n int, v text = '') RETURNS folded IMMUTABLE LANGUAGE sql AS $$ SELECT of_id(n) || v $$;
 CREATE FUNCTION unwrapped(v folded) RETURNS {type} IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN RETURN v; END $$;
 CREATE FUNCTION same(v anyelement) RETURNS anyelement IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN RETURN v; END $$;
 CREATE FUNCTION as_array(n int) RETURNS folded[] IMMUTABLE LANGUAGE sql AS $$ SELECT ARRAY[of_id(n)] $$;
@@ -62,6 +64,7 @@ CREATE OPERATOR ### (rightarg = int, function = of_id);
 """
 # Each gives the letter of the row `t`. These may also be stored in a table's definition.
 OF_THE_ROW = """
+one_output(id); defaulted(id); defaulted(id, ''); p::name::text;
 s; p; d; p COLLATE ci; s COLLATE "C"; s COLLATE "default"; p::folded; p::above; s::plain; d::{type};
 (p COLLATE "C")::folded; (s COLLATE "default")::folded; s::text; s::varchar(3); s::char(1); p::text; (c).f; (c).g;
 (c).h; (ROW(p, p, p)::pair).f; (ROW(s, s, s)::pair).h; (ROW(id, s)).f2; a[1]; ds[1]; l[1]; (a[1:1])[1]; (ARRAY[s])[1];

@@ -101,6 +101,14 @@ uint32_t expr_result_collation(uint32_t type, struct expr *const *args, size_t c
     return 0;
 }
 
+/* A name that is made from text has the collation of that text, even if it is the database's. */
+static bool has_text(struct expr *const *args, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (args[i]->type != TYPE_UNKNOWN && type_is_collatable(args[i]->type)) return true;
+    return false;
+}
+
 /* Whether the records that it gives are those of its arguments. */
 static bool passes_records_on(const struct expr *expr)
 {
@@ -129,7 +137,7 @@ struct expr *expr_make(struct builder *builder, const struct expr *model, struct
         if (collation != 0 && type_is_collatable(expr->type)) {
             expr->collation = collation;
             expr->collation_explicit = is_explicit;
-        } else if (expr->type == TYPE_NAME) {
+        } else if (expr->type == TYPE_NAME && (builder->context.edition < EDITION_2 || !has_text(args, count))) {
             expr->collation = COLLATION_OF_NAMES;
         } else if (count != 0 && holds_records(expr->type) && passes_records_on(expr)) {
             expr->collation = expr_result_collation(expr->type, args + skipped, count - skipped);

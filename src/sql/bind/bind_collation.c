@@ -60,20 +60,28 @@ struct expr *bind_with_domain_collation(struct binder *binder, struct expr *expr
     return stays ? expr : bind_with_collation(binder, expr, collation);
 }
 
+uint32_t bind_declared_collation(struct binder *binder, const struct resolved_call *call, struct expr_list written)
+{
+    if (call->function == NULL || (call->function->flags & FUNCTION_ROUTINE) == 0 ||
+        !type_is_collatable(call->result_type) || !bind_derives_all_collations(binder))
+        return 0;
+    for (size_t i = 0; i < written.count; i++)
+        if (type_is_collatable(written.items[i]->type)) return 0;
+    struct sql_names *names = &binder->builder->txn->names;
+    const struct relation *object = schema_object(names, (uint32_t)call->function->variant);
+    if (object->routine->final_oid != 0) object = schema_object(names, object->routine->final_oid);
+    if (object == NULL || object->routine == NULL) return 0; /* an aggregate whose final function is built in */
+    int32_t domain = object->routine->result_domain;
+    for (size_t i = 0; i < object->routine->parameter_count; i++) /* the result is no row, so there is at most one */
+        if (parameter_is_output(&object->routine->parameters[i])) domain = object->routine->parameters[i].domain;
+    return domain_collation(names, domain);
+}
+
 uint32_t bind_call_collation(struct binder *binder, const struct plan_call *call)
 {
-    const struct function *function = call->resolved.function;
-    bool is_declared = function != NULL && (function->flags & FUNCTION_ROUTINE) != 0 &&
-                       bind_derives_all_collations(binder);
-    for (size_t i = 0; is_declared && i < call->argument_count; i++)
-        is_declared = !type_is_collatable(call->args.items[i]->type);
-    struct sql_names *names = is_declared ? &binder->builder->txn->names : NULL;
-    const struct relation *object = is_declared ? schema_object(names, (uint32_t)function->variant) : NULL;
-    if (object != NULL && object->routine->final_oid != 0) /* an aggregate, whose final function may be built in */
-        object = schema_object(names, object->routine->final_oid);
-    if (object != NULL && object->routine != NULL && type_is_collatable(call->resolved.result_type))
-        return domain_collation(names, object->routine->result_domain);
-    return expr_result_collation(call->resolved.result_type, call->args.items, call->argument_count);
+    struct expr_list args = {call->args.items, call->argument_count};
+    uint32_t declared = bind_declared_collation(binder, &call->resolved, args);
+    return declared != 0 ? declared : expr_result_collation(call->resolved.result_type, args.items, args.count);
 }
 
 struct expr *bind_collate(struct binder *binder, const PgQuery__CollateClause *syntax)

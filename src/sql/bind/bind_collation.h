@@ -16,7 +16,9 @@ struct expr *bind_collate(struct binder *binder, const PgQuery__CollateClause *s
 struct expr *bind_with_collation(struct binder *binder, struct expr *expr, uint32_t collation);
 /* The same expression, after a cast to this modifier. A domain's collation replaces any but that of a COLLATE around it. */
 struct expr *bind_with_domain_collation(struct binder *binder, struct expr *expr, int32_t modifier);
-/* Of a call's result: that of its arguments, or of the domain that it returns if no argument can have one. */
+/* That of the domain that a user's routine returns, if none of the written arguments can have a collation. Else 0. */
+uint32_t bind_declared_collation(struct binder *binder, const struct resolved_call *call, struct expr_list written);
+/* Of a call's result: the declared one, or else that of its arguments. */
 uint32_t bind_call_collation(struct binder *binder, const struct plan_call *call);
 /* Before edition 2, some expressions lost their collation. What was stored by them needs that (catalog/editions.c). */
 static inline bool bind_derives_all_collations(const struct binder *binder)

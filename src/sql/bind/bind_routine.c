@@ -339,8 +339,15 @@ bool bind_routine_call(struct binder *binder, const PgQuery__FuncCall *syntax, b
     if (note != NULL) note->routine = match.object;
     if (txn->names.called != NULL && binder->view_depth == 0)
         buf_put(txn->names.called, &match.object->oid, sizeof(uint32_t));
-    return bind_check_schema_of(binder, match.object, syntax->location) &&
-           arrange_arguments(binder, &match, written, out) && describe_routine(binder, &match, out);
+    if (!bind_check_schema_of(binder, match.object, syntax->location) ||
+        !arrange_arguments(binder, &match, written, out) || !describe_routine(binder, &match, out))
+        return false;
+    /* Defaults have no say in the result's collation, so they are given the one that it must get from them. */
+    uint32_t declared = bind_declared_collation(binder, &out->resolved, written);
+    for (size_t i = 0; declared != 0 && i < out->args.count; i++)
+        if (type_is_collatable(out->args.items[i]->type))
+            out->args.items[i] = bind_with_collation(binder, out->args.items[i], declared);
+    return true;
 }
 
 bool bind_known_routine(struct binder *binder, uint32_t oid, const uint32_t *types, struct expr_list args,

@@ -82,7 +82,8 @@ static bool has_collation(const struct expr *expr)
 /* NULLIF lost the collation of its second argument, and some casts to a domain had the wrong one. */
 static bool derives_other_collation(struct sql_context *context, const struct expr *expr)
 {
-    if (expr->collation == COLLATION_DEFAULT) return true; /* a routine did not take it from an argument */
+    if (expr->collation == COLLATION_DEFAULT) return true;            /* a routine did not take it from an argument */
+    if (expr->type == TYPE_NAME && expr->arg_count != 0) return true; /* it was "C", whatever it was made from */
     if (expr->kind == EXPR_CASE && expr->arg_count == 3 && expr_is_null(expr->args[1]))
         return type_is_collatable(expr->type) && has_collation(expr->args[0]);
     uint32_t collation = modifier_is_domain(expr->typmod) ? domain_collation(&context->txn->names, expr->typmod) : 0;
@@ -135,15 +136,15 @@ static bool changes_in_edition_2(struct sql_context *context, const struct expr 
 static const struct correction {
     enum cluster_feature feature;
     bool (*changes)(struct sql_context *context, const struct expr *node);
-    const char *spellings[16]; /* a routine's body that has such a node has one of these, in either case */
+    const char *spellings[20]; /* a routine's body that has such a node has one of these, in either case */
 } corrections[EDITION_NEWEST + 1] = {
     [EDITION_UNICODE_CLASSES] = {FEATURE_REBUILT_INDEXES,
                                  call_has_classes,
                                  {"~", "regex", "substring", "similar", "jsonb_path", "@?", "@@"}},
     [EDITION_2] = {FEATURE_EDITION_2,
                    changes_in_edition_2,
-                   {"nullif", "union", "intersect", "except", "collate", "similar", "substring", "jsonb_path", "@?",
-                    "@@", "json_", "width_bucket", "~", "?", "lq_"}},
+                   {"nullif", "union", "intersect", "except", "collate", "::name", "as name", "similar", "substring",
+                    "jsonb_path", "@?", "@@", "json_", "width_bucket", "~", "?", "lq_"}},
 };
 
 enum edition edition_of_cluster(struct data *data)
