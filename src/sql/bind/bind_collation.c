@@ -25,7 +25,9 @@
 #include "scalar/func/collated_key.h"
 #include "scalar/func/collator.h"
 #include "scalar/value/type_io.h"
+#include "sql/catalog/routine.h"
 #include "sql/catalog/txn.h"
+#include "sql/catalog/user_types.h"
 
 struct expr *bind_with_collation(struct binder *binder, struct expr *expr, uint32_t collation)
 {
@@ -35,6 +37,51 @@ struct expr *bind_with_collation(struct binder *binder, struct expr *expr, uint3
     expr->collation = collation;
     expr->collation_explicit = false;
     return expr;
+}
+
+/* Whether COLLATE stands around the expression itself, apart from casts, and not around one of its arguments. */
+static bool ends_in_collate(const struct expr *expr)
+{
+    while (expr->kind == EXPR_CAST && expr->collation_explicit && expr->args[0]->collation_explicit)
+        expr = expr->args[0];
+    for (size_t i = 0; i < expr->arg_count; i++)
+        if (expr->args[i]->collation_explicit && expr->args[i]->collation == expr->collation) return false;
+    return expr->collation_explicit;
+}
+
+struct expr *bind_with_domain_collation(struct binder *binder, struct expr *expr, int32_t modifier)
+{
+    uint32_t collation = modifier_is_domain(modifier) ? domain_collation(&binder->builder->txn->names, modifier) : 0;
+    if (expr != NULL && expr->type == TYPE_NAME && collation == 0 && modifier_is_domain(modifier) &&
+        bind_derives_all_collations(binder))
+        collation = COLLATION_C; /* a domain inherits it from name */
+    if (expr == NULL || collation == 0) return expr;
+    bool stays = bind_derives_all_collations(binder) ? ends_in_collate(expr) : expr->collation_explicit;
+    return stays ? expr : bind_with_collation(binder, expr, collation);
+}
+
+uint32_t bind_declared_collation(struct binder *binder, const struct resolved_call *call, struct expr_list written)
+{
+    if (call->function == NULL || (call->function->flags & FUNCTION_ROUTINE) == 0 ||
+        !type_is_collatable(call->result_type) || !bind_derives_all_collations(binder))
+        return 0;
+    for (size_t i = 0; i < written.count; i++)
+        if (type_is_collatable(written.items[i]->type)) return 0;
+    struct sql_names *names = &binder->builder->txn->names;
+    const struct relation *object = schema_object(names, (uint32_t)call->function->variant);
+    if (object->routine->final_oid != 0) object = schema_object(names, object->routine->final_oid);
+    if (object == NULL || object->routine == NULL) return 0; /* an aggregate whose final function is built in */
+    int32_t domain = object->routine->result_domain;
+    for (size_t i = 0; i < object->routine->parameter_count; i++) /* the result is no row, so there is at most one */
+        if (parameter_is_output(&object->routine->parameters[i])) domain = object->routine->parameters[i].domain;
+    return domain_collation(names, domain);
+}
+
+uint32_t bind_call_collation(struct binder *binder, const struct plan_call *call)
+{
+    struct expr_list args = {call->args.items, call->argument_count};
+    uint32_t declared = bind_declared_collation(binder, &call->resolved, args);
+    return declared != 0 ? declared : expr_result_collation(call->resolved.result_type, args.items, args.count);
 }
 
 struct expr *bind_collate(struct binder *binder, const PgQuery__CollateClause *syntax)
