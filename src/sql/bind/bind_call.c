@@ -228,12 +228,10 @@ struct expr *bind_pending(struct binder *binder, struct pending_calls *calls, st
         }
     } else {
         call->result_count = 1;
-        builder_add_column(
-            builder, (struct column_info){.name = function != NULL ? function->name : "grouping",
-                                          .type = call->resolved.result_type,
-                                          .typmod = result_domain(binder, call),
-                                          .collation = expr_result_collation(call->resolved.result_type,
-                                                                             call->args.items, call->argument_count)});
+        builder_add_column(builder, (struct column_info){.name = function != NULL ? function->name : "grouping",
+                                                         .type = call->resolved.result_type,
+                                                         .typmod = result_domain(binder, call),
+                                                         .collation = bind_call_collation(binder, call)});
     }
     calls->items = arena_grow(binder->arena, calls->items, calls->count, sizeof *pending);
     calls->items[calls->count++] = *pending;
@@ -317,7 +315,7 @@ static bool bind_aggregate_order(struct binder *binder, const PgQuery__FuncCall 
     struct builder *builder = binder->builder;
     struct expr_list arguments = {call->args.items, call->argument_count};
     call->order = ARENA_ARRAY(binder->arena, struct sort_key, syntax->n_agg_order + arguments.count);
-    for (size_t i = 0; syntax->agg_within_group && i < arguments.count - syntax->n_agg_order; i++)
+    for (size_t i = 0; syntax->agg_within_group && i < syntax->n_args; i++)
         if (!bind_check_direct_argument(binder, arguments.items[i])) return false;
     for (size_t i = 0; i < syntax->n_agg_order; i++) {
         const PgQuery__SortBy *by = syntax->agg_order[i]->sort_by;
@@ -348,6 +346,26 @@ static bool bind_aggregate_order(struct binder *binder, const PgQuery__FuncCall 
     return !builder->failed;
 }
 
+/* A window's arguments are computed before it, for all rows. FILTER must keep them from failing for the rows that it rejects.
+ * A volatile FILTER can't be computed twice. Continuous views of earlier editions keep their columns. */
+static void guard_by_filter(struct binder *binder, struct plan_call *call)
+{
+    struct builder *builder = binder->builder;
+    if (call->filter == NULL || (call->filter->flags & EXPR_VOLATILE) != 0 || builder->context.edition < EDITION_2)
+        return;
+    for (size_t i = 0; i < call->args.count; i++) {
+        struct expr *arg = call->args.items[i];
+        if (expr_strip_casts(arg)->arg_count == 0) continue;
+        struct expr model = {.kind = EXPR_CASE,
+                             .type = arg->type,
+                             .typmod = arg->typmod,
+                             .location = arg->location,
+                             .shape = arg->shape};
+        struct expr *choice[] = {call->filter, arg, expr_constant(builder, arg->type, value_null())};
+        call->args.items[i] = expr_make(builder, &model, choice, ARRAY_COUNT(choice));
+    }
+}
+
 static struct expr *bind_window_call(struct binder *binder, const PgQuery__FuncCall *syntax,
                                      struct pending_call *pending)
 {
@@ -367,6 +385,7 @@ static struct expr *bind_window_call(struct binder *binder, const PgQuery__FuncC
         return bind_fail(binder, location, "0A000",
                          "window function calls cannot contain set-returning function calls");
     if (!bind_window(binder, syntax->over, pending)) return NULL;
+    guard_by_filter(binder, &pending->call);
     for (size_t i = 0; i < scope->windows.count; i++) {
         const struct pending_call *other = &scope->windows.items[i];
         if (same_call(binder->builder, &other->call, &pending->call) &&
