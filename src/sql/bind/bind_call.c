@@ -168,7 +168,7 @@ static bool same_call(struct builder *builder, const struct plan_call *a, const 
         a->argument_count != b->argument_count || (a->filter == NULL) != (b->filter == NULL))
         return false;
     for (size_t i = 0; i < a->args.count; i++)
-        if (!expr_equal(builder, a->args.items[i], b->args.items[i])) return false;
+        if (!same_as_written(builder, a->args.items[i], b->args.items[i])) return false;
     for (size_t i = 0; i < a->args.count - a->argument_count; i++)
         if (a->order[i].descending != b->order[i].descending || a->order[i].nulls_first != b->order[i].nulls_first)
             return false;
@@ -196,6 +196,10 @@ static struct expr *pending_result(struct binder *binder, const struct pending_c
     for (size_t i = 0; i < pending->call.result_count; i++) {
         struct expr *column = expr_column(binder->builder, pending->column + (int)i);
         column->location = location;
+        bool is_explicit; /* COLLATE in an argument reaches as far as it does from a plain function's */
+        uint32_t collation = expr_common_collation(pending->call.args.items, pending->call.argument_count,
+                                                   &is_explicit);
+        column->collation_explicit = is_explicit && collation == column->collation;
         named_columns_add(binder, &fields,
                           (struct named_column){binder->builder->columns[column->number].name, column});
     }
@@ -270,6 +274,15 @@ static bool mentions_any(const struct plan_call *call, struct pending_calls othe
     return false;
 }
 
+/* Either may be a GROUPING(). */
+static bool same_aggregate(struct builder *builder, const struct pending_call *a, const struct pending_call *b)
+{
+    if (a->grouping.count != b->grouping.count) return false;
+    for (size_t i = 0; i < a->grouping.count; i++)
+        if (!same_as_written(builder, a->grouping.items[i], b->grouping.items[i])) return false;
+    return a->grouping.count != 0 || same_call(builder, &a->call, &b->call);
+}
+
 struct expr *bind_aggregate(struct binder *binder, const size_t *references, struct pending_call *pending)
 {
     struct scope *owner = owning_scope(binder, references);
@@ -283,8 +296,8 @@ struct expr *bind_aggregate(struct binder *binder, const size_t *references, str
     if (mentions_any(&pending->call, binder->scope->sets))
         return bind_fail(binder, location, "0A000",
                          "aggregate function calls cannot contain set-returning function calls");
-    for (size_t i = 0; i < owner->aggregates.count && pending->grouping.count == 0; i++)
-        if (same_call(binder->builder, &owner->aggregates.items[i].call, &pending->call))
+    for (size_t i = 0; i < owner->aggregates.count; i++)
+        if (same_aggregate(binder->builder, &owner->aggregates.items[i], pending))
             return pending_result(binder, &owner->aggregates.items[i], location);
     return bind_pending(binder, &owner->aggregates, pending);
 }
@@ -576,7 +589,8 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
     if (call->resolved.function->kind == FUNCTION_AGGREGATE && (strcmp(name, "min") == 0 || strcmp(name, "max") == 0)) {
         struct expr chosen = {.type = call->resolved.result_type,
                               .typmod = result_domain(binder, call),
-                              .collation = call->args.items[0]->collation};
+                              .collation = call->args.items[0]->collation,
+                              .collation_explicit = call->args.items[0]->collation_explicit};
         bool keyed;
         if (!bind_extreme_keys(binder, call->args.items, 1, &keyed)) return NULL;
         if (keyed) call->resolved.result_type = call->resolved.argument_types[0] = TYPE_BYTEA;

@@ -428,7 +428,10 @@ struct expr *bind_value_of_key(struct binder *binder, struct expr *key, const st
         model->type, &key, 1);
     value->typmod = model->typmod;
     value->shape = model->shape;
-    return bind_with_collation(binder, value, model->collation);
+    if (!model->collation_explicit) return bind_with_collation(binder, value, model->collation);
+    value->collation = model->collation;
+    value->collation_explicit = true;
+    return value;
 }
 
 struct plan *bind_unique(struct binder *binder, struct plan *input, struct column_list columns,

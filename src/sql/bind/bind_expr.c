@@ -6,6 +6,7 @@
 #include "scalar/value/stacking.h"
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/bind_composite.h"
+#include "sql/bind/bind_rows.h"
 #include "sql/bind/bind_xmin.h"
 
 #define PARAMETERS_MAX 65535
@@ -185,6 +186,7 @@ static struct expr *bind_choice(struct binder *binder, PgQuery__Node **nodes, si
         return NULL;
     struct expr chosen = {
         .type = model.type, .typmod = model.typmod, .collation = expr_result_collation(model.type, args.items, count)};
+    if (bind_derives_all_collations(binder)) (void)expr_common_collation(args.items, count, &chosen.collation_explicit);
     bool keyed = false;
     if (direction != 0 && !bind_extreme_keys(binder, args.items, count, &keyed)) return NULL;
     if (!keyed) return expr_make(binder->builder, &model, args.items, count);
@@ -276,6 +278,7 @@ static struct expr *bind_row_constructor(struct binder *binder, const PgQuery__R
 
 struct expr *bind_field(struct binder *binder, struct expr *record, size_t position)
 {
+    record = bind_present_row(record);
     if (record->kind == EXPR_ROW && (record->type == TYPE_RECORD || record->shape->fields != NULL))
         return record->args[position];
     uint32_t collation = bind_field_collation(binder, record, position);

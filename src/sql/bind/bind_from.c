@@ -182,7 +182,7 @@ static bool add_item(struct binder *binder, struct from_item *item, const PgQuer
     }
     if (scope->item_count == FROM_ITEMS_MAX)
         return bind_false(binder, -1, "54000", "a FROM clause can have at most %d items and joins", FROM_ITEMS_MAX);
-    for (size_t i = 0; item->name != NULL && i < scope->item_count; i++) {
+    for (size_t i = scope->first_rival; item->name != NULL && i < scope->item_count; i++) {
         const struct from_item *other = scope->items[i];
         if (other->name == NULL || strcmp(other->name, item->name) != 0) continue;
         bool in_two_schemas = alias == NULL && item->relation != NULL && other->relation != NULL &&
@@ -504,6 +504,11 @@ static const struct named_column *find_join_column(struct binder *binder, struct
                            name, side_name);
 }
 
+static bool has_type(const struct expr *expr, const struct expr *model)
+{
+    return expr->type == model->type && expr->typmod == model->typmod;
+}
+
 static bool merge_column(struct binder *binder, struct join *join, const char *name)
 {
     const struct named_column *left = find_join_column(binder, join, 0, name),
@@ -516,9 +521,11 @@ static bool merge_column(struct binder *binder, struct join *join, const char *n
                                       "JOIN/USING");
     if (equal == NULL) return false;
     expr_list_add(binder->builder, &join->conditions, equal);
-    struct named_column merged = join->kind == JOIN_RIGHT ? *right : *left;
-    struct expr *value = join->kind == JOIN_FULL ? expr_make(binder->builder, &model, values, 2)
-                                                 : values[join->kind == JOIN_RIGHT];
+    /* An inner join prefers the side that needs no cast. Equal values can differ, as 1 and 1.0 do. */
+    bool is_right = join->kind == JOIN_RIGHT ||
+                    (join->kind == JOIN_INNER && !has_type(left->value, &model) && has_type(right->value, &model));
+    struct named_column merged = is_right ? *right : *left;
+    struct expr *value = join->kind == JOIN_FULL ? expr_make(binder->builder, &model, values, 2) : values[is_right];
     if (value != merged.value) merged = (struct named_column){left->name, value};
     if (modifier_is_domain(value->typmod) && value->typmod != model.typmod) { /* only one side has the domain */
         merged.value = arena_copy(binder->arena, value, sizeof *value);
@@ -606,8 +613,9 @@ static struct plan *bind_join(struct binder *binder, const PgQuery__JoinExpr *sy
                                 : type == PG_QUERY__JOIN_TYPE__JOIN_RIGHT ? JOIN_RIGHT
                                 : type == PG_QUERY__JOIN_TYPE__JOIN_FULL  ? JOIN_FULL
                                                                           : JOIN_INNER};
-    size_t first = scope->item_count;
+    size_t first = scope->item_count, first_rival = scope->first_rival;
     bool left_nullable = join.kind == JOIN_RIGHT || join.kind == JOIN_FULL;
+    if (syntax->alias != NULL) scope->first_rival = first;
     struct plan *left = bind_side(binder, syntax->larg, left_nullable, &join.sides[0]);
     struct plan *right = left != NULL ? bind_side(binder, syntax->rarg,
                                                   join.kind == JOIN_LEFT || join.kind == JOIN_FULL, &join.sides[1])
@@ -629,6 +637,7 @@ static struct plan *bind_join(struct binder *binder, const PgQuery__JoinExpr *sy
         scope->items[i]->columns_hidden = true;
         if (syntax->alias != NULL) scope->items[i]->name = NULL;
     }
+    scope->first_rival = first_rival;
     if (!add_item(binder, join.item, syntax->alias)) return NULL;
     if (join.kind == JOIN_INNER) expr_list_add_all(binder->builder, &scope->join_conditions, join.conditions);
     struct expr *condition = join.conditions.count != 0 ? expr_combine(binder->builder, EXPR_AND, join.conditions)

@@ -48,7 +48,7 @@ static int target_of_key(const struct grouper *grouper, const struct expr *key)
     for (size_t i = 0; i < targets.count; i++)
         if (targets.items[i].value == key) return (int)i;
     for (size_t i = 0; i < targets.count; i++)
-        if (expr_equal(grouper->binder->builder, targets.items[i].value, key)) return (int)i;
+        if (same_as_written(grouper->binder->builder, targets.items[i].value, key)) return (int)i;
     return -1;
 }
 
@@ -77,7 +77,7 @@ static bool bind_keys(struct grouper *grouper, const PgQuery__Node *node, struct
     size_t at = 0;
     int target = target_of_key(grouper, key);
     while (at < grouper->keys.count &&
-           (grouper->key_targets.ids[at] != target || !expr_equal(binder->builder, grouper->keys.items[at], key)))
+           (grouper->key_targets.ids[at] != target || !same_as_written(binder->builder, grouper->keys.items[at], key)))
         at++;
     if (at == grouper->keys.count) {
         expr_list_add(binder->builder, &grouper->keys, key);
@@ -223,17 +223,27 @@ static struct expr *in_first_row(struct binder *binder, struct expr *column)
     return is_null != NULL && value != NULL ? null_if(binder->builder, is_null, value, column) : column;
 }
 
+/* The key that has the expression's value, or -1. One that is written alike is preferred, and then the first in the select list. */
+static int find_key(const struct grouper *grouper, const struct expr *expr)
+{
+    struct builder *builder = grouper->binder->builder;
+    int alike = -1, equal = -1;
+    for (size_t i = 0; i < grouper->keys.count; i++) {
+        if (!expr_equal(builder, grouper->keys.items[i], expr)) continue;
+        int *best = same_as_written(builder, grouper->keys.items[i], expr) ? &alike : &equal;
+        if (*best < 0 || grouper->key_targets.ids[i] < grouper->key_targets.ids[*best]) *best = (int)i;
+    }
+    return alike >= 0 ? alike : equal;
+}
+
 static struct expr *replace_key(void *context, struct expr *expr)
 {
     struct grouper *grouper = context;
     struct binder *binder = grouper->binder;
     if (expr->kind == EXPR_CONSTANT && grouper->sets.count == 1) return expr;
-    int key = -1; /* of equal keys, the first in the select list */
-    for (size_t i = 0; i < grouper->keys.count; i++)
-        if ((key < 0 || grouper->key_targets.ids[i] < grouper->key_targets.ids[key]) &&
-            (expr->kind == EXPR_CONSTANT ? grouper->keys.items[i] == expr
-                                         : expr_equal(binder->builder, grouper->keys.items[i], expr)))
-            key = (int)i;
+    int key = expr->kind != EXPR_CONSTANT ? find_key(grouper, expr) : -1;
+    for (size_t i = 0; key < 0 && i < grouper->keys.count; i++)
+        if (grouper->keys.items[i] == expr) key = (int)i;
     if (key >= 0) return grouper->key_values.items[key];
     if (expr->kind != EXPR_COLUMN || !column_set_has(grouper->ungrouped, expr->number)) return NULL;
     if (column_list_find(grouper->implied, expr->number) >= 0) return expr;
@@ -269,14 +279,12 @@ static struct expr *grouping_value(struct grouper *grouper, const struct pending
     struct builder *builder = grouper->binder->builder;
     struct value *masks = ARENA_ARRAY(builder->arena, struct value, grouper->sets.count), array;
     for (size_t a = 0; a < call->grouping.count; a++) {
-        size_t key = 0;
-        while (key < grouper->keys.count && !expr_equal(builder, grouper->keys.items[key], call->grouping.items[a]))
-            key++;
-        if (key == grouper->keys.count)
+        int key = find_key(grouper, call->grouping.items[a]);
+        if (key < 0)
             return bind_fail(grouper->binder, call->grouping.items[a]->location, "42803",
                              "arguments to GROUPING must be grouping expressions of the associated query level");
         for (size_t s = 0; s < grouper->sets.count; s++)
-            masks[s].i = masks[s].i * 2 + (column_list_find(grouper->sets.items[s], (int)key) < 0);
+            masks[s].i = masks[s].i * 2 + (column_list_find(grouper->sets.items[s], key) < 0);
     }
     if (set_column < 0) return expr_constant(builder, TYPE_INT4, masks[0]);
     if (!array_make(&builder->context, TYPE_INT4, masks, grouper->sets.count, &array))

@@ -83,9 +83,6 @@ static struct expr *of_member(void *context, struct expr *expr)
 
 void bind_pass_barrier_on(struct binder *binder, const struct from_item *item, struct expr *condition)
 {
-    if (item->member_count != 0 && (condition->flags & EXPR_HAS_SUBQUERY) != 0)
-        bind_error(binder, -1, "0A000",
-                   "changing inherited tables through a view with security_barrier and a subquery is not supported");
     for (size_t i = 0; i < item->member_count && !binder->builder->failed; i++) {
         struct substitution by = {binder->builder, item, &item->members[i]};
         bind_add_barrier(binder, by.member, expr_rewrite(binder->builder, condition, of_member, &by));

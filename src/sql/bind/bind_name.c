@@ -13,7 +13,8 @@
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/txn.h"
 
-#define TARGETS_MAX 1664
+#define TARGETS_MAX         1664
+#define CASE_OF_MISSING_ROW 1 /* the number of an EXPR_CASE that null_if_missing has made */
 
 void scope_add_item(struct binder *binder, struct from_item *item)
 {
@@ -149,23 +150,42 @@ struct expr *bind_as_row_of(struct binder *binder, uint32_t oid, struct expr *ro
     return expr_make(binder->builder, &model, row->args, row->arg_count);
 }
 
+static struct expr *row_key(struct binder *binder, const struct from_item *item)
+{
+    return expr_column(binder->builder, item->scan->produces.ids[item->scan->produces.count - 1]);
+}
+
+/* An outer join makes the columns of a missing row NULL. What is no column, or may be computed from none, needs this. */
+static struct expr *null_if_missing(struct binder *binder, const struct from_item *item, struct expr *value,
+                                    int location)
+{
+    struct builder *builder = binder->builder;
+    /* A stored row has a key even if all its columns are NULL. */
+    struct expr *presence = item->scan != NULL ? row_key(binder, item) : item->presence;
+    ASSERT(presence != NULL);
+    struct expr *args[] = {expr_test(builder, EXPR_IS_NULL, presence),
+                           expr_constant(builder, value->type, value_null()), value};
+    struct expr model = {.kind = EXPR_CASE,
+                         .type = value->type,
+                         .typmod = -1,
+                         .location = location,
+                         .number = CASE_OF_MISSING_ROW,
+                         .shape = value->shape};
+    return expr_make(builder, &model, args, ARRAY_COUNT(args));
+}
+
+struct expr *bind_present_row(struct expr *record)
+{
+    return record->kind == EXPR_CASE && record->number == CASE_OF_MISSING_ROW ? record->args[2] : record;
+}
+
 /* The row of a table that an outer join found no match in is NULL, not a row of NULLs. */
 static struct expr *row_of_item(struct binder *binder, const struct from_item *item, struct named_columns fields,
                                 int location)
 {
-    struct builder *builder = binder->builder;
     struct expr *row = bind_as_row_of(binder, item->relation != NULL ? item->relation->oid : item->row_oid,
                                       bind_row(binder, fields));
-    if (row == NULL || !item->nullable) return row;
-    /* A stored row has a key even if all its columns are NULL. */
-    struct expr *presence = item->scan != NULL
-                                ? expr_column(builder, item->scan->produces.ids[item->scan->produces.count - 1])
-                                : item->presence;
-    ASSERT(presence != NULL);
-    struct expr *args[] = {expr_test(builder, EXPR_IS_NULL, presence), expr_constant(builder, row->type, value_null()),
-                           row};
-    struct expr model = {.kind = EXPR_CASE, .type = row->type, .typmod = -1, .location = location, .shape = row->shape};
-    return expr_make(builder, &model, args, 3);
+    return row != NULL && item->nullable ? null_if_missing(binder, item, row, location) : row;
 }
 
 static struct expr *whole_row(struct binder *binder, const struct from_item *item, const PgQuery__ColumnRef *ref)
@@ -192,11 +212,38 @@ static struct expr *row_version(struct binder *binder, const struct from_item *i
     return row != NULL ? bind_xmin(binder, item, row, location) : NULL;
 }
 
+/* Whether the RETURNING list of the item's own statement is being bound, perhaps a subquery in it. */
+static bool is_returned(const struct binder *binder, const struct from_item *item)
+{
+    for (const struct scope *scope = binder->scope; scope != NULL; scope = scope->parent)
+        for (size_t i = 0; i < scope->item_count; i++)
+            if (scope->items[i] == item) return strcmp(scope->clause.name, "RETURNING") == 0;
+    return false;
+}
+
+/* The tableoid of a table without partitions or children. It is a constant, unless an outer join or a grouping set may make it
+ * NULL: the grouping finds its keys in other expressions only if they are no constants. */
+static struct expr *single_table(struct binder *binder, const struct from_item *item, int location)
+{
+    struct expr *oid = expr_constant(binder->builder, TYPE_OID, value_int(item->relation->oid));
+    bool varies = item->nullable || (binder->under_grouping_sets && item->scan != NULL);
+    return varies ? null_if_missing(binder, item, oid, location) : oid;
+}
+
+static struct expr *no_such_column(struct binder *binder, const char *qualifier, const char *name, int location)
+{
+    if (binder->builder->failed) return NULL;
+    if (qualifier != NULL) bind_error(binder, location, "42703", "column %s.%s does not exist", qualifier, name);
+    else bind_error(binder, location, "42703", "column \"%s\" does not exist", name);
+    hint_at_similar_columns(binder, qualifier, name);
+    return NULL;
+}
+
 static struct expr *system_column(struct binder *binder, const struct from_item *item, const char *qualifier,
                                   const char *name, int location)
 {
     static const char *const lacking[] = {"ctid", "xmax", "cmin", "cmax"};
-    if (item != NULL && item->relation != NULL) {
+    if (item->relation != NULL) {
         if (strcmp(name, "ctid") == 0 || strcmp(name, "tableoid") == 0 || strcmp(name, "xmax") == 0) {
             count_read(item);
             if (binder->view_depth == 0) bind_depend_on(binder, item->relation)->reads_system_column = true;
@@ -205,7 +252,7 @@ static struct expr *system_column(struct binder *binder, const struct from_item 
             return row_version(binder, item, location);
         if (strcmp(name, "xmax") == 0 && item->xmax != NULL) return item->xmax;
         if (strcmp(name, "ctid") == 0 && item->scan != NULL && item->relation->kind == OBJECT_TABLE &&
-            strcmp(binder->scope->clause.name, "RETURNING") != 0) {
+            !is_returned(binder, item)) {
             binder->names_ctid = binder->statement->needs_snapshot = true;
             binder->statement->description.ctid_uses++;
             if (item->member_count != 0) /* an heir's key may be of columns that the user must not see */
@@ -213,29 +260,51 @@ static struct expr *system_column(struct binder *binder, const struct from_item 
             const struct index *primary = relation_primary(item->relation); /* whose values it shows */
             for (size_t i = 0; primary != NULL && i < primary->key_count; i++)
                 use_column(binder, &item->columns.items[primary->keys[i].column], location);
-            return expr_column(binder->builder, item->scan->produces.ids[item->scan->produces.count - 1]);
+            return row_key(binder, item);
         }
         bool of_heirs = item->scan != NULL && item->relation->heirs.count != 0;
         if (strcmp(name, "tableoid") == 0 && (relation_is_partitioned(item->relation) || of_heirs)) {
-            if (!of_heirs && (item->scan == NULL || strcmp(binder->scope->clause.name, "RETURNING") == 0))
-                return bind_returned_partition(binder, item, location);
-            struct expr *key = expr_column(binder->builder, item->scan->produces.ids[item->scan->produces.count - 1]);
+            /* The key is that of the row before its change. Stored expressions are not computed on whole rows. */
+            bool is_new = is_returned(binder, item) && !item->nullable;
+            if (item->scan == NULL && !is_new && binder->notes != NULL)
+                return bind_unsupported(binder, location, "tableoid of a table with PARTITION BY in this place");
+            if (!of_heirs && (item->scan == NULL || is_new)) return bind_returned_partition(binder, item, location);
+            struct expr *key = row_key(binder, item);
             struct expr *table = bind_plain_call(binder, "pg_table_of_key", &key, 1, location);
             if (table == NULL || binder->scope->merge_action == NULL || item->nullable) return table;
             struct expr *either[] = {table, expr_constant(binder->builder, TYPE_OID, value_int(item->relation->oid))};
             return expr_node(binder->builder, EXPR_COALESCE, TYPE_OID, either, 2); /* an inserted row has no key */
         }
-        if (strcmp(name, "tableoid") == 0)
-            return expr_constant(binder->builder, TYPE_OID, value_int(item->relation->oid));
+        if (strcmp(name, "tableoid") == 0) return single_table(binder, item, location);
         for (size_t i = 0; i < ARRAY_COUNT(lacking); i++)
             if (strcmp(name, lacking[i]) == 0)
                 return bind_fail(binder, location, "0A000", "system column \"%s\" is not supported", name);
     }
-    if (binder->builder->failed) return NULL;
-    if (qualifier != NULL) bind_error(binder, location, "42703", "column %s.%s does not exist", qualifier, name);
-    else bind_error(binder, location, "42703", "column \"%s\" does not exist", name);
-    hint_at_similar_columns(binder, qualifier, name);
-    return NULL;
+    return no_such_column(binder, qualifier, name, location);
+}
+
+static bool is_system_column(const char *name)
+{
+    static const char *const names[] = {"tableoid", "ctid", "xmin", "xmax", "cmin", "cmax"};
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++)
+        if (strcmp(name, names[i]) == 0) return true;
+    return false;
+}
+
+/* The table of this scope whose system column a bare name means; *out is NULL if there is none. */
+static bool find_system_column(struct binder *binder, const struct scope *scope, const char *name, int location,
+                               const struct from_item **out)
+{
+    *out = NULL;
+    if (!is_system_column(name)) return true;
+    for (size_t i = scope->first_visible; i < scope->item_count && !scope->items_hidden; i++) {
+        const struct from_item *item = scope->items[i];
+        if (item->columns_hidden || item->relation == NULL || item->relation->kind == OBJECT_VIEW) continue;
+        if (*out == NULL) *out = item;
+        else if (item->scan != NULL)
+            return bind_false(binder, location, "42702", "column reference \"%s\" is ambiguous", name);
+    }
+    return true;
 }
 
 static struct named_column resolve_bare_name(struct binder *binder, const PgQuery__ColumnRef *ref)
@@ -245,15 +314,19 @@ static struct named_column resolve_bare_name(struct binder *binder, const PgQuer
     ASSERT(binder->scope != NULL);
     for (struct scope *scope = binder->scope; scope != NULL; scope = scope->parent) {
         const struct named_column *column;
-        if (!scope_find_column(binder, scope, name, location, &column)) return (struct named_column){0};
-        if (column == NULL) continue;
+        const struct from_item *table = NULL;
+        if (!scope_find_column(binder, scope, name, location, &column) ||
+            (column == NULL && !find_system_column(binder, scope, name, location, &table)))
+            return (struct named_column){0};
+        if (column == NULL && table == NULL) continue;
         scope->references++;
-        return use_column(binder, column, location);
+        if (column != NULL) return use_column(binder, column, location);
+        return (struct named_column){name, system_column(binder, table, NULL, name, location), .owner = table,
+                                     .ordinal = -1};
     }
     const struct from_item *item = find_item(binder, NULL, name);
     if (item != NULL) return (struct named_column){.value = whole_row(binder, item, ref)};
-    item = binder->scope->item_count != 0 ? binder->scope->items[0] : NULL;
-    return (struct named_column){name, system_column(binder, item, NULL, name, location), .owner = item, .ordinal = -1};
+    return (struct named_column){.value = no_such_column(binder, NULL, name, location)};
 }
 
 static struct named_column find_reference(struct binder *binder, const PgQuery__ColumnRef *ref)

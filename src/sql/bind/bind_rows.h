@@ -11,4 +11,7 @@ struct expr *bind_as_row_of(struct binder *binder, uint32_t oid, struct expr *ro
 /* The object whose rows a call returns, or 0. */
 uint32_t bind_returned_rows(struct binder *binder, const struct resolved_call *call);
 
+/* Of the row of a FROM item that an outer join may miss: the row of its columns, which are all NULL then. Else the record. */
+struct expr *bind_present_row(struct expr *record);
+
 #endif

@@ -76,6 +76,22 @@ static bool bind_operands(struct binder *binder, const PgQuery__Node *node, stru
     return true;
 }
 
+/* Two rows are ordered by their first unequal fields. So the `count` operators are followed by `=` for all fields but the last. */
+static bool add_equalities(struct binder *binder, struct resolved_call *operators, size_t count, int location)
+{
+    for (size_t i = 0; i < count; i++) {
+        const uint32_t *types = operators[i].argument_types;
+        if (operators[i].function->comparison == COMPARE_NONE)
+            return bind_false(binder, location, "0A000",
+                              "could not determine interpretation of row comparison operator %s",
+                              operators[i].function->name);
+        if (i + 1 < count &&
+            !operator_resolve(&binder->builder->context, "=", types[0], types[1], &operators[count + i]))
+            return bind_failed_at(binder, location) != NULL;
+    }
+    return true;
+}
+
 static struct expr *quantified_subquery(struct binder *binder, const PgQuery__SubLink *syntax, struct bound_query query)
 {
     int location = syntax->location;
@@ -87,13 +103,11 @@ static struct expr *quantified_subquery(struct binder *binder, const PgQuery__Su
     if (left.count != query.results.count)
         return bind_fail(binder, location, "42601", "subquery has too %s columns",
                          left.count < query.results.count ? "many" : "few");
-    if (left.count != 1 && (left.count == 0 || (strcmp(name, "=") != 0 && strcmp(name, "<>") != 0)))
-        return bind_fail(binder, location, "0A000",
-                         "operator %s between a row and ANY or ALL rows of a subquery is not supported", name);
+    if (left.count == 0) return bind_fail(binder, location, "0A000", "cannot compare rows of zero length");
 
     struct subquery subquery = {.kind = syntax->sub_link_type == PG_QUERY__SUB_LINK_TYPE__ANY_SUBLINK ? SUBQUERY_ANY
                                                                                                       : SUBQUERY_ALL};
-    subquery.operators = ARENA_ARRAY(binder->arena, struct resolved_call, left.count);
+    subquery.operators = ARENA_ARRAY(binder->arena, struct resolved_call, 2 * left.count - 1);
     struct plan_mapper mapper = {binder->builder, query.plan};
     struct expr_list operands = {0};
     for (size_t i = 0; i < left.count; i++) {
@@ -104,6 +118,8 @@ static struct expr *quantified_subquery(struct binder *binder, const PgQuery__Su
         expr_list_add(binder->builder, &operands, pair[0]);
         column_list_add(binder->arena, &subquery.results, plan_mapper_add(&mapper, expr_strip_casts(pair[1]), NULL));
     }
+    bool orders_rows = left.count > 1 && strcmp(name, "=") != 0 && strcmp(name, "<>") != 0;
+    if (orders_rows && !add_equalities(binder, subquery.operators, left.count, location)) return NULL;
     subquery.plan = plan_mapper_finish(&mapper);
     return make_subquery(binder, subquery, operands,
                          (struct expr){.type = TYPE_BOOL, .typmod = -1, .location = location});

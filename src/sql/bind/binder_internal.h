@@ -103,6 +103,7 @@ struct scope {
     struct from_item **items;
     size_t item_count;
     size_t first_visible; /* an ON condition sees only the items of its join */
+    size_t first_rival;   /* the items before it lie outside the join with an alias that is being bound */
     bool items_hidden;    /* while a subquery in FROM that is not LATERAL is bound */
     size_t references;    /* to its columns, so far */
     struct cte_binding *ctes;
@@ -232,6 +233,13 @@ bool bind_query(struct binder *binder, const PgQuery__Node *node, struct select_
 /* An expression stored as text, in a scope that has only this item (which may be NULL). */
 struct expr *bind_stored_expr(struct binder *binder, const char *text, struct from_item *item);
 void named_columns_add(struct binder *binder, struct named_columns *columns, struct named_column column);
+/* COLLATE, and a cast from a domain to its base type, add no node. So expr_equal sees only that two values are equal, and not
+ * whether they are grouped and compared alike. */
+static inline bool same_as_written(struct builder *builder, const struct expr *a, const struct expr *b)
+{
+    return a->collation == b->collation && a->collation_explicit == b->collation_explicit && a->typmod == b->typmod &&
+           expr_equal(builder, a, b);
+}
 static inline const char *node_string(const PgQuery__Node *node) { return node->string->sval; }
 
 struct expr *bind_noted_row_expression(struct builder *builder, const PgQuery__Node *node,

@@ -10,8 +10,7 @@ void returned_partition_register(const struct function *function) { partition_of
 
 struct expr *bind_returned_partition(struct binder *binder, const struct from_item *table, int location)
 {
-    if (strcmp(binder->scope->clause.name, "RETURNING") != 0 || table->nullable ||
-        table->columns.count != table->relation->column_count)
+    if (table->columns.count != table->relation->column_count)
         return bind_unsupported(binder, location, "tableoid of a table with PARTITION BY in this place");
     struct named_columns fields = {0};
     for (size_t i = 0; i < table->columns.count; i++) named_columns_add(binder, &fields, table->columns.items[i]);

@@ -1,4 +1,4 @@
-/* returned_partition.h - tableoid in RETURNING, of a table with PARTITION BY.
+/* returned_partition.h - tableoid of a row that is written to a table with PARTITION BY.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose: an inserted row has no key in the plan, and an updated one may have moved. So the row's values are routed again. */

@@ -124,17 +124,37 @@ static bool run_plan(struct execution *execution, const struct subquery *subquer
     }
 }
 
-/* Several operators are all `=`, which must all hold, or all `<>`, of which one must. */
+static bool compare(struct evaluator *evaluator, const struct resolved_call *resolved, struct value left,
+                    struct value right, struct value *out)
+{
+    struct call call = {&evaluator->context, resolved->function, resolved->argument_types, 2, TYPE_BOOL};
+    return function_call(&call, (struct value[]){left, right}, out);
+}
+
+/* The first pair of fields that is not equal decides, also if it has a NULL. The equalities follow the operators. */
+static bool order_row(struct evaluator *evaluator, const struct subquery *subquery, const struct value *operands,
+                      const struct value *row, struct value *out)
+{
+    size_t count = subquery->operand_count, i = 0;
+    for (; i + 1 < count; i++) {
+        if (!compare(evaluator, &subquery->operators[count + i], operands[i], row[i], out)) return false;
+        if (!value_is_true(*out)) break;
+    }
+    return compare(evaluator, &subquery->operators[i], operands[i], row[i], out);
+}
+
+/* Several operators are all `=`, which must all hold, or all `<>`, of which one must, or they order the rows. */
 static bool compare_row(struct evaluator *evaluator, const struct subquery *subquery, const struct value *operands,
                         const struct value *row, struct value *out)
 {
+    enum comparison comparison = subquery->operators[0].function->comparison;
+    if (comparison != COMPARE_NONE && comparison != COMPARE_EQ && comparison != COMPARE_NE)
+        return order_row(evaluator, subquery, operands, row, out);
     bool deciding = strcmp(subquery->operators[0].function->name, "<>") == 0;
     *out = value_bool(!deciding);
     for (size_t i = 0; i < subquery->operand_count; i++) {
-        const struct resolved_call *resolved = &subquery->operators[i];
-        struct call call = {&evaluator->context, resolved->function, resolved->argument_types, 2, TYPE_BOOL};
         struct value result;
-        if (!function_call(&call, (struct value[]){operands[i], row[i]}, &result)) return false;
+        if (!compare(evaluator, &subquery->operators[i], operands[i], row[i], &result)) return false;
         if (result.null || (result.i != 0) == deciding) *out = result;
         if (!result.null && (result.i != 0) == deciding) break;
     }
