@@ -505,14 +505,31 @@ bool privileges_use_schema(struct sql_txn *txn, const char *user, uint32_t names
            listed_grant_implying_usage(txn, role_id_of(txn, user), namespace_oid) != NULL;
 }
 
+/* A move to another schema can hide an object. That schema may be newer than the snapshot, so the newest view decides. */
+static bool may_follow_move(struct sql_txn *txn, const struct relation *object)
+{
+    uint32_t namespace_oid = snapshot_last_form(txn, object)->namespace_oid;
+    if (namespace_oid == object->namespace_oid) return true;
+    struct schema_view *pinned = txn->catalog.pinned;
+    catalog_pin(txn, NULL);
+    bool may = privileges_use_schema(txn, txn->names.user, namespace_oid);
+    catalog_pin(txn, pinned);
+    return may;
+}
+
 bool privileges_check_schema_of(struct sql_txn *txn, const struct relation *object, struct sql_error *err)
 {
-    return !privileges_are_enforced(txn) || privileges_use_schema(txn, txn->names.user, object->namespace_oid) ||
+    if (!privileges_are_enforced(txn)) return true;
+    if (snapshot_is_pinned(txn) && !may_follow_move(txn, object)) return sql_txn_stale(txn, err);
+    return privileges_use_schema(txn, txn->names.user, object->namespace_oid) ||
            deny(schema_object(&txn->names, object->namespace_oid), err);
 }
 
 bool privileges_check_execute(struct sql_txn *txn, const struct relation *routine, struct sql_error *err)
 {
+    /* No plan lists a call in the check of a domain. */
+    if (snapshot_is_pinned(txn) && routine->routine->security_definer && !snapshot_may_run(txn, routine))
+        return sql_txn_stale(txn, err);
     bool is_restricted = routine->routine->restricted || grants_present_form(txn, routine)->routine->restricted;
     return !is_restricted || !privileges_are_enforced(txn) || (privileges_held(txn, routine) & MAY_EXECUTE) != 0 ||
            sql_fail(err, "42501", "permission denied for %s %s",

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "data/txn/writers.h"
+#include "sql/catalog/inheritance.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/privileges.h"
@@ -148,9 +149,10 @@ static bool may_have_written_by_newer(const struct sql_txn *txn, const struct sn
     return has_newer_parent && has_default;
 }
 
-bool snapshot_pin(struct sql_txn *txn, struct sql_error *err)
+bool snapshot_pin(struct sql_txn *txn, bool is_administrator, struct sql_error *err)
 {
     struct snapshot_schema *schema = schema_of(txn);
+    schema->is_administrators = is_administrator;
     if (txn->catalog.changes.n != 0) return true;
     if (!snapshot_schema_load(txn, err) || !compare_with_newest(txn, schema, err) || !read_last_forms(txn, schema, err))
         return false;
@@ -175,6 +177,59 @@ bool definition_shows_more(const struct relation *then, const struct relation *n
         if (relation_column_by_number(now, then->columns[i].number) < 0) return true;
     return (then->kind == OBJECT_TABLE && then->storage_id != now->storage_id) || then->routine != NULL ||
            texts_differ(then->view_sql, now->view_sql);
+}
+
+/* It goes by the version, since the same text may name other columns and tables once those have been renamed. */
+bool snapshot_may_run(const struct sql_txn *txn, const struct relation *object)
+{
+    if (snapshot_may_run_all(txn) || object->oid < OID_FIRST_USER) return true;
+    if (object->kind != OBJECT_VIEW && object->kind != OBJECT_ROUTINE) return true;
+    const struct relation *now = schema_view_object(txn->catalog.base, object->oid);
+    return now != NULL && now->version == object->version;
+}
+
+bool snapshot_may_run_all(const struct sql_txn *txn)
+{
+    return txn->catalog.snapshot->is_administrators || !txn->catalog.snapshot->code_has_changed;
+}
+
+/* Inside SECURITY DEFINER, the owner's grant on the child would pass its rows to a caller who has none. */
+static bool may_read_by_name(struct sql_txn *txn, const struct relation *child)
+{
+    struct sql_error ignored;
+    return !txn->identity.rules.is_lent && privileges_check_schema_of(txn, child, &ignored) &&
+           privileges_check_relation(txn, child, MAY_READ, &ignored);
+}
+
+static bool keeps_parents(const struct sql_txn *txn, const struct relation *child)
+{
+    const struct relation *last = snapshot_last_form(txn, child);
+    for (size_t i = 0; i < child->inherits.count; i++)
+        if (!oid_list_has(last->inherits, child->inherits.items[i])) return false;
+    return partition_parent_oid(child) == partition_parent_oid(last);
+}
+
+static bool may_read_partitions(struct sql_txn *txn, const struct relation *table)
+{
+    for (size_t i = 0; i < partition_count(table); i++) {
+        const struct relation *partition = partition_at(&txn->names, table, i);
+        if (partition == NULL) continue;
+        if (!keeps_parents(txn, partition) && !may_read_by_name(txn, partition)) return false;
+        if (!may_read_partitions(txn, partition)) return false;
+    }
+    return true;
+}
+
+bool snapshot_may_read_children(struct sql_txn *txn, const struct relation *table)
+{
+    if (txn->catalog.snapshot->is_administrators) return true;
+    if (table->heirs.count == 0) return may_read_partitions(txn, table);
+    struct oid_list family = table_family(&txn->names, &txn->arena, table);
+    for (size_t i = 1; i < family.count; i++) {
+        const struct relation *heir = schema_object(&txn->names, family.items[i]);
+        if (!keeps_parents(txn, heir) && !may_read_by_name(txn, heir)) return false;
+    }
+    return true;
 }
 
 /* Whoever changes a policy stores its table again. */

@@ -3,6 +3,9 @@
  *
  * Purpose:    a statement that only reads may pin this view (catalog_pin). It then needs no guards: these definitions lead to the
  *             storage of their time, which the snapshot keeps as it keeps any old row. Rights remain those of the newest view.
+ * Rights:     a view, a routine and the link from a parent to its child each give a way to rows that the reader may not have by itself.
+ *             So they count as grants, and an earlier form of one is only for administrators of the database. To drop a table, a
+ *             column or an attached child takes no right away. It deletes data, which a snapshot keeps as it keeps deleted rows.
  * Threading:  the session's fiber. Calls that take `err` may block.
  * Invariants: no row and no definition is written while this view is pinned. */
 #ifndef CAIRN_SQL_CATALOG_SNAPSHOT_SCHEMA_H
@@ -20,6 +23,7 @@ struct snapshot_schema {
     bool code_has_changed;     /* a routine or a view */
     bool types_have_changed;
     struct later_grants dropped; /* the last forms of the objects that are gone */
+    bool is_administrators;      /* an administrator has sent the statement, whoever owns the routines that it calls */
 
     struct map read;    /* by oid, with references: the definitions that the commit validates */
     struct buf earlier; /* old_snapshot.c's */
@@ -33,7 +37,7 @@ bool snapshot_schema_load(struct sql_txn *txn, struct sql_error *err);
 void snapshot_schema_forget(struct sql_txn *txn); /* at the end of the transaction */
 
 /* Pins that view, unless it would hide something that the transaction has written. */
-bool snapshot_pin(struct sql_txn *txn, struct sql_error *err);
+bool snapshot_pin(struct sql_txn *txn, bool is_administrator, struct sql_error *err);
 static inline bool snapshot_is_pinned(const struct sql_txn *txn)
 {
     const struct catalog_session *catalog = &txn->catalog;
@@ -52,6 +56,12 @@ static inline bool snapshot_check_unpinned(struct sql_txn *txn, struct sql_error
 const struct relation *snapshot_last_form(const struct sql_txn *txn, const struct relation *object);
 /* Whether the earlier form may show what a grant on the later one was not meant for, as a column that was dropped. */
 bool definition_shows_more(const struct relation *then, const struct relation *now);
+/* Whether the snapshot's form of a view or a routine may still be used. True for other objects. */
+bool snapshot_may_run(const struct sql_txn *txn, const struct relation *object);
+/* The same for all that a routine may use, which is not known before it runs. */
+bool snapshot_may_run_all(const struct sql_txn *txn);
+/* Whether each of the table's partitions and heirs is still one, or was dropped as one, or is open to the user by its own name. */
+bool snapshot_may_read_children(struct sql_txn *txn, const struct relation *table);
 /* Whether the table's row-level security is still what it was. */
 bool snapshot_has_newest_policies(struct sql_txn *txn, const struct relation *table);
 

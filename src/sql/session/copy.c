@@ -11,7 +11,6 @@
 #include "sql/bind/lower_commands.h"
 #include "sql/catalog/locks/relation_locks.h"
 #include "sql/catalog/newer_sql.h"
-#include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/catalog/user_types.h"
@@ -716,7 +715,7 @@ static bool copy_table(struct copy *copy, const struct portal *portal, struct sq
     if (!catalog_refresh_for(copy->session->txn, NULL, err) ||
         (!copy->node->is_from && !definitions_choose_to_read(copy->session->txn, err)) ||
         !ddl_find_relation(copy->session->txn, copy->node->relation, false, &copy->table, err) ||
-        (!copy->node->is_from && !snapshot_check_name(copy->session->txn, copy->table, err)))
+        (!copy->node->is_from && !definitions_check_copy(copy->session->txn, copy->table, err)))
         return false;
     if (relation_shown_kind(copy->table) != OBJECT_TABLE &&
         !(copy->node->is_from && view_has_trigger_for(copy->table, TRIGGER_INSERT))) {

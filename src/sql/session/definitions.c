@@ -3,6 +3,7 @@
 #include "sql/session/definitions.h"
 
 #include "sql/catalog/old_snapshot.h"
+#include "sql/catalog/partitions.h"
 #include "sql/catalog/row_security.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/catalog/snapshot_schema.h"
@@ -21,7 +22,9 @@ static bool has_choice(struct sql_txn *txn)
 /* No guard tells a statement with these definitions of a REVOKE, so its view must be fresh. */
 static bool pin(struct sql_txn *txn, struct sql_error *err)
 {
-    if ((txn->run->fresh || catalog_refresh(txn, err)) && snapshot_pin(txn, err)) return true;
+    struct sql_error ignored;
+    if ((txn->run->fresh || catalog_refresh(txn, err)) && snapshot_pin(txn, past_check_access(txn, &ignored), err))
+        return true;
     return txn->settings->as_of[0] != 0 &&
            strcmp(err->sqlstate, "72000") == 0; /* a table may have more history than the catalog */
 }
@@ -38,10 +41,12 @@ static bool is_under_policies(struct sql_txn *txn, const struct query_descriptio
 
 static bool suits_snapshot(struct sql_txn *txn, const struct query_description *description)
 {
-    for (size_t i = 0; i < description->dependency_count; i++)
-        if (!snapshot_has_newest_policies(txn, description->dependencies[i].relation) &&
-            is_under_policies(txn, description, i))
-            return false;
+    if (description->calls_routines && !snapshot_may_run_all(txn)) return false;
+    for (size_t i = 0; i < description->dependency_count; i++) {
+        const struct relation *relation = description->dependencies[i].relation;
+        if (!snapshot_may_run(txn, relation) || !snapshot_may_read_children(txn, relation)) return false;
+        if (!snapshot_has_newest_policies(txn, relation) && is_under_policies(txn, description, i)) return false;
+    }
     return !description->writes && description->procedure_oid == 0;
 }
 
@@ -68,6 +73,12 @@ bool definitions_plan(struct sql_session *session, struct statement *statement, 
 bool definitions_choose_to_read(struct sql_txn *txn, struct sql_error *err)
 {
     return !has_choice(txn) || txn->run->switched_view || pin(txn, err);
+}
+
+bool definitions_check_copy(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
+{
+    if (!snapshot_is_pinned(txn)) return snapshot_check_name(txn, table, err);
+    return !relation_is_partitioned(table) || snapshot_may_read_children(txn, table) || sql_txn_stale(txn, err);
 }
 
 bool definitions_check(struct sql_txn *txn, const struct query_description *description, struct sql_error *err)

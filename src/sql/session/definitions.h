@@ -2,8 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   there is a choice only if DDL has committed since a transaction took the snapshot that it keeps. A statement that only
- *            reads then gets the snapshot's definitions (catalog/snapshot_schema.h). One that writes, or can't be planned with those,
- *            gets the newest, which catalog/old_snapshot.h compares with the snapshot's.
+ *            reads then gets the snapshot's definitions (catalog/snapshot_schema.h). One that writes, can't be planned with those,
+ *            or would get a right from them that is gone, gets the newest, which catalog/old_snapshot.h compares with the snapshot's.
  *            The statements inside a routine share the choice of the client's statement, as they share its row types. What they
  *            need is not known beforehand, so a statement that fails for its definitions runs once more with the others.
  * Threading: the session's fiber. Calls that take `err` may block. */
@@ -19,6 +19,8 @@ bool definitions_plan(struct sql_session *session, struct statement *statement, 
 bool definitions_choose_to_read(struct sql_txn *txn, struct sql_error *err);
 /* Before a plan runs: fails with 40001 if the chosen definitions would give it a wrong answer. */
 bool definitions_check(struct sql_txn *txn, const struct query_description *description, struct sql_error *err);
+/* The same for COPY TO, which reads a table's partitions and not its heirs. */
+bool definitions_check_copy(struct sql_txn *txn, const struct relation *table, struct sql_error *err);
 /* After a failed attempt: whether another should follow with the other definitions. */
 bool definitions_switch(struct sql_txn *txn, const struct plan *plan, const struct sql_error *err);
 
