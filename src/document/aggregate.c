@@ -6,6 +6,7 @@
 #include "document/early_match.h"
 #include "document/geo_query.h"
 #include "document/spool.h"
+#include "document/stages.h"
 
 /* ---- other collections ---- */
 
@@ -133,8 +134,9 @@ static bool add_with_distance(void *ctx, struct bson document)
     const char *place_path = bson_text(bson_get(measuring->operand, "includeLocs"));
     double distance = geo_query_distance(context, measuring->near->compiled, document, measuring->near->path, &place);
     if (factor.type != BSON_MISSING) distance *= bson_double(factor);
-    if (*distance_path != 0) document = doc_path_set(context, document, distance_path, doc_double(context, distance));
-    if (*place_path != 0) document = doc_path_set(context, document, place_path, place);
+    if (*distance_path != 0)
+        document = stage_set_field(context, document, distance_path, doc_double(context, distance));
+    if (*place_path != 0) document = stage_set_field(context, document, place_path, place);
     bool going = pipeline_stream_add(measuring->stream, document);
     arena_release(&context->arena, mark);
     return going;

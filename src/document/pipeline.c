@@ -145,14 +145,14 @@ static void run_unwind(struct stage *stage)
         for (struct bson_field element = bson_fields(value);
              value.type == BSON_ARRAY && bson_next(&element) && doc_poll(context); index++) {
             struct bson one = doc_path_set(context, document, path, element.value);
-            if (*index_path != 0) one = doc_path_set(context, one, index_path, doc_wide(context, BSON_INT64, index));
+            if (*index_path != 0) one = stage_set_field(context, one, index_path, doc_wide(context, BSON_INT64, index));
             emit_new(stage, one);
             pass_on(stage);
         }
         bool empty = bson_is_nullish(value) || value.type == BSON_ARRAY;
         if (index != 0 || (empty && !bson_is_true(bson_get(options, "preserveNullAndEmptyArrays")))) continue;
         if (value.type == BSON_ARRAY) document = doc_path_set(context, document, path, BSON_NONE);
-        emit_new(stage, *index_path != 0 ? doc_path_set(context, document, index_path, BSON_NULL_VALUE) : document);
+        emit_new(stage, *index_path != 0 ? stage_set_field(context, document, index_path, BSON_NULL_VALUE) : document);
     }
 }
 
@@ -219,7 +219,7 @@ static bool emit_joined(void *ctx, struct bson match)
     struct joining *joining = ctx;
     struct stage *stage = joining->stage;
     joining->has_match = true;
-    emit_new(stage, doc_path_set(stage->context, joining->document, joining->as, match));
+    emit_new(stage, stage_set_field(stage->context, joining->document, joining->as, match));
     pass_on(stage);
     return doc_ok(stage->context);
 }
@@ -235,7 +235,7 @@ static void emit_matches(struct stage *stage, struct bson document, const char *
     }
     spool_drain(context, matches, emit_joined, &joining);
     if (!joining.has_match && bson_is_true(bson_get(stage->unwind, "preserveNullAndEmptyArrays")))
-        emit_new(stage, doc_path_set(context, doc_path_set(context, document, as, BSON_NULL_VALUE), as, BSON_NONE));
+        emit_new(stage, stage_set_field(context, document, as, BSON_NONE));
     pass_on(stage);
 }
 

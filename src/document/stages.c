@@ -7,6 +7,15 @@
 #include "document/group.h"
 #include "document/spool.h"
 
+struct bson stage_set_field(struct doc_context *context, struct bson document, const char *path, struct bson value)
+{
+    if (path == NULL || !doc_poll(context)) return value;
+    if (document.type != BSON_DOCUMENT) document = BSON_EMPTY;
+    const char *name = arena_string(&context->arena, doc_path_head(path));
+    return doc_path_set(context, document, name,
+                        stage_set_field(context, bson_get(document, name), doc_path_tail(path), value));
+}
+
 /* ---- $graphLookup ---- */
 
 void graph_lookup_check(struct doc_context *context, struct bson operand)
@@ -77,13 +86,13 @@ struct bson graph_lookup(struct doc_context *context, const struct pipeline_sour
             struct doc_list links = doc_path_values(context, next, bson_text(bson_get(operand, "connectFromField")));
             for (size_t i = 0; i < links.count; i++) put_spread(&frontier, links.entries[i].value);
             doc_append(&found, *depth_path != 0
-                                   ? doc_path_set(context, next, depth_path, doc_wide(context, BSON_INT64, depth))
+                                   ? stage_set_field(context, next, depth_path, doc_wide(context, BSON_INT64, depth))
                                    : next);
         }
     }
     map_deinit(&search.by_id);
     arena_deinit(&search.memory.arena);
-    return doc_path_set(context, document, bson_text(bson_get(operand, "as")), doc_end(&found));
+    return stage_set_field(context, document, bson_text(bson_get(operand, "as")), doc_end(&found));
 }
 
 /* ---- $redact ---- */

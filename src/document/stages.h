@@ -7,6 +7,9 @@
 
 /* ---- stages.c ---- */
 
+/* Stores a stage's result. Unlike doc_path_set, it replaces whatever is on the path and is no document, as MongoDB's stages do. */
+struct bson stage_set_field(struct doc_context *context, struct bson document, const char *path, struct bson value);
+
 void graph_lookup_check(struct doc_context *context, struct bson operand);
 struct bson graph_lookup(struct doc_context *context, const struct pipeline_source *source, struct bson operand,
                          struct bson document);

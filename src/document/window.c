@@ -358,7 +358,7 @@ static bool give_partition(struct doc_context *context, struct bson operand, str
         struct bson document = documents.entries[i].value;
         column = columns;
         for (struct bson_field output = bson_fields(outputs); bson_next(&output) && doc_ok(context);)
-            document = doc_path_set(context, document, output.name, (*column++)[i]);
+            document = stage_set_field(context, document, output.name, (*column++)[i]);
         going = visit(ctx, document);
         arena_release(&context->arena, mark);
     }
