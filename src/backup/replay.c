@@ -221,10 +221,9 @@ void replay_close(struct replay *replay)
 const struct table_gap *replay_next_gap(const struct replay *replay, size_t *at)
 {
     const struct buf *gaps = &last_segment(replay)->gaps;
-    hlc_t time = second_begins(replay->second);
     while (*at < BUF_COUNT(*gaps, struct table_gap)) {
         const struct table_gap *gap = &BUF_ITEMS(*gaps, struct table_gap)[(*at)++];
-        if (gap->after < time && time < gap->until) return gap;
+        if (gap_covers(gap, replay->second)) return gap;
     }
     return NULL;
 }

@@ -43,6 +43,10 @@ struct table_gap {
     uint32_t project;
 };
 #define GAP_OPEN UINT64_MAX
+static inline bool gap_covers(const struct table_gap *gap, uint64_t second)
+{
+    return gap->after < second_begins(second) && second_begins(second) < gap->until;
+}
 
 /* A round adds at most so many seconds to a segment that is not full. */
 enum { ROUND_SECONDS_MAX = 10 };

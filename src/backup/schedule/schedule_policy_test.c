@@ -84,6 +84,7 @@ static const char *kept_of(uint64_t retain_ms, uint64_t verified_ms)
 static void retention_keeps_its_whole_time_and_the_verified_backup(void **state)
 {
     assert_string_equal(kept_of(HOUR + HOUR / 2, NOW), "210");
+    assert_string_equal(kept_of(HOUR + 1, NOW), "210");
     assert_string_equal(kept_of(HOUR, NOW), "10");
     assert_string_equal(kept_of(1000, NOW - 4 * HOUR), "410");
     assert_string_equal(kept_of(1000, 0), "543210");
@@ -108,7 +109,7 @@ static void alerts_follow_from_ages(void **state)
     record.has_hold = true;
     record.hold_ms = NOW;
     assert_false(backup_health_of(&record, NOW + 60000).is_archive_lagging);
-    assert_true(backup_health_of(&record, NOW + 61000).is_archive_lagging);
+    assert_true(backup_health_of(&record, NOW + 60001).is_archive_lagging);
 }
 
 int main(void)

@@ -144,11 +144,9 @@ static bool is_followed(const struct inventory *inventory, uint32_t id)
 static const struct table_gap *gap_at(const struct archive_cursor *cursor, const struct segment *segment,
                                       uint64_t second)
 {
-    hlc_t time = second_begins(second);
     for (size_t i = 0; i < BUF_COUNT(segment->gaps, struct table_gap); i++) {
         const struct table_gap *gap = &BUF_ITEMS(segment->gaps, struct table_gap)[i];
-        if (gap->after < time && time < gap->until && gap->cause != GAP_UNFOLLOWED &&
-            is_followed(&cursor->inventory, gap->table))
+        if (gap_covers(gap, second) && gap->cause != GAP_UNFOLLOWED && is_followed(&cursor->inventory, gap->table))
             return gap;
     }
     return NULL;
