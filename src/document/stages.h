@@ -7,7 +7,7 @@
 
 /* ---- stages.c ---- */
 
-/* Stores a stage's result. Unlike doc_path_set, it replaces whatever is on the path and is no document, as MongoDB's stages do. */
+/* Stores a stage's result. Unlike doc_path_set, it replaces whatever is on the path and is no document, as $lookup does. */
 struct bson stage_set_field(struct doc_context *context, struct bson document, const char *path, struct bson value);
 
 void graph_lookup_check(struct doc_context *context, struct bson operand);

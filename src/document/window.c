@@ -342,6 +342,21 @@ struct bytes window_key(struct doc_context *context, struct bson operand, struct
     return doc_join(context, partition, sort_key(context, bson_get(operand, "sortBy"), document));
 }
 
+/* As $set does, an output reaches into each element of an array on its path. */
+static struct bson set_output(struct doc_context *context, struct bson root, const char *path, struct bson value)
+{
+    if (path == NULL || !doc_poll(context)) return value;
+    if (root.type != BSON_ARRAY) {
+        const char *name = arena_string(&context->arena, doc_path_head(path));
+        struct bson old = root.type == BSON_DOCUMENT ? bson_get(root, name) : BSON_NONE;
+        return stage_set_field(context, root, name, set_output(context, old, doc_path_tail(path), value));
+    }
+    struct doc_builder elements = doc_begin(context, BSON_ARRAY);
+    for (struct bson_field element = bson_fields(root); bson_next(&element);)
+        doc_put(&elements, "", set_output(context, element.value, path, value));
+    return doc_end(&elements);
+}
+
 static bool give_partition(struct doc_context *context, struct bson operand, struct doc_list documents,
                            bool (*visit)(void *ctx, struct bson document), void *ctx)
 {
@@ -358,7 +373,7 @@ static bool give_partition(struct doc_context *context, struct bson operand, str
         struct bson document = documents.entries[i].value;
         column = columns;
         for (struct bson_field output = bson_fields(outputs); bson_next(&output) && doc_ok(context);)
-            document = stage_set_field(context, document, output.name, (*column++)[i]);
+            document = set_output(context, document, output.name, (*column++)[i]);
         going = visit(ctx, document);
         arena_release(&context->arena, mark);
     }

@@ -230,6 +230,9 @@ def nothing_passes_a_sample():
 def a_result_replaces_what_is_on_its_path():
     for stage in writing_to("k.deep"):
         assert all("deep" in document["k"] for document in run([stage])), stage
+    *_, joining, numbering = writing_to("a.b")
+    assert all(isinstance(document["a"], dict) for document in run([joining]))
+    assert [document["a"] for document in run([numbering])[:3]] == [{"b": 1}, [], [{"b": 3}, {"b": 3}]]
 
 
 check_source()
