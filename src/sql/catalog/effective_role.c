@@ -237,6 +237,13 @@ static struct target reader_of_view(const struct sql_txn *txn, const struct rela
     return (struct target){sql_txn_user(txn), principal};
 }
 
+/* With its own search_path, a caller who only has MAINTAIN could put its functions in place of those that the owner's code names. */
+static bool is_only_maintainer(const struct sql_txn *txn, enum scope_kind kind, const struct relation *object)
+{
+    return (kind == SCOPE_REFRESH || kind == SCOPE_EXPRESSION) && !role_is_node(txn) &&
+           (privileges_held(txn, object) & (MAY_OWN | MAY_MAINTAIN)) == MAY_MAINTAIN;
+}
+
 bool role_scope_enter(struct role_scope *scope, struct sql_txn *txn, enum scope_kind kind,
                       const struct relation *object, struct sql_error *err)
 {
@@ -258,7 +265,10 @@ bool role_scope_enter(struct role_scope *scope, struct sql_txn *txn, enum scope_
     rules->maintains = kind == SCOPE_REFRESH;
     rules->refreshed_view = kind == SCOPE_REFRESH ? object : NULL;
     if (!ok || target.name == NULL || (kind != SCOPE_DEFINER && is_effective(txn, target))) return ok;
-    return change_role(scope, txn, kind, target, err);
+    if (!is_only_maintainer(txn, kind, object)) return change_role(scope, txn, kind, target, err);
+    ok = change_role(scope, txn, kind, target, err);
+    scope->rolls_back = true;
+    return ok && sql_settings_set(txn->settings, "search_path", "pg_catalog, pg_temp", SETTING_LOCAL, err);
 }
 
 bool role_scope_enter_source(struct role_scope *scope, struct sql_txn *txn, uint32_t holder_oid, struct sql_error *err)

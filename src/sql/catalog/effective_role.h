@@ -8,6 +8,7 @@
  *             has no owner's grant, it belongs to the built-in role of the database's administrators (data/access/principal.h).
  * Invariants: 1. Users' code never runs as the node: a routine's body begins with role_check_code.
  *             2. Nothing that a restricted scope leaves behind runs later with the rights of its caller.
+ *             3. A caller who only has MAINTAIN does not choose the search_path of the owner's code.
  * Threading:  the transaction's fiber. Nothing here waits. */
 #ifndef CAIRN_SQL_CATALOG_EFFECTIVE_ROLE_H
 #define CAIRN_SQL_CATALOG_EFFECTIVE_ROLE_H

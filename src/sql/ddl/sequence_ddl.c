@@ -158,14 +158,27 @@ bool create_sequence(struct ddl *ddl, const PgQuery__CreateSeqStmt *node)
     return object != NULL && apply_owner(ddl, object, options.owned_by) && ddl_store(ddl, object);
 }
 
+/* SEQUENCE NAME, whose schema must be that of the table. NULL after an error. */
+static const char *given_name(struct ddl *ddl, const struct relation *table, const PgQuery__DefElem *option)
+{
+    PgQuery__RangeVar name = ddl_name_of(option->arg->list->items, option->arg->list->n_items);
+    uint32_t namespace_oid;
+    if (*name.schemaname == 0 || schema_find_namespace(&ddl->txn->names, name.schemaname) == table->namespace_oid)
+        return name.relname;
+    if (ddl_creation_namespace(ddl, &name, &namespace_oid))
+        sql_error_set(ddl->err, "55000", "sequence must be in same schema as table it is linked to");
+    return NULL;
+}
+
 bool create_owned_sequence(struct ddl *ddl, struct relation *table, struct column *column,
                            PgQuery__Node *const *options, size_t count)
 {
     struct sequence_options sorted;
     if (!sort_options(ddl, options, count, &sorted)) return false;
     const char *name = sorted.name != NULL
-                           ? ddl_name_of(sorted.name->arg->list->items, sorted.name->arg->list->n_items).relname
+                           ? given_name(ddl, table, sorted.name)
                            : ddl_choose_name(ddl, table->namespace_oid, table->name, column->name, "seq");
+    if (name == NULL) return false;
     struct relation *object = new_sequence(ddl, table->namespace_oid, name, column->type, &sorted);
     if (object == NULL) return false;
     object->sequence.owner_oid = table->oid;

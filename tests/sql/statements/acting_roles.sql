@@ -1,0 +1,125 @@
+-- one session
+-- Which role acts: after SET SESSION AUTHORIZATION, in maintenance, and where DDL names a second schema.
+CREATE ROLE ar_owner;
+CREATE ROLE ar_other;
+CREATE ROLE ar_group ROLE ar_owner;
+GRANT USAGE, CREATE ON SCHEMA acting_roles TO ar_owner, ar_other;
+GRANT TEMPORARY ON DATABASE cairn TO ar_owner;
+CREATE SCHEMA ar_closed;
+GRANT USAGE ON SCHEMA ar_closed TO ar_owner;
+
+-- SET SESSION AUTHORIZATION resets the role, and undoing it brings the role back.
+SET ROLE ar_group;
+BEGIN;
+SET SESSION AUTHORIZATION ar_other;
+SELECT session_user, current_user, current_setting('role');
+ROLLBACK;
+SELECT session_user, current_user, current_setting('role');
+BEGIN;
+SET LOCAL SESSION AUTHORIZATION ar_other;
+COMMIT;
+SELECT session_user, current_user, current_setting('role');
+BEGIN;
+SAVEPOINT s;
+SET SESSION AUTHORIZATION ar_owner;
+SET ROLE ar_other;
+ROLLBACK TO s;
+SELECT session_user, current_user, current_setting('role');
+COMMIT;
+SET SESSION AUTHORIZATION ar_owner;
+SET ROLE ar_group;
+RESET ALL;
+SELECT session_user, current_user, current_setting('role');
+RESET SESSION AUTHORIZATION;
+SELECT session_user, current_user, current_setting('role');
+SET search_path = acting_roles;
+CREATE FUNCTION as_other() RETURNS text SET role = ar_other LANGUAGE sql AS 'SELECT current_user::text';
+SET ROLE ar_group;
+SELECT acting_roles.as_other();
+SET ROLE ar_owner;
+SELECT as_other(), session_user, current_user;
+SET SESSION AUTHORIZATION ar_owner;
+SELECT as_other();
+RESET SESSION AUTHORIZATION;
+
+-- Maintenance runs an owner's code as that owner, and the code can leave nothing in the session.
+SET ROLE ar_owner;
+CREATE FUNCTION deed() RETURNS void LANGUAGE plpgsql AS $$BEGIN
+    IF current_user <> 'ar_owner' THEN RAISE 'runs as %', current_user; END IF;
+    EXECUTE coalesce(nullif(current_setting('test.deed', true), ''), 'SELECT');
+END$$;
+CREATE FUNCTION own(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN PERFORM acting_roles.deed(); RETURN n; END';
+CREATE DOMAIN checked AS int CHECK (own(VALUE) > 0);
+CREATE TABLE t (id int PRIMARY KEY);
+INSERT INTO t VALUES (1), (2);
+CREATE INDEX computed ON t (own(id));
+CREATE INDEX partial ON t (id) WHERE own(id) > 0;
+CREATE STATISTICS measured ON (own(id) + 1) FROM t;
+CREATE MATERIALIZED VIEW kept AS SELECT own(id) AS id, id::checked AS same FROM t;
+CREATE MATERIALIZED VIEW done AS SELECT deed()::text AS result;
+CREATE UNIQUE INDEX ON done (result);
+CREATE UNIQUE INDEX ON kept (id);
+CREATE INDEX ON kept (own(id));
+INSERT INTO t VALUES (3);
+RESET ROLE;
+ANALYZE t;
+VACUUM FULL t;
+CLUSTER t USING computed;
+REINDEX TABLE t;
+REINDEX INDEX CONCURRENTLY computed;
+CREATE INDEX later ON t (own(id + 1));
+CREATE INDEX CONCURRENTLY beside ON t (own(id + 2));
+REFRESH MATERIALIZED VIEW CONCURRENTLY kept;
+REFRESH MATERIALIZED VIEW kept;
+SET test.deed = 'CREATE TEMP TABLE IF NOT EXISTS left_behind ()';
+REFRESH MATERIALIZED VIEW done;
+REFRESH MATERIALIZED VIEW CONCURRENTLY done;
+SET test.deed = 'DECLARE left_behind CURSOR WITH HOLD FOR SELECT 1';
+REFRESH MATERIALIZED VIEW done;
+SET test.deed = 'SET ROLE NONE';
+REFRESH MATERIALIZED VIEW done;
+SET test.deed = $$SELECT set_config('role', 'none', false)$$;
+REINDEX TABLE t;
+SET test.deed = $$SELECT set_config('search_path', 'ar_closed', false)$$;
+REINDEX TABLE t;
+REFRESH MATERIALIZED VIEW kept;
+SHOW search_path;
+RESET test.deed;
+SET ROLE ar_other;
+REINDEX TABLE t;
+REFRESH MATERIALIZED VIEW kept;
+CLUSTER t USING computed;
+RESET ROLE;
+
+-- An object goes only into a schema in which its creator may create.
+SET ROLE ar_owner;
+CREATE STATISTICS ar_closed.placed ON (id + 1) FROM t;
+ALTER STATISTICS measured SET SCHEMA ar_closed;
+CREATE TYPE span AS RANGE (subtype = int, multirange_type_name = ar_closed.spans);
+CREATE TYPE ar_closed.span AS RANGE (subtype = int);
+CREATE TABLE numbered (id int GENERATED ALWAYS AS IDENTITY (SEQUENCE NAME ar_closed.numbers));
+CREATE TABLE parted (id int) PARTITION BY LIST (id);
+CREATE TABLE ar_closed.part PARTITION OF parted DEFAULT;
+CREATE COLLATION ar_closed.plain FROM "C";
+CREATE TEXT SEARCH CONFIGURATION ar_closed.words (COPY = simple);
+CREATE OPERATOR ar_closed.=== (leftarg = int, rightarg = int, function = int4eq);
+CREATE AGGREGATE ar_closed.total (int) (sfunc = int4pl, stype = int);
+ALTER FUNCTION own SET SCHEMA ar_closed;
+ALTER DOMAIN checked SET SCHEMA ar_closed;
+ALTER TABLE t SET SCHEMA ar_closed;
+ALTER TABLE t OWNER TO ar_other;
+REASSIGN OWNED BY ar_owner TO ar_other;
+SET ROLE ar_other;
+CREATE STATISTICS foreign_table ON (id + 1) FROM t;
+DROP STATISTICS measured;
+RESET ROLE;
+
+-- pg_dump forbids views, so that none can stand in for a table.
+CREATE VIEW shown AS TABLE t;
+PREPARE shown AS SELECT count(*) FROM shown;
+EXECUTE shown;
+SET restrict_nonsystem_relation_kind = view;
+SELECT count(*) FROM shown;
+INSERT INTO shown VALUES (9);
+RESET restrict_nonsystem_relation_kind;
+DEALLOCATE ALL;
