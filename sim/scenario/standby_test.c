@@ -31,7 +31,7 @@
 
 #define PLACE   "/shared"
 #define F(name) (1u << FAULT_##name)
-enum { ACCOUNTS = 12, FILES = 3, WRITE_SECONDS = 40, SECONDS_MAX = 600, SEEDS = 6 };
+enum { ACCOUNTS = 12, FILES = 3, WRITE_SECONDS = 40, SECONDS_MAX = 600, SEEDS = 6, LATE_RUNNERS = 8 };
 
 static const uint32_t faults = F(KILL) | F(POWER) | F(CUT_BOTH) | F(CUT_ONE_WAY) | F(ISOLATE) | F(RESET) |
                                F(SLOW_LINK) | F(PAUSE) | F(STALL_LOOP) | F(DISK_SLOW) | F(STOP) | F(FRAME_DROP) |
@@ -97,10 +97,17 @@ static enum status memory_put(struct storage *s, struct storage_name name, struc
     return ST_OK;
 }
 
+/* Every other run of seeds lets the pauses overlap, and has more faults. */
+static bool is_crowded(void) { return (now.seed - 1) / SEEDS % 2 == 1; }
+
+static bool may_pause(void)
+{
+    return is_crowded() ? now.late_runners < LATE_RUNNERS : world_now_ns(now.world) > now.next_pause_ns;
+}
+
 static enum status memory_get(struct storage *s, struct storage_name name, struct buf *out, struct error *err)
 {
-    if (now.holds_readers_up && world_now_ns(now.world) > now.next_pause_ns && strcmp(name.folder, CHANGES) == 0 &&
-        rng_chance(&now.rng, 12)) {
+    if (now.holds_readers_up && may_pause() && strcmp(name.folder, CHANGES) == 0 && rng_chance(&now.rng, 12)) {
         now.late_runners++;
         world_pause(now.world->context.process->node, 7 * NS_PER_S);
         now.next_pause_ns = world_now_ns(now.world) + 10 * NS_PER_S;
@@ -509,7 +516,8 @@ static bool run_seed(uint64_t seed)
     world_free(now.world);
 
     now.is_standby = true;
-    client = begin_world(seed + 1000, seed % 3 == 0 ? 3 : 5, 5 * NS_PER_S);
+    client = is_crowded() ? begin_world(seed + 1000, seed % 3 == 0 ? 5 : 3, 4 * NS_PER_S)
+                          : begin_world(seed + 1000, seed % 3 == 0 ? 3 : 5, 5 * NS_PER_S);
     run_act(client, start_standby);
     sim_cluster_disturb(now.cluster, true);
     now.holds_readers_up = true;
@@ -534,7 +542,7 @@ static bool run_seed(uint64_t seed)
 #ifdef __SANITIZE_ADDRESS__
 enum { CLEAN_SEEDS = 1 };
 #else
-enum { CLEAN_SEEDS = SEEDS };
+enum { CLEAN_SEEDS = 2 * SEEDS };
 #endif
 
 static void the_standby_has_whole_seconds(void **state)

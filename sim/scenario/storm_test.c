@@ -14,7 +14,7 @@
 #include "sim/cluster_internal.h"
 #include "sim/scenario/talk_test_util.h"
 
-enum { NODES = 3, LEASES = NODES * (NODES - 1), PARTITIONS = 1000, WINDOW = 8, NO_WINDOW = 1000000 };
+enum { NODES = 3, LEASES = NODES * (NODES - 1), PARTITIONS = 1000, WINDOW = 8, NO_WINDOW = 1000000, SEEDS = 4 };
 
 struct storm {
     struct world *w;
@@ -79,24 +79,32 @@ static void pause_all(struct storm *s)
 /* Each lease is lost once, and most leaders are fortified again without an election. */
 static void test_all_leases_lost(void **state)
 {
-    struct storm s;
-    storm_init(&s, 1, WINDOW);
-    uint64_t before = census(&s).elections;
-    pause_all(&s);
-    assert_true(recovers(&s));
-    assert_int_equal(s.leases_lost, LEASES);
-    assert_in_range(census(&s).elections - before, 0, PARTITIONS / 4);
-    world_free(s.w);
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct storm s;
+        storm_init(&s, seed, WINDOW);
+        uint64_t before = census(&s).elections;
+        pause_all(&s);
+        assert_true(recovers(&s));
+        assert_int_equal(s.leases_lost, LEASES);
+        assert_in_range(census(&s).elections - before, 0, PARTITIONS / 4);
+        world_free(s.w);
+    }
 }
 
-/* The control: the same pause is too much for the same nodes if every replica acts at once. */
+/* The control: the same pause is too much for the same nodes if every replica acts at once. Their elections then delay
+ * the heartbeats, so that further leases are lost. No node runs without a window. */
 static void test_collapse_without_a_window(void **state)
 {
-    struct storm s;
-    storm_init(&s, 1, NO_WINDOW);
-    pause_all(&s);
-    assert_false(recovers(&s));
-    world_free(s.w);
+    unsigned leases_lost = 0;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct storm s;
+        storm_init(&s, seed, NO_WINDOW);
+        pause_all(&s);
+        assert_false(recovers(&s));
+        leases_lost += s.leases_lost;
+        world_free(s.w);
+    }
+    assert_true(leases_lost > SEEDS * LEASES);
 }
 
 /* Writes to many partitions are answered while most of the dead node's other partitions still wait. */
