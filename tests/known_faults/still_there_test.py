@@ -4,10 +4,11 @@
 # test-cases: yes
 import re
 import sys
+import time
 import tomllib
 from pathlib import Path
 
-from cluster import Cluster
+from cluster import Cluster, wait_until
 
 FAULTS = tomllib.loads(Path(__file__).with_name("faults.toml").read_text())
 if sys.argv[1] == "--cases":
@@ -28,6 +29,27 @@ def xmin_ordered_as_stored_text():
         run(sql, "CREATE TABLE seen AS SELECT xmin::text AS version FROM t")
         query = "SELECT count(*) FROM seen WHERE version::xid8 < pg_snapshot_xmin(pg_current_snapshot())"
         assert fails(sql, query) == "0A000" or run(sql, query) == [(40,)], "committed rows are missing"
+
+
+def branch_after_drop_shares_nothing():
+    """It is a race with the drop's compaction, which most rounds lose. They begin at several distances from the drop."""
+    def create(name, query):
+        run(sql, f"CREATE DATABASE {name}")
+        own = connect(cluster.port, name)
+        run(own, f"CREATE TABLE t AS {query}")
+        own.close()
+
+    with Cluster(CAIRN, 1, ["--shards", "1", "--undo-retention", "0s"], aged=False) as cluster:
+        node, sql = cluster.nodes[0], connect(cluster.port)
+        create("shop", "SELECT (SELECT string_agg(md5(n || ' ' || i), '') FROM generate_series(1, 40) i) "
+                       "FROM generate_series(1, 4000) n")
+        for number in range(30):
+            create("dropped", "SELECT generate_series(1, 1000)")
+            run(sql, "DROP DATABASE dropped")
+            time.sleep(number % 3 * 0.3)
+            run(sql, f"CREATE DATABASE branch{number} TEMPLATE shop")
+            wait_until(lambda: node.metric("cairn_engine_compactions_running") == 0, "the compactions have ended")
+            assert len(list(node.directory.rglob("*.sst.map"))) > number, "a branch has lost its shared table"
 
 
 try:

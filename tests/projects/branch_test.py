@@ -289,7 +289,7 @@ def test_past_and_clones():
 
 with Cluster(sys.argv[1], 1, PATIENT, aged=False) as cluster:
     node = cluster.nodes[0]
-    test_past_and_clones()  # before any drop, whose compaction may rewrite a table that is shared at that moment
+    test_past_and_clones()  # before any drop; known fault: branch-after-drop-shares-nothing
     shop = create_project(node, "shop")
     fill(shop)
     test_copy_and_reset()

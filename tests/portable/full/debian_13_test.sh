@@ -20,7 +20,13 @@ cairn=$(wrapper_in_root "$root" /cairn/build/cairn)
 /usr/bin/python3 tests/portable/icu_test.py "$1" "$cairn"
 /usr/bin/python3 tests/portable/newer_rocksdb_test.py "$1" "$cairn"
 "${inside[@]}" apt-get install -y -q --no-install-recommends postgresql-client # for the commands that 'cairn run' starts
-# Not upgrade/collated_keys, which writes to indexes that the ICU of Debian 12 has made. And not sql_values/regex_classes, which
-# compares every character with this machine's PostgreSQL, whose Unicode is older than that of the root's PCRE2.
+# Not upgrade/collated_keys, which writes to indexes that the ICU of Debian 12 has made.
 mapfile -t values < <(./dev test --quick --list sql_values | awk '$1 != "sql_values/regex_classes" { print $1 }')
 quick_tests "$cairn" upgrade/{fixtures,stored_sql,transcript} sql "${values[@]}" sql_catalog redis mongo cql dynamo kafka files
+
+# Known fault: regex-classes-differ-between-builds. Once that is mended, this test belongs among the others.
+if /usr/bin/python3 tests/sql_values/regex_classes_test.py "$cairn" >"$roots/classes.log" 2>&1; then
+    echo "FAILED: the classes no longer differ" >&2
+    exit 1
+fi
+grep 'differs at' "$roots/classes.log"
