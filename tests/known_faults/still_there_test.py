@@ -32,7 +32,7 @@ def xmin_ordered_as_stored_text():
 
 
 def branch_after_drop_shares_nothing():
-    """It is a race with the drop's compaction, which most rounds lose. They begin at several distances from the drop."""
+    """Most rounds lose the race with the drop's compaction. They begin at several distances from the drop."""
     def create(name, query):
         run(sql, f"CREATE DATABASE {name}")
         own = connect(cluster.port, name)

@@ -1,8 +1,9 @@
 """Every stage of a pipeline meets every rewrite, and the answer stays.
 
-The right answer comes from running one stage at a time on `$documents`, where there is nothing to rewrite. The conditions and sort
-keys are taken from what the stage reads and gives, so they hit each field that it writes. The test reads the source, and fails if
-that has a stage without a sample here, or looks at the names of stages in a function that is not listed here.
+The right answer comes from running one stage at a time on `$documents`, where there is nothing to rewrite. The
+conditions and sort keys are taken from what the stage reads and gives, so they hit each field that it writes. The test
+reads the source, and fails if that has a stage without a sample here, or looks at the names of stages in a function
+that is not listed here.
 """
 # SPDX-License-Identifier: Apache-2.0
 # test-cluster: node
@@ -134,7 +135,7 @@ OTHER_FUNCTIONS = """
     graph_lookup_check group_by group_fields later_stages may_replace_id mongo_aggregate_into output_check output_stage
     output_write pipeline_check_whole pipeline_refuse_stage refuse_place run_project run_replace run_window
     server_documents sink_at walk"""
-FILES_OF_OPERATORS = "update", "expression", "group", "window"  # where $set and $count are no stages
+FILES_WITHOUT_STAGES = "_test", "_fuzz", "update", "expression", "group", "window"  # $set is an operator too
 
 
 def check_source():
@@ -149,7 +150,7 @@ def check_source():
         for name, body in re.findall(r"^\w[^;{}=]*?(\w+)\([^;{}]*\)\s(\{ [^\n]*\}$|\{\n.*?^\})", path.read_text(),
                                      re.M | re.S):
             texts = re.findall(r'"((?:\$\w+ ?)+)"', body)
-            if stages & set(" ".join(texts).split()) and not path.stem.endswith(("_test", "_fuzz", *FILES_OF_OPERATORS)):
+            if stages & set(" ".join(texts).split()) and not path.stem.endswith(FILES_WITHOUT_STAGES):
                 found.add(name)
     listed = set(" ".join([*REWRITES.values(), OTHER_FUNCTIONS]).split())
     assert found == listed, f"does a rewrite lack its pipelines? These are new or gone: {sorted(found ^ listed)}"
@@ -200,7 +201,8 @@ def differences():
         db.view.drop()
         db.create_collection("view", viewOn="own", pipeline=stage)
         ways = [in_lookup, in_union, functools.partial(through_view, stage)]
-        for number, (rewrite, pipeline) in enumerate(pipelines_with(stage, DOCUMENTS, stage_by_stage(DOCUMENTS, stage))):
+        pipelines = pipelines_with(stage, DOCUMENTS, stage_by_stage(DOCUMENTS, stage))
+        for number, (rewrite, pipeline) in enumerate(pipelines):
             wanted = stage_by_stage(DOCUMENTS, pipeline)
             for way in [run, *by_tier([ways[number % 3]], ways)]:
                 if (got := way(pipeline)) != wanted:

@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 """An older snapshot does not bring back what a migration has hidden: views, routines and children count as grants.
 
-Each migration runs beside snapshots that have read the table, that have not, that were imported, and beside cairn.as_of.
+Each migration runs beside snapshots that have read the table, that have not, and that were imported, and beside
+cairn.as_of.
 """
 # SPDX-License-Identifier: Apache-2.0
 import io
@@ -14,7 +15,8 @@ SCHEMA = """
 CREATE SCHEMA app; GRANT USAGE, CREATE ON SCHEMA app TO PUBLIC; CREATE SCHEMA vault;
 CREATE TABLE t (id int PRIMARY KEY, body text); INSERT INTO t VALUES (1, 'plain'), (2, 'secret');
 CREATE TABLE p (LIKE t) PARTITION BY LIST (id); CREATE TABLE p1 PARTITION OF p FOR VALUES IN (1);
-CREATE TABLE middle PARTITION OF p FOR VALUES IN (2) PARTITION BY LIST (id); CREATE TABLE p2 PARTITION OF middle DEFAULT;
+CREATE TABLE middle PARTITION OF p FOR VALUES IN (2) PARTITION BY LIST (id);
+CREATE TABLE p2 PARTITION OF middle DEFAULT;
 CREATE TABLE elder (LIKE t); CREATE TABLE heir () INHERITS (elder); CREATE TABLE youngest () INHERITS (heir);
 INSERT INTO p TABLE t; INSERT INTO elder VALUES (1, 'plain'); INSERT INTO youngest VALUES (2, 'secret');
 """
@@ -64,12 +66,14 @@ HIDING = [
      "SELECT body FROM v", MASK.format("sql RETURN 'plain'"), PLAIN),
     (CHECKER.format("") + "CREATE DOMAIN known AS int CHECK (f(VALUE))",
      "SELECT 'secret' FROM generate_series(2, 2) n WHERE n::known > 0", CHECKER.format("AND id = 1"), "23514"),
-    (POLICY + "CREATE POLICY one ON t USING (true)", "SELECT body FROM t", "ALTER POLICY one ON t USING (id = 1)", PLAIN),
+    (POLICY + "CREATE POLICY one ON t USING (true)", "SELECT body FROM t", "ALTER POLICY one ON t USING (id = 1)",
+     PLAIN),
     (POLICY + MASK.format("sql RETURN x") + "CREATE POLICY one ON t USING (mask(body) = body)",
      "COPY t (body) TO STDOUT", MASK.format("sql RETURN 'plain'"), PLAIN),
     ("GRANT SELECT ON t TO reader", "SELECT body FROM t", POLICY + "CREATE POLICY one ON t USING (id = 1)", PLAIN),
     (OWNED, "SELECT body FROM t", "ALTER TABLE t SET SCHEMA vault", "42P01"),
-    (OWNED, "COPY t (body) TO STDOUT", "DROP SCHEMA vault; CREATE SCHEMA vault; ALTER TABLE t SET SCHEMA vault", "42P01"),
+    (OWNED, "COPY t (body) TO STDOUT", "DROP SCHEMA vault; CREATE SCHEMA vault; ALTER TABLE t SET SCHEMA vault",
+     "42P01"),
     ("GRANT SELECT (body) ON t TO reader", "SELECT body FROM t", "ALTER TABLE t DROP body; REVOKE ALL ON t FROM reader",
      "42703"),
     *((PARTED, query, migration, "40001") for query in ("SELECT body FROM p", "COPY p (body) TO STDOUT")
@@ -170,8 +174,8 @@ def a_dump_needs_no_administrator():
     (snapshot,) = read(readers["fresh"], f"{REPEATABLE}; SELECT pg_export_snapshot()")
 
     def dump(*options):
-        text = run("pg_dump", "-h", "127.0.0.1", "-p", cluster.port, "-U", "reader", "-n", "app", "--snapshot", snapshot,
-                   *options, "cairn", PGPASSWORD=password_of("reader"))
+        text = run("pg_dump", "-h", "127.0.0.1", "-p", cluster.port, "-U", "reader", "-n", "app", "--snapshot",
+                   snapshot, *options, "cairn", PGPASSWORD=password_of("reader"))
         return [line for line in text.splitlines() if "restrict " not in line]  # that line has a random key
 
     before = dump(), dump("--inserts")
