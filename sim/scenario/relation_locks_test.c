@@ -199,10 +199,13 @@ static void test_the_fence_is_enough(void **state)
 
 static void test_planted_bugs_are_found(void **state)
 {
-    static const char *const bugs[] = {"strong_lock_without_fence", "permit_outlives_recall"};
+    static const char *const bugs[] = {"strong_lock_without_fence", "permit_outlives_recall", "permit_outlives_fence"};
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
         mutation_set(bugs[i]);
-        assert_int_not_equal(migrate_beside_writers(1, 0).violations, 0);
+        uint64_t violations = 0;
+        for (uint64_t seed = 1; seed <= 10 && violations == 0; seed++)
+            violations = migrate_beside_writers(seed, 0).violations;
+        assert_int_not_equal(violations, 0);
     }
     mutation_set("table_lock_not_confirmed");
     assert_int_not_equal(pause_registered_writers().violations, 0);

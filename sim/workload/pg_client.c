@@ -44,7 +44,7 @@ static bool pg_client_take(struct pg_client *client, const struct pg_message *me
     if (message->type != 'Z') return true;
     if (client->asked && !client->failed) client->succeeded(client);
     pg_client_rest(client);
-    return message->body.p[0] == 'I';
+    return message->body.p[0] == 'I' || client->keeps_block;
 }
 
 static void pg_client_on_data(struct env_stream *stream, void *ctx, struct bytes data)

@@ -24,6 +24,7 @@ struct pg_client {
     void (*notified)(struct pg_client *client, struct bytes payload); /* needed only after LISTEN */
     const char *database;                                             /* NULL: cairn */
     const char *address;                                              /* NULL: a random node's */
+    bool keeps_block;                                                 /* a query may leave a transaction block open */
 
     struct env_loop *loop;
     struct env_stream *stream;

@@ -236,40 +236,50 @@ struct sent_call {
     struct data *data;
     struct call call;
     struct point end;
+    void (*done)(void *ctx); /* or NULL */
+    void *ctx;
 };
 
-/* Sends the same op to the partition after the one that has answered. */
-static void send_on(struct sent_call *sent)
+/* Sends the same op to the partition after the one that has answered. False: it has not. */
+static bool send_on(struct sent_call *sent)
 {
     const struct request *r = &sent->call.request;
     struct reader in = reader_of(buf_view(&r->body));
     struct txn_header header;
     struct call next;
-    if (!txn_header_get(&in, &header) || point_compare(&r->seen_hi, &header.at) <= 0) return;
+    if (!txn_header_get(&in, &header) || point_compare(&r->seen_hi, &header.at) <= 0) return false;
     call_init(&next, &(struct txn_address){r->table, sent->call.rows, r->seen_hi}, r->opcode, header);
     buf_put_bytes(&next.request.body, reader_bytes(&in, reader_left(&in)));
-    call_send_up_to(sent->data, &next, &sent->end);
+    call_send_and_tell(sent->data, &next, &sent->end, sent->done, sent->ctx);
+    return true;
 }
 
 static void on_sent_answered(struct request *r)
 {
     struct sent_call *sent = CONTAINER_OF(r, struct sent_call, call.request);
-    if (r->status == ST_OK && point_compare(&r->seen_hi, &sent->end) < 0) send_on(sent);
+    bool goes_on = r->status == ST_OK && point_compare(&r->seen_hi, &sent->end) < 0 && send_on(sent);
+    if (!goes_on && sent->done != NULL) sent->done(sent->ctx);
     call_deinit(&sent->call);
     mem_free(sent);
 }
 
-void call_send_up_to(struct data *d, struct call *c, const struct point *end)
+void call_send_and_tell(struct data *d, struct call *c, const struct point *end, void (*done)(void *ctx), void *ctx)
 {
     d = data_of_default_project(d); /* the call may outlive its project, which releases its locks this way */
     if (d->stopping || table_is_gone(d, c)) {
         call_deinit(c);
+        if (done != NULL) done(ctx);
         return;
     }
     struct sent_call *sent = mem_alloc(sizeof *sent);
-    *sent = (struct sent_call){d, *c, *end};
+    *sent = (struct sent_call){d, *c, *end, done, ctx};
     sent->call.request.done = on_sent_answered;
     gate_submit(d->gate, &sent->call.request);
+}
+
+void call_send_up_to(struct data *d, struct call *c, const struct point *end)
+{
+    call_send_and_tell(d, c, end, NULL, NULL);
 }
 
 void call_send(struct data *d, struct call *c) { call_send_up_to(d, c, &c->request.at); }

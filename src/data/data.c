@@ -11,6 +11,7 @@
 #include "data/shares.h"
 #include "data/spill_file.h"
 #include "data/txn/follower_reads.h"
+#include "data/txn/release.h"
 #include "data/txn/rounds.h"
 #include "env/fiber_away.h"
 #include "env/fiber_share.h"
@@ -115,6 +116,7 @@ static void free_shard(struct data_shard *shard)
     rounds_free(shard->rounds);
     follower_reads_free(shard->follower_reads);
     map_deinit(&shard->guarded);
+    guards_read_clear(shard);
     map_deinit(&shard->followed.scopes);
     map_deinit(&shard->watched);
     map_deinit(&shard->recovering);
@@ -242,6 +244,7 @@ void data_session_close(struct data_session *s)
     ASSERT(list_empty(&s->dependents));
     if (link_linked(&s->in_dependents)) link_remove(&s->in_dependents);
     txn_abort(s);
+    releases_unref(s->releases);
     access_draft_roll_back(s, 0);
     results_clear(&s->results);
     buf_deinit(&s->failed_key);

@@ -38,6 +38,7 @@ struct data_shard {
         struct list waiters;
     } page_slots;            /* memory_pressure.c's */
     struct map guarded;      /* table → hlc_t: data_guarded_changed */
+    struct map guards_read;  /* guarded.c's */
     struct map watched;      /* owner → struct txn: those whose locks are watched, until one is reported lost */
     struct map recovering;   /* hashes of the records that data_recover is working on */
     struct map many_retired; /* hashes of retired keys that are too many for transactions (erase.c) */
@@ -113,6 +114,7 @@ struct data_session {
     uint64_t commit_writer; /* see data_commit_writer */
 
     const struct data_session *client; /* see data_share_client; NULL: it shares with none */
+    struct releases *releases;         /* see txn/release.h; NULL: it has had none */
 };
 
 /* ---- permit.c ---- */
@@ -200,6 +202,8 @@ enum time_kind call_time_kind(struct data *d, const struct call *c); /* of the w
 void call_send(struct data *d, struct call *c);
 /* The same, for the partition that it is addressed to and those that follow, up to `end`. */
 void call_send_up_to(struct data *d, struct call *c, const struct point *end);
+/* The same, and calls `done` when the last has answered or one has failed. If nothing can be sent, that is at once. */
+void call_send_and_tell(struct data *d, struct call *c, const struct point *end, void (*done)(void *ctx), void *ctx);
 void call_count_read(struct data_session *s, const struct call *c); /* for data_remote_bytes */
 /* The status of a call that failed, or whose verdict the caller does not handle itself. */
 enum status call_error(const struct call *c, struct error *err);
@@ -281,15 +285,22 @@ enum status guarded_await_records(struct data_session *s, hlc_t *above, struct e
 /* ---- heartbeat.c ---- */
 
 void heartbeat_init(struct data *d);
+void heartbeat_start(struct txn *t); /* it sends nothing until the transaction has a site or a pin */
 void heartbeat_add_site(struct txn *t, const struct table_ref *table, const struct point *at);
 void heartbeat_add_pin(struct txn *t, uint32_t table);
 void heartbeat_pin_range(struct txn *t, uint32_t table, struct data_range range);
 /* Pins the whole table, unless a pinned range has all these keys. */
 void heartbeat_pin_read(struct txn *t, uint32_t table, struct data_range keys);
-void heartbeat_send(struct txn *t); /* now, to its sites: they learn how it waits */
-void heartbeat_release_sites(struct txn *t);
+void heartbeat_send(struct txn *t);                  /* now, to its sites: they learn how it waits */
 void heartbeat_confirm_watched(struct txn *t);       /* now, if anybody watches its locks */
 uint64_t heartbeat_running_ns(const struct data *d); /* a clock that leaves out the shard's pauses */
+
+/* ---- guarded.c ---- */
+
+/* The shard remembers when a refusal last made it read a guarded key, so that the key's next user is not refused for the same change. */
+void guard_note_read(struct data *d, const struct guard *guard);
+hlc_t guard_last_read(const struct data *d, uint32_t table, struct bytes key, uint64_t version); /* 0: not known */
+void guards_read_clear(struct data_shard *shard);
 
 /* ---- waits.c ---- */
 
@@ -474,5 +485,7 @@ bool commit_confirms_locks(const struct data *d);
 
 /* Commits a transaction that needs the log. */
 enum status commit_logged(struct data_session *s, struct error *err);
+/* txn_confirm_locks, as the last step of a commit that does not. */
+enum status commit_confirm_locks(struct data_session *s, struct error *err);
 
 #endif

@@ -31,8 +31,10 @@
 #include "data/memory_pressure.h"
 #include "data/shares.h"
 #include "data/txn/commit_writer.h"
+#include "data/txn/fences.h"
 #include "data/txn/table_locks.h"
 #include "data/txn/waits.h"
+#include "model/txn/txn_ending.h"
 #include "model/txn/txn_new_key.h"
 #include "model/txn/txn_sorted.h"
 #include "model/txn/txn_tuples.h"
@@ -88,6 +90,7 @@ struct commit {
     bool large;
     bool deciding;      /* all items have been added */
     bool only_confirms; /* it commits nothing: its pieces have the locks alone, and go in CONFIRMs */
+    bool announces_end; /* those have TXN_FLAG_ENDS */
     bool lost_lock;     /* that has ended the attempt; it may be one that can be taken again */
     /* If deferred writes have ended the attempt: what to do before the next. */
     enum status (*remedy)(struct data_session *s, struct error *err);
@@ -350,7 +353,10 @@ static enum status piece_refused(struct commit *c, size_t i, struct bytes items,
     case VERDICT_BLOCKED:
         st = sent_any(c) && c->txn->priority >= answer->number ? ST_BUSY : wait_a_moment(c, err);
         break;
-    case VERDICT_GUARD_CHANGED: st = guards_refresh(c->session, &table, answer->number, 0, err); break;
+    case VERDICT_GUARD_CHANGED:
+        st = guards_refresh(c->session, &table, answer->number, 0, err);
+        if (st == ST_OK) st = fences_check(c->session, table.id, answer->number, err);
+        break;
     default: return call_error(call, err);
     }
     if (st == ST_OK) add_again(c, table, items);
@@ -369,6 +375,7 @@ static struct txn_header header_for(const struct commit *c, const struct partici
     bool feeds = !p->table.internal || c->txn->commit.feeds_changes;
     struct txn_header header = txn_header_for(c->txn, p->table.id, feeds ? 0 : TXN_FLAG_NO_FEED);
     header.above = c->above;
+    header.guard = fences_guard(c->txn, p->table.id, header.guard);
     header.flags |= tuples_flag_for(c->txn->data, &p->table);
     if (c->txn->commit.announces != 0) header.flags |= TXN_FLAG_CHANGES_GUARDED;
     if (frees_space(c->txn)) header.flags |= TXN_FLAG_FREES_SPACE;
@@ -383,7 +390,8 @@ static struct txn_header header_for(const struct commit *c, const struct partici
 static void build_confirm(struct commit *c, const struct piece *piece, struct call *call)
 {
     struct txn_address to = address_of(participant(c, piece->participant));
-    call_init(call, &to, TXN_OP_CONFIRM, (struct txn_header){.owner = c->txn->owner, .flags = TXN_FLAG_CONFIRMS});
+    uint32_t flags = TXN_FLAG_CONFIRMS | (c->announces_end ? TXN_FLAG_ENDS : 0);
+    call_init(call, &to, TXN_OP_CONFIRM, (struct txn_header){.owner = c->txn->owner, .flags = flags});
     buf_put_bytes(&call->request.body, buf_view(&piece->items));
 }
 
@@ -670,6 +678,31 @@ static enum status add_foreign_guards(struct commit *c, struct error *err)
     return ST_OK;
 }
 
+static bool is_guarded(const struct txn *t, uint32_t table, struct bytes key)
+{
+    for (size_t i = 0; i < BUF_COUNT(t->checks.guards, struct guard); i++) {
+        const struct guard *guard = &BUF_ITEMS(t->checks.guards, struct guard)[i];
+        if (guard->table == table && bytes_equal(buf_view(&guard->key), key)) return true;
+    }
+    return false;
+}
+
+/* See fences.c. Nearly always the anchor is guarded, so add_foreign_guards has added it. */
+static enum status add_foreign_anchors(struct commit *c, struct error *err)
+{
+    struct txn *t = c->txn;
+    for (size_t i = 0; i < BUF_COUNT(t->locks.unconfirmed, struct unconfirmed_lock); i++) {
+        const struct short_key *anchor = &BUF_ITEMS(t->locks.unconfirmed, struct unconfirmed_lock)[i].target.anchor;
+        struct bytes key = bytes_of(anchor->bytes, anchor->size);
+        struct table_ref table;
+        if (anchor->table == participant(c, c->decider)->table.id || is_guarded(t, anchor->table, key)) continue;
+        enum status st = txn_table(t, anchor->table, &table, err);
+        if (st != ST_OK) return st;
+        if (!table.global || visits_table(c, table.id)) add_item(c, table, (struct txn_item){ITEM_EXISTS, key});
+    }
+    return ST_OK;
+}
+
 /* The decider's locks are free one log round earlier than the others', and the lock taken last is most often the contended one. */
 static size_t choose_decider(const struct commit *c)
 {
@@ -823,6 +856,7 @@ static enum status make_attempt(struct commit *c, struct error *err)
     if (st == ST_OK && c->decider == NONE) c->decider = choose_decider(c);
     if (st != ST_OK || c->decider == NONE) return st; /* all that it wrote was rolled back */
     st = add_foreign_guards(c, err);
+    if (st == ST_OK) st = add_foreign_anchors(c, err);
     c->deciding = true;
     for (bool waits = must_outwait_leases(c); st == ST_OK && c->commit_ts == 0;) {
         for (size_t i = 0; i < participant_count(c); i++) {
@@ -857,6 +891,15 @@ static struct resolution resolution_of(const struct commit *c)
     return r;
 }
 
+/* NONE also if the site has been split. */
+static size_t participant_of_site(const struct commit *c, const struct site *site)
+{
+    size_t i = find_participant(c, site->address.table, &site->address.at);
+    bool is_whole = i != NONE && point_compare(&participant(c, i)->lo, &site->lo) <= 0 &&
+                    point_compare(&participant(c, i)->hi, &site->hi) >= 0;
+    return is_whole ? i : NONE;
+}
+
 /* A COMMIT or RESOLVE releases the locks of its partition. If the commit's outcome is unknown, a release could come too early. */
 static void forget_sites_of_participants(struct commit *c, bool decider_too)
 {
@@ -864,10 +907,8 @@ static void forget_sites_of_participants(struct commit *c, bool decider_too)
     struct site *sites = BUF_ITEMS(t->beat.sites, struct site);
     size_t kept = 0;
     for (size_t i = 0; i < BUF_COUNT(t->beat.sites, struct site); i++) {
-        size_t p = find_participant(c, sites[i].address.table, &sites[i].address.at);
-        bool is_whole = p != NONE && point_compare(&participant(c, p)->lo, &sites[i].lo) <= 0 &&
-                        point_compare(&participant(c, p)->hi, &sites[i].hi) >= 0; /* else it has been split */
-        if (!is_whole || !(participant(c, p)->sent || (decider_too && p == c->decider))) sites[kept++] = sites[i];
+        size_t p = participant_of_site(c, &sites[i]);
+        if (p == NONE || !(participant(c, p)->sent || (decider_too && p == c->decider))) sites[kept++] = sites[i];
     }
     t->beat.sites.n = kept * sizeof *sites;
 }
@@ -1014,20 +1055,31 @@ enum status commit_logged(struct data_session *s, struct error *err)
 /* ---- locks without a commit ---- */
 
 /* All locks were granted before the first is confirmed, so there was a moment at which the transaction held them all. */
-enum status txn_confirm_locks(struct data_session *s, struct error *err)
+static enum status confirm_locks(struct data_session *s, bool announces_end, struct error *err)
 {
     ASSERT(s->txn != NULL);
     if (!s->txn->locks.need_confirming) return ST_OK;
     struct commit c = {
         .session = s, .txn = s->txn, .decider = NONE, .only_confirms = true, .counted_ns = env_now_ns(s->data->env)};
+    c.announces_end = announces_end;
     enum status st = add_keys(&c, err);
     if (st == ST_OK) st = add_other_locks(&c, err);
     while (st == ST_OK && c.buffered != 0) {
         close_all_pieces(&c);
         st = prepare_pieces(&c, BUF_COUNT(c.pieces, struct piece), err);
     }
+    struct site *sites = BUF_ITEMS(s->txn->beat.sites, struct site);
+    for (size_t i = 0; st == ST_OK && announces_end && i < BUF_COUNT(s->txn->beat.sites, struct site); i++)
+        sites[i].knows_of_end = participant_of_site(&c, &sites[i]) != NONE;
     commit_deinit(&c);
     return st;
+}
+
+enum status txn_confirm_locks(struct data_session *s, struct error *err) { return confirm_locks(s, false, err); }
+
+enum status commit_confirm_locks(struct data_session *s, struct error *err)
+{
+    return confirm_locks(s, gate_cluster_version(s->data->gate) >= CLUSTER_VERSION_7, err);
 }
 
 void txn_rely_on_locks(struct data_session *s, struct data_session *holder)

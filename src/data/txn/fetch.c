@@ -375,8 +375,11 @@ static enum status read_guards(struct data_session *s, const struct table_ref *t
             f.keys[f.count++] = (struct fetched){.key = buf_view(&guards[i].key), .index = i};
     enum status st = fetch_run(s, &f, err);
     for (const struct fetched *key = f.keys; key < f.keys + f.count && st == ST_OK; key++) {
-        if (guard_follows(t, &guards[key->index], &key->value)) guards[key->index].read_at = key->read_at;
-        else st = check_guard_at(s, table, &guards[key->index], read_ts, err);
+        struct guard *guard = &guards[key->index];
+        bool is_unchanged = key->value.found && key->value.version == guard->version;
+        if (guard_follows(t, guard, &key->value)) guard->read_at = key->read_at;
+        else st = check_guard_at(s, table, guard, read_ts, err);
+        if (is_unchanged) guard_note_read(s->data, guard);
     }
     mem_free(f.keys);
     results_clear(&results);

@@ -16,6 +16,7 @@
 #include "data/changes/journal.h"
 #include "data/data_internal.h"
 #include "data/shares.h"
+#include "data/txn/fences.h"
 
 #define TURN_NS (50 * NS_PER_MS) /* a commit that takes longer no longer holds up the next */
 #define PATIENCE_NS \
@@ -73,7 +74,7 @@ static bool all_keys(struct txn *t,
 static const struct { size_t offset, size; } shareable_fields[] = {
     /* What merge() carries over. */
     FIELD(writes), FIELD(checks.guards), FIELD(deferred), FIELD(journal), FIELD(priority), FIELD(written),
-    FIELD(locks.need_confirming), FIELD(beat),
+    FIELD(locks.need_confirming), FIELD(locks.unconfirmed), FIELD(beat),
     /* What stays with the member, or is made anew by the group's commit. */
     FIELD(data), FIELD(options), FIELD(optimistic), FIELD(owner), FIELD(attempt), FIELD(began_ns), FIELD(tables),
     FIELD(sequence), FIELD(key), FIELD(key_writes), FIELD(appends), FIELD(commit.unresolved), FIELD(failure),
@@ -188,6 +189,7 @@ static bool merge(struct data_session *s, struct data_session *from, struct aren
         if (journal_is_kept(s, BUF_ITEMS(t->journal.scopes, struct journal_scope)[i].table)) return false;
     data_see(s, from->token);
     txn_rely_on_locks(s, from);
+    fences_copy(s->txn, t);
     s->txn->written.adds_data |= t->written.adds_data;
     s->txn->written.note_bytes += t->written.note_bytes;
     s->txn->priority = MIN(s->txn->priority, t->priority);

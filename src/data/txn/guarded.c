@@ -5,11 +5,13 @@
  * decider may lie elsewhere and never hear of the change. So every PREPARE checks the guards too, and the change is prepared in
  * all its partitions first. From then on no guarded PREPARE gets in. The change then waits for the records that are there
  * already, and commits above their timestamps. */
+#include "base/mem.h"
 #include "base/mutation.h"
 #include "data/data_internal.h"
 #include "data/txn/snapshot.h"
 
 #define GUARDED_RANGES_MAX 256u /* each costs a round trip, so beyond this the whole table is visited */
+#define GUARDS_READ_MAX    4096u
 
 static bool is_guarded_range(const struct range_check *range)
 {
@@ -84,4 +86,42 @@ enum status guarded_await_records(struct data_session *s, hlc_t *above, struct e
         if (is_guarded_range(range)) st = await_range(s, range, above, err);
     }
     return st;
+}
+
+/* ---- keys that a change has left as they were ---- */
+
+struct guard_read {
+    uint64_t version;
+    hlc_t read_at;
+    size_t key_size;
+    uint8_t key[];
+};
+
+void guards_read_clear(struct data_shard *shard)
+{
+    uint64_t id;
+    void *read;
+    for (size_t i = 0; map_each(&shard->guards_read, &i, &id, &read);) mem_free(read);
+    map_deinit(&shard->guards_read);
+    shard->guards_read = (struct map){0};
+}
+
+/* Odd, as no map has the key 0. Equal keys of two tables differ in it. */
+static uint64_t id_of_key(uint32_t table, struct bytes key) { return hash64(key, 0) << 33 | (uint64_t)table << 1 | 1; }
+
+void guard_note_read(struct data *d, const struct guard *guard)
+{
+    struct guard_read *read = mem_alloc(sizeof *read + guard->key.n);
+    *read = (struct guard_read){guard->version, guard->read_at, guard->key.n};
+    if (guard->key.n != 0) memcpy(read->key, guard->key.p, guard->key.n);
+    if (d->shard->guards_read.count == GUARDS_READ_MAX) guards_read_clear(d->shard);
+    mem_free(map_set(&d->shard->guards_read, id_of_key(guard->table, buf_view(&guard->key)), read));
+}
+
+hlc_t guard_last_read(const struct data *d, uint32_t table, struct bytes key, uint64_t version)
+{
+    const struct map *known = &d->shard->guards_read;
+    const struct guard_read *read = known->count != 0 ? map_get(known, id_of_key(table, key)) : NULL;
+    bool is_same = read != NULL && read->version == version && bytes_equal(bytes_of(read->key, read->key_size), key);
+    return is_same ? read->read_at : 0;
 }

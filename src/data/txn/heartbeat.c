@@ -9,6 +9,7 @@
 #include "base/mutation.h"
 #include "data/data_internal.h"
 #include "data/txn/advisory.h"
+#include "data/txn/fences.h"
 #include "data/txn/long_lease.h"
 #include "data/txn/rounds.h"
 #include "data/txn/snapshot.h"
@@ -332,6 +333,7 @@ static void on_heartbeat(struct env_timer *timer)
         else if (now - t->began_ns >= PIN_AFTER_NS) send_pins(t);
         if (now - t->began_ns >= RETAKE_AFTER_NS) retake_on_heartbeat(t);
         heartbeat_confirm_watched(t);
+        fences_on_heartbeat(t);
     }
     send_gathered_pins(d, &pins);
     if (!list_empty(&d->shard->beating)) start_timer(d);
@@ -343,7 +345,7 @@ void heartbeat_init(struct data *d)
     env_timer_init(d->loop, &d->shard->heartbeat, on_heartbeat);
 }
 
-static void start_beating(struct txn *t)
+void heartbeat_start(struct txn *t)
 {
     struct data *d = t->data;
     if (!link_linked(&t->beat.link)) list_push_back(&d->shard->beating, &t->beat.link);
@@ -356,7 +358,7 @@ void heartbeat_add_site(struct txn *t, const struct table_ref *table, const stru
     struct site site = {table_address(table, at), partition.id, partition.lo, partition.hi, t->locks.savepoint};
     struct site *sites = BUF_ITEMS(t->beat.sites, struct site);
     size_t count = BUF_COUNT(t->beat.sites, struct site);
-    start_beating(t);
+    heartbeat_start(t);
     for (size_t i = count; i-- != 0;) {
         if (sites[i].partition_id != site.partition_id || sites[i].address.table != table->id) continue;
         site = sites[i];
@@ -380,7 +382,7 @@ void heartbeat_add_pin(struct txn *t, uint32_t table)
 {
     if (is_pinned_whole(t, table)) return;
     buf_put_u32(&t->reads.pinning, table);
-    start_beating(t);
+    heartbeat_start(t);
 }
 
 void heartbeat_pin_range(struct txn *t, uint32_t table, struct data_range range)
@@ -393,22 +395,10 @@ void heartbeat_pin_range(struct txn *t, uint32_t table, struct data_range range)
     buf_put_u32(&t->reads.pinned_ranges, table);
     buf_put_lp(&t->reads.pinned_ranges, range.lo);
     buf_put_lp(&t->reads.pinned_ranges, range.hi);
-    start_beating(t);
+    heartbeat_start(t);
 }
 
 void heartbeat_pin_read(struct txn *t, uint32_t table, struct data_range keys)
 {
     if (!is_pinned_whole(t, table) && !is_in_pinned_range(t, table, keys)) heartbeat_add_pin(t, table);
-}
-
-void heartbeat_release_sites(struct txn *t)
-{
-    for (size_t i = 0; i < BUF_COUNT(t->beat.sites, struct site); i++) {
-        const struct site *site = &BUF_ITEMS(t->beat.sites, struct site)[i];
-        struct txn_address to = site_start(site);
-        struct call c;
-        call_init(&c, &to, TXN_OP_RELEASE, (struct txn_header){.owner = t->owner});
-        call_send_up_to(t->data, &c, &site->hi);
-    }
-    buf_clear(&t->beat.sites);
 }

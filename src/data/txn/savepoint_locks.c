@@ -9,7 +9,9 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/data_internal.h"
+#include "data/txn/fences.h"
 #include "data/txn/reclaim.h"
+#include "data/txn/release.h"
 #include "data/txn/table_locks.h"
 
 #define UNLOCK_NS (2 * NS_PER_S) /* for a leader's answer: rivals may take the locks after so long a silence */
@@ -54,6 +56,7 @@ static void forget_locks(struct txn *t, const struct lock_mark *mark)
     forget_range_checks(t, mark->range_check_count);
     reclaim_forget_since(t, mark->savepoint);
     table_locks_forget_since(t, mark->savepoint);
+    fences_forget_since(t, mark->savepoint);
     range_locks_truncate(&t->locks.of_ranges, mark->range_lock_count);
     t->locks.retake.prompt_keys.n = MIN(t->locks.retake.prompt_keys.n, mark->prompt_key_bytes);
     t->locks.retake.next_key_at = 0;
@@ -118,6 +121,6 @@ void txn_release_locks_soon(struct data_session *s, const struct lock_mark *mark
         struct call call;
         if (site->savepoint < mark->savepoint) continue;
         build_unlock(t, site, mark->savepoint, &call);
-        call_send_up_to(t->data, &call, &site->hi);
+        release_send(s, &call, &site->hi);
     }
 }

@@ -58,7 +58,8 @@ static void note_grant(struct txn *t, struct entry *entry, hlc_t since)
     t->locks.need_confirming = t->locks.need_confirming || entry->granted.lock.is_relied_on;
 }
 
-enum status data_lock_table(struct data_session *s, const struct table_lock *lock, bool waits, struct error *err)
+enum status data_lock_table(struct data_session *s, const struct table_lock *lock, bool waits, hlc_t *out_since,
+                            struct error *err)
 {
     struct txn *t = s->txn;
     ASSERT(t != NULL && t->options.as_of == 0 && lock_is_of_table(lock->mode));
@@ -78,9 +79,30 @@ enum status data_lock_table(struct data_session *s, const struct table_lock *loc
         struct entry entry = {{*lock, .savepoint = t->locks.savepoint}, ENTRY_ASKED};
         note_grant(t, &entry, key.read_at);
         buf_put(&t->locks.of_tables, &entry, sizeof entry);
+        *out_since = key.read_at;
     }
     results_clear(&results);
     return txn_end_call(s, false, st, err);
+}
+
+enum status data_has_kept_lock(struct data_session *s, const struct table_lock *lock, hlc_t since, bool *out,
+                               struct error *err)
+{
+    struct table_ref table;
+    struct call call;
+    uint8_t space[TXN_HELD_BYTES_MAX];
+    enum status st = txn_table(s->txn, lock->table, &table, err);
+    if (st != ST_OK) return st;
+    struct point at = table_point(&table, key_of(lock));
+    struct txn_address to = table_address(&table, &at);
+    call_init(&call, &to, TXN_OP_CONFIRM, (struct txn_header){.owner = s->txn->owner, .flags = TXN_FLAG_CONFIRMS});
+    txn_item_put(&(struct txn_item){ITEM_LOCKED_KEY, key_of(lock), txn_held_put(lock->mode, since, space)},
+                 &call.request.body);
+    session_calls_run(s, &call, 1);
+    if (call.status == ST_OK) *out = call.answer.verdict == VERDICT_OK;
+    else st = call_error(&call, err);
+    call_deinit(&call);
+    return st;
 }
 
 /* ---- registering ---- */

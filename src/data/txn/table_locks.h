@@ -27,7 +27,12 @@ void txn_expect_write(struct data_session *s);
 /* The session's shared locks on rows then wait only for holders, and not for those who have asked earlier. That may starve those. */
 void data_share_row_locks_at_once(struct data_session *s, bool is_on);
 
-enum status data_lock_table(struct data_session *s, const struct table_lock *lock, bool waits, struct error *err);
+/* *out_since is the time of the grant. */
+enum status data_lock_table(struct data_session *s, const struct table_lock *lock, bool waits, hlc_t *out_since,
+                            struct error *err);
+/* Asks the leader whether the transaction has held this one lock ever since. Any mode will do. */
+enum status data_has_kept_lock(struct data_session *s, const struct table_lock *lock, hlc_t since, bool *out,
+                               struct error *err);
 
 enum registration {
     REGISTRATION_PENDING,

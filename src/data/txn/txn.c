@@ -6,11 +6,13 @@
 #include "data/data_internal.h"
 #include "data/txn/compatible.h"
 #include "data/txn/deadlock.h"
+#include "data/txn/fences.h"
 #include "data/txn/late_options.h"
 #include "data/txn/new_keys.h"
 #include "data/txn/patch_bases.h"
 #include "data/txn/read_guards.h"
 #include "data/txn/reclaim.h"
+#include "data/txn/release.h"
 #include "data/txn/retry.h"
 #include "data/txn/rounds.h"
 #include "data/txn/table_locks.h"
@@ -137,7 +139,7 @@ static void begin_guard(struct txn *t, struct guard guard, struct bytes key)
     ASSERT(t != NULL);
     if (guard.version == DATA_OWN_VERSION) return;
     guard.sequence = ++t->sequence;
-    guard.read_at = MAX(guard.read_at, 1);
+    guard.read_at = MAX(MAX(guard.read_at, 1), guard_last_read(t->data, guard.table, key, guard.version));
     add_guard(&t->checks.guards, guard, key);
 }
 
@@ -534,7 +536,7 @@ void txn_end(struct data_session *s)
     struct data *d = s->data;
     s->txn = NULL;
     d->shard->stats.open--;
-    heartbeat_release_sites(t);
+    release_sites(s, t);
     if (link_linked(&t->beat.link)) link_remove(&t->beat.link);
     if (t->locks.watch.lost != NULL) map_remove(&d->shard->watched, t->owner);
     cursors_detach(t);
@@ -553,6 +555,7 @@ void txn_end(struct data_session *s)
     reclaim_free(t);
     buf_deinit(&t->locks.retake.prompt_keys);
     buf_deinit(&t->locks.lenders);
+    buf_deinit(&t->locks.unconfirmed);
     buf_deinit(&t->commit.awaited);
     drop_guards_after(t, 0);
     remote_views_free(t->views);
@@ -682,7 +685,8 @@ static enum status commit(struct data_session *s, struct error *err)
         return commit_logged(s, err);
     size_t visited;
     if (t->checks.validates_reads && t->writes != NULL) st = recheck_reads(s, false, &visited, err);
-    if (st == ST_OK) st = txn_confirm_locks(s, err);
+    if (st == ST_OK) st = fences_check_if_in_doubt(s, err);
+    if (st == ST_OK) st = commit_confirm_locks(s, err);
     s->data->shard->stats.commits_read_only += st == ST_OK;
     return st;
 }

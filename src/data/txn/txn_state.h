@@ -24,6 +24,7 @@ struct site {
     uint64_t partition_id;
     struct point lo, hi; /* its bounds when the locks were taken: they follow their keys in a split */
     uint64_t savepoint;  /* it has no lock under a later one */
+    bool knows_of_end;   /* see model/txn/txn_ending.h */
 };
 
 struct guard {
@@ -136,12 +137,13 @@ struct txn_checks {
 
 /* The locks that it has been granted, besides those that the write set notes. */
 struct txn_locks {
-    bool need_confirming;  /* by its commit */
-    uint64_t savepoint;    /* the number of the newest (savepoint_locks.h); 0: it has had none */
-    struct buf of_tables;  /* table_locks.c's */
-    struct buf of_ranges;  /* struct range_lock */
-    struct buf lenders;    /* struct data_session *: see txn_rely_on_locks */
-    struct grants *grants; /* reclaim.c's; NULL: it has asked for no lock */
+    bool need_confirming;   /* by its commit */
+    uint64_t savepoint;     /* the number of the newest (savepoint_locks.h); 0: it has had none */
+    struct buf of_tables;   /* table_locks.c's */
+    struct buf of_ranges;   /* struct range_lock */
+    struct buf unconfirmed; /* struct unconfirmed_lock: see fences.h */
+    struct buf lenders;     /* struct data_session *: see txn_rely_on_locks */
+    struct grants *grants;  /* reclaim.c's; NULL: it has asked for no lock */
     struct {
         struct buf all;
         size_t count;

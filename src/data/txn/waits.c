@@ -10,11 +10,13 @@
 
 #include "data/data_internal.h"
 #include "data/txn/deadlock.h"
+#include "data/txn/release.h"
 
 void data_share_client(struct data_session *s, struct data_session *first)
 {
     ASSERT(s->txn == NULL && s != first);
     s->client = first->client = first;
+    releases_share(s, first);
     if (first->txn != NULL) first->txn->client = first;
 }
 

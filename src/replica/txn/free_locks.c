@@ -32,7 +32,8 @@ static bool try_lock(const struct free_locks_request *request, const struct free
                                 .mode = ask->mode,
                                 .keeping = LOCK_TEST,
                                 .now = request->now,
-                                .savepoint = request->header.statement.savepoint};
+                                .savepoint = request->header.statement.savepoint,
+                                .came_ns = ask->passes != PASSES_NONE ? request->came_ns : 0};
     if (!lock_acquire(request->table, request->owner, &lock, NULL) || is_passed_over(request, ask, key, row))
         return false;
     lock.keeping = LOCK_KEEP;
@@ -46,7 +47,7 @@ enum status free_locks_answer(const struct free_locks_request *request, struct b
     struct free_locks ask;
     struct buf read = {0}, indexes = {0}, row = {0};
     uint64_t examined = 0, granted = 0;
-    bool meets_lapsed = false;
+    bool may_be_free = false;
     if (!free_locks_get(&in, &ask)) return ST_INVALID;
     request->owner->waiter = (struct txn_waiter){.node_id = ask.node_id};
     lock_stop_waiting(request->table, request->owner);
@@ -62,13 +63,14 @@ enum status free_locks_answer(const struct free_locks_request *request, struct b
         place_of(r->by, key, &at);
         if (in.failed || !point_in(&at, &r->lo, replica_serves_to(r))) break;
         bool is_granted = try_lock(request, &ask, key, &row);
-        meets_lapsed = request->table->lapsed_blocker != 0;
-        if (meets_lapsed) break;
+        may_be_free = request->table->lapsed_blocker != 0 || request->table->blockers_are_ending;
+        if (may_be_free) break;
         if (!is_granted) continue;
         buf_put_varint(&indexes, examined);
         buf_put_lp(&read, key);
         granted++;
     }
+    if (may_be_free && granted == 0) examined = 0;
     struct buf rest = {0};
     struct op op = {.semantics = OP_SEMANTICS, .opcode = TXN_OP_LOCK, .flags = OP_READ, .body = buf_view(&read)};
     buf_put_lp(&rest, buf_view(&indexes));
@@ -78,5 +80,5 @@ enum status free_locks_answer(const struct free_locks_request *request, struct b
     buf_deinit(&read);
     buf_deinit(&indexes);
     buf_deinit(&row);
-    return examined != 0 ? ST_OK : meets_lapsed ? ST_LOCKED : ST_INVALID;
+    return examined != 0 ? ST_OK : may_be_free ? ST_LOCKED : ST_INVALID;
 }

@@ -9,12 +9,21 @@
  *     └────────── any request ───────┘
  *
  * A lapsed holder waits in no queue and pins no history, and recovery ends its prepared records. A leader that stood still could hear
- * nobody, so that time does not count. */
+ * nobody, so that time does not count.
+ *
+ * A holder is *ending* while its client may have heard of its end (model/txn/txn_ending.h). NOWAIT and SKIP LOCKED wait for a holder that
+ * was ending when they arrived, and for no later one, so they can't starve. A holder is ending only for a bounded time, so they can't
+ * deadlock either. Nothing but their answer depends on this. */
 #include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "model/txn/txn_lease.h"
 #include "replica/txn/txn_leader_internal.h"
+
+/* If the coordinator dies after its answer, the lease lapses within this time. A commit that is stuck holds nobody up for longer. */
+#define ENDING_NS     (3 * NS_PER_S)
+/* A hand-over does not say who is ending. Within this time their releases are sent to the new leader. */
+#define REDIRECTED_NS (500 * NS_PER_MS)
 
 void holder_renew(struct txn_leader *l, struct holder *h, uint64_t lease_ns)
 {
@@ -51,10 +60,40 @@ bool holder_is_alive(const struct txn_leader *l, uint64_t id)
     return h != NULL && !h->locks.is_lapsed;
 }
 
+static void end_within(struct txn_leader *l, struct holder *h, uint64_t within_ns)
+{
+    if (MUTATION("ending_holder_counts_as_open")) return;
+    if (h->locks.ending_ns == 0) h->locks.ending_ns = l->used_ns;
+    h->ending_until_ns = MAX(h->ending_until_ns, h->locks.ending_ns + within_ns);
+}
+
+void holder_note_ending(struct txn_leader *l, uint64_t id)
+{
+    struct holder *h = map_get(&l->holders, id);
+    if (h != NULL) end_within(l, h, ENDING_NS);
+}
+
+void holder_note_handed_over(struct txn_leader *l, struct holder *h) { end_within(l, h, REDIRECTED_NS); }
+
+void holder_note_open(struct txn_leader *l, struct holder *h)
+{
+    if (h->locks.ending_ns == 0) return;
+    h->locks.ending_ns = h->ending_until_ns = 0;
+    if (l->awaits_endings) leader_retry_held(l);
+}
+
+bool any_holder_was_ending(const struct txn_leader *l, uint64_t at_ns)
+{
+    for (struct link *k = list_first(&l->locks.owners); k != NULL; k = list_next(&l->locks.owners, k))
+        if (lock_owner_was_ending(CONTAINER_OF(k, struct lock_owner, in_table), at_ns)) return true;
+    return false;
+}
+
 void holder_release(struct txn_leader *l, uint64_t id)
 {
     struct holder *h = map_remove(&l->holders, id);
     if (h == NULL) return;
+    holder_note_open(l, h);
     lock_owner_leave(&l->locks, &h->locks);
     mem_free(h);
 }
@@ -94,6 +133,7 @@ void holders_tick(struct txn_leader *l, uint64_t now_ns, uint64_t stood_still_ns
         next = list_next(&l->locks.owners, k);
         if (owner->id == 0) continue;
         struct holder *h = CONTAINER_OF(owner, struct holder, locks);
+        if (now_ns >= h->ending_until_ns) holder_note_open(l, h);
         /* One that was heard since the leader woke needs no more than it has. */
         h->lease_until_ns = MAX(h->lease_until_ns, MIN(h->lease_until_ns + stood_still_ns, now_ns + LEASE_NS));
         if (now_ns < h->lease_until_ns) continue;

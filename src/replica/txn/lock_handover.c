@@ -148,6 +148,7 @@ static void take_locks_of_one(struct replica *r, const struct point *lo, bool co
     if (complete) extend_for_advisory(l, h);
     h->locks.waiter.node_id = node_id;
     h->will_reclaim = false;
+    holder_note_handed_over(l, h);
     if (pinned != 0) h->pinned = pinned;
     while (txn_lock_info_get(&locks, &info)) {
         if (info.mode != LOCK_NONE) take_lock(l, h, lo, &info);

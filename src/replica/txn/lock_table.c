@@ -68,11 +68,13 @@ struct blockers {
     const struct lock_owner *first;
     struct txn_probes *probes; /* NULL: the first one is enough */
     bool passes_queue;
+    uint64_t open_at_ns; /* not 0: those do not count that were ending by then, or have lapsed */
 };
 
 /* True: look no further. */
 static bool add_blocker(struct blockers *b, const struct lock_owner *owner)
 {
+    if (b->open_at_ns != 0 && (owner->is_lapsed || lock_owner_was_ending(owner, b->open_at_ns))) return false;
     if (b->first == NULL) b->first = owner;
     if (b->probes == NULL) return true;
     if (owner->waiter.wait != 0) txn_probes_add(b->probes, (struct txn_probe){owner->id, owner->waiter.wait});
@@ -389,6 +391,9 @@ static bool acquire_by_claim(struct lock_table *t, struct lock_owner *owner, con
                                                .first;
         granted = blocker == NULL || (out_probes != NULL && may_pass_queue(t, claim, out_probes));
         if (!granted && blocker->is_lapsed) t->lapsed_blocker = blocker->id;
+        struct blockers open = {.passes_queue = request->passes_queue, .open_at_ns = request->came_ns};
+        t->blockers_are_ending = !granted && !request->wait && lock_owner_was_ending(blocker, request->came_ns) &&
+                                 find_blockers(t, claim, open).first == NULL;
     }
     if (!granted && request->wait) {
         if (!was_queued) lock_stop_waiting(t, owner);
@@ -421,6 +426,7 @@ bool lock_acquire(struct lock_table *t, struct lock_owner *owner, const struct l
     struct packed_hold packed = {0};
     if (!request->is_range) packed = packed_locks_find(&owner->packed, request->key);
     t->lapsed_blocker = 0;
+    t->blockers_are_ending = false;
     owner->newest_savepoint = MAX(owner->newest_savepoint, request->savepoint);
     if (!needs_no_claim(t, request, packed) && !acquire_by_claim(t, owner, request, packed, out_probes)) return false;
     if (t->history != NULL) grant_history_add(t->history, owner->id, request);

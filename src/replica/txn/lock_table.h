@@ -32,6 +32,7 @@ struct lock_owner {
     hlc_t
         complete_from; /* the table has every lock that was granted to it from this time on; 0: no such time is known */
     bool is_lapsed;    /* the caller's: a rival may have its locks revoked */
+    uint64_t ending_ns; /* the caller's: since when its client may have heard of its end; 0: it is open */
 };
 
 struct lock_table {
@@ -39,6 +40,8 @@ struct lock_table {
     struct list ranges;    /* struct lock, oldest first */
     struct list owners, woken, packing;
     uint64_t lapsed_blocker; /* the lapsed owner that was in the way of the last lock_acquire; 0: none was */
+    bool
+        blockers_are_ending; /* the last lock_acquire would not wait, and all in its way were ending by its `came_ns` */
     /* Without reclaims, a hand-over may leave out a large owner's locks. Each counts until another owner is granted it. */
     struct {
         uint64_t owner; /* 0: none */
@@ -65,6 +68,7 @@ struct lock_request {
     hlc_t now;          /* the partition's time */
     uint64_t savepoint; /* the owner's newest: see lock_release_since */
     bool passes_queue;  /* only holders are in its way */
+    uint64_t came_ns;   /* not 0: set `blockers_are_ending` */
 };
 
 void lock_table_init(struct lock_table *t, uint64_t seed);
@@ -73,6 +77,11 @@ bool lock_key_is_claimed(const struct lock_table *t, struct bytes key); /* held 
 
 void lock_owner_join(struct lock_table *t, struct lock_owner *owner, uint64_t id);
 void lock_owner_leave(struct lock_table *t, struct lock_owner *owner); /* releases all that it holds */
+
+static inline bool lock_owner_was_ending(const struct lock_owner *owner, uint64_t at_ns)
+{
+    return owner->ending_ns != 0 && owner->ending_ns <= at_ns;
+}
 
 /* True: granted. Otherwise, if out_probes is not NULL, adds the probes of all who are in the way. */
 bool lock_acquire(struct lock_table *t, struct lock_owner *owner, const struct lock_request *request,

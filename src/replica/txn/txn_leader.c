@@ -33,6 +33,7 @@
 #include "model/kv/kv_span.h"
 #include "model/op_table.h"
 #include "model/txn/txn.h"
+#include "model/txn/txn_ending.h"
 #include "model/txn/txn_lease.h"
 #include "model/txn/txn_reclaim.h"
 #include "replica/txn/free_locks.h"
@@ -135,14 +136,17 @@ bool is_committing(const struct txn_leader *l, uint64_t id)
     return false;
 }
 
+static bool resolves_for_good(const struct txn_ticket *t)
+{
+    return t->op.opcode == TXN_OP_RESOLVE && (t->header.above != 0 || !(t->header.flags & TXN_FLAG_KEEP_LOCKS));
+}
+
 /* Whether the owner has ended, and only the log keeps its locks from being released. */
 static bool is_being_resolved(const struct txn_leader *l, uint64_t id)
 {
     for (struct link *k = list_first(&l->logging); k != NULL; k = list_next(&l->logging, k)) {
         const struct txn_ticket *t = CONTAINER_OF(k, struct txn_ticket, link);
-        if (t->op.opcode == TXN_OP_RESOLVE && t->header.owner == id &&
-            (t->header.above != 0 || !(t->header.flags & TXN_FLAG_KEEP_LOCKS)))
-            return !MUTATION("resolve_counts_as_lock_wait");
+        if (t->header.owner == id && resolves_for_good(t)) return !MUTATION("resolve_counts_as_lock_wait");
     }
     return false;
 }
@@ -215,6 +219,12 @@ static void ticket_hold_back(struct txn_ticket *t)
     ticket_wait(t);
 }
 
+static void ticket_await_endings(struct txn_ticket *t)
+{
+    t->leader->awaits_endings = true;
+    ticket_hold_back(t);
+}
+
 static void ticket_finish(struct txn_ticket *t, enum status st)
 {
     struct replica_request *q = t->request;
@@ -238,6 +248,7 @@ static void release_after(struct txn_ticket *t, const struct txn_answer *answer)
     bool committed = t->op.opcode == TXN_OP_COMMIT || (t->op.opcode == TXN_OP_RESOLVE && t->header.above != 0);
     if (committed && succeeded)
         note_committed_ranges(l, h, t->op.opcode == TXN_OP_COMMIT ? answer->number : t->header.above);
+    if (resolved && !resolves_for_good(t)) holder_note_open(l, h);
     if (committed && succeeded) holder_release(l, t->header.owner);
     else if (ends) release_aborted(l, h);
     else if (resolved || !succeeded) lock_release_temporary(&l->locks, &h->locks);
@@ -292,11 +303,15 @@ static bool acquire_or_wait(struct txn_ticket *t, struct holder *h, struct lock_
     request->passes_queue = (t->header.flags & TXN_FLAG_SHARES_AT_ONCE) != 0;
     request->now = partition_time(t->leader->replica);
     request->savepoint = t->header.statement.savepoint;
+    request->came_ns = t->came_ns;
     if (lock_acquire(&t->leader->locks, &h->locks, request, expired ? &probes : NULL)) return true;
     if (holders_revoke_blocker(t->leader)) {
         ticket_hold_back(t);
-    } else if (expired && request->wait &&
-               is_being_resolved(t->leader, lock_blocker_of(&t->leader->locks, &h->locks))) {
+    } else if (!expired && t->leader->locks.blockers_are_ending) {
+        ticket_await_endings(t);
+    } else if (expired &&
+               (t->leader->locks.blockers_are_ending ||
+                (request->wait && is_being_resolved(t->leader, lock_blocker_of(&t->leader->locks, &h->locks))))) {
         ticket_verdict(t, VERDICT_BLOCKED, 0, BLOCKED_BY_NO_RIVAL);
     } else if (expired || !request->wait) {
         ticket_locked(t, index, &probes);
@@ -379,10 +394,10 @@ static void answer_free_locks(struct txn_ticket *t)
     struct txn_leader *l = t->leader;
     struct holder *h = holder_heard(l, t->header.owner);
     struct free_locks_request request = {l->replica, &l->locks, &h->locks, partition_time(l->replica),
-                                         t->header,  t->body};
+                                         t->came_ns, t->header, t->body};
     enum status st = free_locks_answer(&request, &t->result);
     if (st == ST_LOCKED) holders_revoke_blocker(l);
-    if (st == ST_LOCKED) ticket_hold_back(t);
+    if (st == ST_LOCKED) ticket_await_endings(t);
     else ticket_answer(t, st);
 }
 
@@ -431,10 +446,14 @@ static bool list_lock(void *ctx, struct txn_lock_info *info)
     return ++listing->count_of_owner < LISTED_MAX / 10; /* one large transaction must not hide the others */
 }
 
-static void answer_locks(struct txn_ticket *t)
+static void answer_locks(struct txn_ticket *t, bool expired)
 {
     struct txn_leader *l = t->leader;
     struct listing listing = {.replica = l->replica};
+    if (!expired && any_holder_was_ending(l, t->came_ns)) {
+        ticket_await_endings(t);
+        return;
+    }
     for (struct link *k = list_first(&l->locks.owners); k != NULL && listing.count < LISTED_MAX;
          k = list_next(&l->locks.owners, k)) {
         const struct lock_owner *owner = CONTAINER_OF(k, struct lock_owner, in_table);
@@ -588,6 +607,13 @@ static bool needs_grant(const struct txn_ticket *t)
     return is_plain(t) || asks_for_lock(t) || t->op.opcode == TXN_OP_LOCK_FREE || op_has(t->op.opcode, OP_HAS_ITEMS);
 }
 
+/* A large commit is answered only after its locks are released. */
+static bool announces_end(const struct txn_ticket *t)
+{
+    if (t->op.opcode == TXN_OP_PREPARE) return !(t->header.flags & TXN_FLAG_EXACT);
+    return t->op.opcode == TXN_OP_CONFIRM ? (t->header.flags & TXN_FLAG_ENDS) != 0 : resolves_for_good(t);
+}
+
 static bool admit(struct txn_ticket *t, bool expired)
 {
     t->held_back = false;
@@ -599,6 +625,7 @@ static bool admit(struct txn_ticket *t, bool expired)
         return false;
     }
     if (is_plain(t)) return admit_plain(t, expired);
+    if (announces_end(t)) holder_note_ending(t->leader, t->header.owner);
     switch (t->op.opcode) {
     case TXN_OP_READ:
     case TXN_OP_SCAN: return admit_read(t);
@@ -612,7 +639,7 @@ static bool admit(struct txn_ticket *t, bool expired)
     case TXN_OP_RECLAIM: ticket_answer(t, grace_answer_reclaim(t) ? ST_OK : ST_INVALID); return false;
     case TXN_OP_LOCK_FREE: answer_free_locks(t); return false;
     case TXN_OP_ALIVE: answer_alive(t); return false;
-    case TXN_OP_LOCKS: answer_locks(t); return false;
+    case TXN_OP_LOCKS: answer_locks(t, expired); return false;
     case TXN_OP_RELEASE:
         if (!is_committing(t->leader, t->header.owner)) holder_release(t->leader, t->header.owner);
         ticket_verdict(t, VERDICT_OK, 0, (struct bytes){0});
@@ -719,7 +746,7 @@ static void retry_waiting(struct txn_leader *l, uint64_t now_ns)
     struct list due;
     struct link *next;
     list_init(&due);
-    l->retries_held = false;
+    l->retries_held = l->awaits_endings = false;
     for (struct link *k = list_first(&l->waiting); k != NULL; k = next) {
         struct txn_ticket *t = CONTAINER_OF(k, struct txn_ticket, link);
         next = list_next(&l->waiting, k);

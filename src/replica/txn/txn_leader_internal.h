@@ -24,6 +24,7 @@ struct reclaim_progress {
 struct holder {
     struct lock_owner locks;
     uint64_t since_ns, lease_until_ns;
+    uint64_t ending_until_ns;  /* then it counts as open again */
     hlc_t pinned;              /* 0: nothing */
     struct txn_ticket *ticket; /* its request that waits for a lock, if any */
     bool handed;               /* its locks are in an ENTRY_LOCKS of this leader */
@@ -47,7 +48,7 @@ struct txn_ticket {
     struct lock_owner plain;  /* of any other */
     bool makes_record;
     bool names_others; /* its items name locks of other owners */
-    bool held_back;    /* it waits for a drain, a hand-over, a reclaim or a roster, not for a lock */
+    bool held_back;    /* it waits for a drain, a hand-over, a reclaim, a roster or an ending holder, not for a lock */
     uint64_t came_ns;
     enum status status;
     struct buf result;
@@ -67,6 +68,7 @@ struct txn_leader {
     uint64_t drain_until_ns, drain_again_ns;
     uint64_t hold_until_ns; /* no commit begins before this, as a hand-over waits */
     bool retries_held;      /* the next turn admits the tickets that are held back again */
+    bool awaits_endings;    /* one of those may be waiting for an ending holder */
     bool is_dormant;        /* it is kept only for `committed`, and hardly ticks until leader_needed is called */
     bool serves_advisory;   /* it has been asked for an advisory lock, or taken over from a leader that had */
     bool handed_outdated;   /* the last ENTRY_LOCKS has locks that were taken from a transaction which may go on */
@@ -107,6 +109,11 @@ void holder_renew(struct txn_leader *l, struct holder *h, uint64_t lease_ns);
 void extend_long_lease(struct txn_leader *l, uint64_t id); /* does nothing for an unknown holder */
 bool holder_is_alive(const struct txn_leader *l, uint64_t id);
 void holder_release(struct txn_leader *l, uint64_t id);
+/* See model/txn/txn_ending.h. The first does nothing for an unknown holder. */
+void holder_note_ending(struct txn_leader *l, uint64_t id);
+void holder_note_handed_over(struct txn_leader *l, struct holder *h);
+void holder_note_open(struct txn_leader *l, struct holder *h);
+bool any_holder_was_ending(const struct txn_leader *l, uint64_t at_ns);
 /* Right after lock_acquire has failed. True: a lapsed holder was in the way, and has lost its locks; hold the request back. */
 bool holders_revoke_blocker(struct txn_leader *l);
 void holders_tick(struct txn_leader *l, uint64_t now_ns, uint64_t stood_still_ns);

@@ -209,6 +209,18 @@ bool placement_guard_read(struct sql_txn *txn, const struct relation *relation, 
     return guard_marker(txn, relation, txn->catalog.runs_queries, err);
 }
 
+struct bytes placement_guarded_key(const struct relation *relation, uint8_t space[PLACEMENT_KEY_BYTES])
+{
+    struct catalog_key definition;
+    struct marker_key marker;
+    _Static_assert(sizeof definition <= PLACEMENT_KEY_BYTES && sizeof marker <= PLACEMENT_KEY_BYTES, "both fit");
+    struct bytes key = relation->placement.kind == PLACED_IN_DATABASE
+                           ? catalog_key(&definition, PREFIX_OBJECT, relation->oid)
+                           : marker_key(&marker, relation->placement.member_id);
+    memcpy(space, key.p, key.n);
+    return bytes_of(space, key.n);
+}
+
 bool placement_confirm(struct sql_txn *txn, const struct relation *relation, struct sql_error *err)
 {
     uint32_t table;

@@ -36,6 +36,9 @@ bool placement_is_down(struct sql_txn *txn, const struct relation *relation);
 bool placement_guard(struct sql_txn *txn, const struct relation *relation, struct sql_error *err);
 /* The same for a table that the statement only reads: see catalog_guard_read. */
 bool placement_guard_read(struct sql_txn *txn, const struct relation *relation, struct sql_error *err);
+/* The key that a table's users guard, in the Cairn table of its rows: its marker, or else its definition. It lies in `space`. */
+enum { PLACEMENT_KEY_BYTES = 11 };
+struct bytes placement_guarded_key(const struct relation *relation, uint8_t space[PLACEMENT_KEY_BYTES]);
 /* Reads the marker of a table with a home. It fails as stale unless the session's view is as new as that. */
 bool placement_confirm(struct sql_txn *txn, const struct relation *relation, struct sql_error *err);
 /* Rewrites that marker for a definition that stays as it is. */

@@ -1,5 +1,6 @@
 /* pg_protocol.c - the messages that a client sends in a session.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "data/txn/release.h"
 #include "sql/catalog/txn.h"
 #include "sql/session/statement_log.h"
 #include "wire/pg/pg_replication.h"
@@ -219,6 +220,7 @@ void pg_handle_message(struct pg_connection *connection, const struct pg_message
         statement_log_failure(connection->session, &err);
         sql_session_fail(connection->session);
     }
+    data_await_releases(sql_session_txn(connection->session)->data);
     if (type != 'Q' && type != 'S' && type != 'F') return;
     connection->skipping = false;
     pg_put_ready(connection);

@@ -17,6 +17,9 @@ void shard_locks_free(struct sql_database *database)
     struct shard_locks *shard = database->locks;
     if (shard == NULL) return;
     while (list_pop_front(&shard->holders) != NULL) continue;
+    uint64_t oid;
+    void *permit;
+    for (size_t i = 0; map_each(&shard->permits, &i, &oid, &permit);) mem_free(permit);
     map_deinit(&shard->permits);
     map_deinit(&shard->must_ask);
     mem_free(shard);
@@ -61,7 +64,7 @@ struct held_lock *held_at(const struct sql_txn *txn, size_t position)
     return &BUF_ITEMS(txn->catalog.locks->held, struct held_lock)[position];
 }
 
-const struct held_lock *held_find(const struct sql_txn *txn, uint32_t oid)
+struct held_lock *held_find(const struct sql_txn *txn, uint32_t oid)
 {
     size_t number = held_count(txn) != 0 ? (uintptr_t)map_get(&txn->catalog.locks->newest, oid) : 0;
     return number != 0 ? held_at(txn, number - 1) : NULL;

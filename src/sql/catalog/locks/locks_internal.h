@@ -4,8 +4,11 @@
 #define CAIRN_SQL_CATALOG_LOCKS_LOCKS_INTERNAL_H
 
 #include "base/list.h"
+#include "data/txn/fences.h"
 #include "data/txn/table_locks.h"
 #include "sql/catalog/locks/relation_locks.h"
+
+enum { PREFIX_FENCES = PREFIX_LARGE_PAGE + 1 };
 
 static inline bool mode_is_weak(enum lock_mode mode) { return mode <= TABLE_ROW_EXCLUSIVE; }
 static inline bool mode_is_strong(enum lock_mode mode) { return mode >= TABLE_SHARE; }
@@ -23,7 +26,12 @@ struct held_lock {
     enum lock_mode asked; /* for this step */
     uint64_t savepoint;   /* the newest when it was taken */
     enum { HELD_BY_SHARD, HELD_AT_LEADER, HELD_ON_ROWS } where;
-    bool must_fence; /* a recall for this step or an earlier one has passed a shard or a holder */
+    bool is_relied_on; /* the commit has it confirmed */
+    bool heeds_fences; /* it is at the leader but not relied on, and the transaction has written under it */
+    bool must_fence;   /* a recall for this step or an earlier one may have missed a holder */
+    bool has_fenced;
+    hlc_t since;     /* at the leader: when it was granted, or has fenced */
+    hlc_t notice_at; /* of a strong one: when its notice was posted */
     size_t previous; /* the position of the relation's step before this one, plus one; 0: none */
 };
 
@@ -39,10 +47,17 @@ struct relation_locks {
     uint64_t missed_timeout_ns; /* lock_timeout as it was then, which a routine may have set for itself */
 };
 
+struct permit {
+    uint64_t version;           /* of the relation's definition */
+    struct fence_target target; /* its oid is 0 unless the relation is a table */
+    hlc_t checked_at;           /* no fence up to this time has ended it */
+    uint64_t checked_ns;
+};
+
 /* Of one database. */
 struct shard_locks {
     struct list holders;   /* struct relation_locks */
-    struct map permits;    /* oid → the version of the definition that the permit names, plus one */
+    struct map permits;    /* oid → struct permit */
     struct map must_ask;   /* the oids whose last recall was for a lock that leaves the rows unlocked */
     uint64_t recall_count; /* that have reached it */
 };
@@ -51,7 +66,7 @@ struct shard_locks *shard_locks_of(struct sql_database *database);
 struct relation_locks *locks_of(struct sql_txn *txn);
 size_t held_count(const struct sql_txn *txn);
 struct held_lock *held_at(const struct sql_txn *txn, size_t position);
-const struct held_lock *held_find(const struct sql_txn *txn, uint32_t oid); /* its last step; or NULL */
+struct held_lock *held_find(const struct sql_txn *txn, uint32_t oid); /* its last step; or NULL */
 const struct held_lock *held_before(const struct sql_txn *txn, const struct held_lock *step); /* or NULL */
 void held_add(struct sql_txn *txn, struct held_lock step);
 
@@ -76,6 +91,18 @@ bool lock_was_taken(struct sql_txn *txn, const struct relation *relation, bool w
 bool recall_permits(struct sql_txn *txn, uint32_t oid, bool locks_rows, bool *out_is_complete, struct sql_error *err);
 /* Has all present writers lock a key in ROW EXCLUSIVE mode. *out_number is that key's, or 0 if there is none. */
 bool recall_writers(struct sql_txn *txn, uint32_t oid, bool readers_too, uint64_t *out_number, struct sql_error *err);
+
+/* ---- fence.c ---- */
+
+/* `place` is that of the relation's lock. */
+bool find_fence_target(struct sql_txn *txn, const struct relation *relation, uint32_t place, struct fence_target *out,
+                       struct sql_error *err);
+bool cluster_has_fences(const struct sql_txn *txn);
+/* The step has just been granted, and must fence. */
+bool fence_table(struct sql_txn *txn, const struct relation *table, struct held_lock *step, struct sql_error *err);
+bool permit_may_be_fenced(const struct sql_txn *txn, const struct permit *permit);
+/* Drops the permits that a fence in the target's list has ended. */
+bool check_permits(struct sql_txn *txn, struct fence_target target, struct sql_error *err);
 
 /* ---- older_locks.c ---- */
 

@@ -8,6 +8,7 @@
  * lock. */
 #include "sql/catalog/locks/recall.h"
 
+#include "base/mem.h"
 #include "base/mutation.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/locks/locks_internal.h"
@@ -62,6 +63,8 @@ static bool recall_get(struct bytes question, struct recall *out)
 /* A commit has named its locks already. It mostly ends in a moment, and nobody then has to fence. */
 static enum holder_state register_step(struct sql_txn *txn, const struct held_lock *step, const struct recall *recall)
 {
+    if (ends_permits(recall) && step->heeds_fences)
+        return HOLDER_PASSED; /* the leader has it, but may revoke it unnoticed */
     if (txn_is_committing(txn->data) && !recall->insists) return HOLDER_PENDING;
     struct table_lock lock = !ends_permits(recall) ? lock_on(step->place, step->oid, recall->id, TABLE_ROW_EXCLUSIVE)
                                                    : lock_on(step->place, step->oid, KEY_OF_LOCK, step->mode);
@@ -73,7 +76,7 @@ static enum holder_state register_step(struct sql_txn *txn, const struct held_lo
 
 static bool is_recalled(const struct held_lock *step, const struct recall *recall)
 {
-    if (ends_permits(recall)) return step->where == HELD_BY_SHARD;
+    if (ends_permits(recall)) return step->where == HELD_BY_SHARD || step->heeds_fences;
     return step->where != HELD_ON_ROWS && (step->mode != TABLE_ACCESS_SHARE || recall->kind == RECALL_OF_ALL);
 }
 
@@ -86,7 +89,7 @@ void recall_respond(struct sql_engine *engine, struct bytes question, struct buf
     if (database == NULL) return;
     struct shard_locks *shard = shard_locks_of(database);
     if (ends_permits(&recall)) {
-        if (!MUTATION("permit_outlives_recall")) map_remove(&shard->permits, recall.oid);
+        if (!MUTATION("permit_outlives_recall")) mem_free(map_remove(&shard->permits, recall.oid));
         if (recall.kind == RECALL_WITHOUT_ROWS) map_set(&shard->must_ask, recall.oid, shard);
         shard->recall_count++;
     }
@@ -130,7 +133,9 @@ static bool run_recall(struct sql_txn *txn, struct recall recall, struct recall_
 {
     uint64_t began_ns = sql_txn_clock_ns(txn);
     *out = (struct recall_outcome){0};
-    if (MUTATION("recall_times_out_at_once") || MUTATION("strong_lock_without_fence")) return true;
+    if (MUTATION("recall_times_out_at_once") || MUTATION("strong_lock_without_fence") ||
+        MUTATION("fence_overtakes_records") || MUTATION("permit_outlives_fence"))
+        return true;
     for (uint64_t pause_ns = NS_PER_MS;; pause_ns = MIN(2 * pause_ns, PAUSE_MAX_NS)) {
         struct buf question = {0}, answers = {0};
         recall.insists = sql_txn_clock_ns(txn) - began_ns >= INSIST_AFTER_NS;

@@ -12,11 +12,13 @@
  * and is asked for at the leader. The one race is a recall that arrives between a shard's look at the notice and the answer. The count
  * of recalls shows that, and the shard then asks the leader too.
  *
- * A permit names a version of the relation's definition, which serves as its epoch: see fence.c. */
+ * A recall may miss a holder: its shard is silent, or it got its permit after the notice was lost. See fence.c for that. */
 #include "sql/catalog/locks/relation_locks.h"
 
 #include "base/cluster_version.h"
+#include "base/mem.h"
 #include "base/mutation.h"
+#include "data/txn/snapshot.h"
 #include "data/txn/writers.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/locks/locks_internal.h"
@@ -82,15 +84,16 @@ static bool would_give_way(const struct sql_txn *txn, const struct held_lock *st
     return txn->bottom.may_give_way && mode_is_weak(step->mode) && held_count(txn) != 0;
 }
 
-static bool ask_leader(struct sql_txn *txn, const struct request_for_lock *request, struct sql_error *err)
+static bool ask_leader(struct sql_txn *txn, struct request_for_lock *request, struct sql_error *err)
 {
-    const struct held_lock *step = &request->step;
+    struct held_lock *step = &request->step;
     bool waits = (request->flags & RELATION_NOWAIT) == 0, gives_way = waits && would_give_way(txn, step);
     struct table_lock lock = lock_on(step->place, step->oid, KEY_OF_LOCK, step->mode);
     /* A reader has its snapshot. Most DDL has the definition and the rows locked, and can take those locks again (retake.h). */
     lock.is_relied_on = is_relied_on(request) || (step->asked != TABLE_ACCESS_SHARE && mode_is_weak(step->asked));
+    step->is_relied_on = lock.is_relied_on;
     locks_of(txn)->wanted = (struct shown_lock){step->oid, step->asked};
-    enum status st = data_lock_table(txn->data, &lock, waits && !gives_way, &txn->data_error);
+    enum status st = data_lock_table(txn->data, &lock, waits && !gives_way, &step->since, &txn->data_error);
     locks_of(txn)->wanted.oid = 0;
     if (st == ST_OK) held_add(txn, *step);
     if (st == ST_LOCKED && gives_way) {
@@ -110,14 +113,20 @@ static bool follow_definitions(struct sql_txn *txn, struct sql_error *err)
 
 /* ---- weak locks ---- */
 
-static bool has_permit(const struct shard_locks *shard, const struct relation *relation)
+static const struct permit *find_permit(const struct shard_locks *shard, const struct relation *relation)
 {
-    return (uintptr_t)map_get(&shard->permits, relation->oid) == relation->version + 1;
+    const struct permit *permit = map_get(&shard->permits, relation->oid);
+    return permit != NULL && permit->version == relation->version ? permit : NULL;
 }
 
+struct glance {
+    bool has_notice, is_current;
+    hlc_t read_at;
+};
+
 /* One request, which neither waits nor keeps a lock. A table with a home has its definition elsewhere, and its marker is guarded. */
-static bool glance(struct sql_txn *txn, const struct request_for_lock *request, bool *out_has_notice,
-                   bool *out_is_current, struct sql_error *err)
+static bool glance(struct sql_txn *txn, const struct request_for_lock *request, struct glance *out,
+                   struct sql_error *err)
 {
     const struct relation *relation = request->relation;
     struct catalog_key definition;
@@ -126,15 +135,16 @@ static bool glance(struct sql_txn *txn, const struct request_for_lock *request, 
                            catalog_key(&definition, PREFIX_OBJECT, relation->oid)};
     struct data_value values[ARRAY_COUNT(keys)] = {0};
     enum status st = data_get(txn->side, notice.table, keys, table_has_home(relation) ? 1 : 2, DATA_UPDATE,
-                              DATA_LATEST | DATA_KEYS_ONLY | DATA_SKIP_LOCKED | DATA_LOCK_NOT_KEPT, values,
-                              &txn->data_error);
-    *out_has_notice = values[0].skipped;
-    *out_is_current = table_has_home(relation) || (!values[1].skipped && values[1].version == relation->version);
+                              DATA_LATEST | DATA_AFTER_TOKEN | DATA_KEYS_ONLY | DATA_SKIP_LOCKED | DATA_LOCK_NOT_KEPT,
+                              values, &txn->data_error);
+    out->has_notice = values[0].skipped;
+    out->read_at = values[0].read_at;
+    out->is_current = table_has_home(relation) || (!values[1].skipped && values[1].version == relation->version);
     return sql_txn_ok(txn, st, err);
 }
 
-/* A table can be written while the partition with its lock is down. Such a writer is as one that a recall has passed, but that nobody
- * fences; so this is only for tables whose strong locks also lock the rows. */
+/* A table can be written while the partition with its lock is down. Such a writer may come after the recall and the
+ * fence; so this is only for tables whose strong locks also lock the rows. */
 static bool may_do_without_leader(struct sql_txn *txn, const struct request_for_lock *request)
 {
     if (map_get(&shard_locks_of(txn->database)->must_ask, request->step.oid) != NULL) return false;
@@ -142,37 +152,97 @@ static bool may_do_without_leader(struct sql_txn *txn, const struct request_for_
            data_table_is_down(data_of(txn->data), request->step.place);
 }
 
-static bool lock_weakly(struct sql_txn *txn, struct request_for_lock *request, struct sql_error *err)
+/* A reader has its snapshot, so it heeds no fence. */
+static void grant_by_shard(struct sql_txn *txn, struct held_lock *step, const struct fence_target *target, hlc_t since)
+{
+    step->where = HELD_BY_SHARD;
+    held_add(txn, *step);
+    if (target->oid != 0 && step->mode != TABLE_ACCESS_SHARE)
+        txn_heed_fences(txn->data, target, step->mode, since, txn_newest_lock_mark(txn->data));
+}
+
+static bool lock_without_permit(struct sql_txn *txn, struct request_for_lock *request, struct sql_error *err)
 {
     struct shard_locks *shard = shard_locks_of(txn->database);
-    uint64_t recall_count = shard->recall_count;
+    struct permit permit = {.checked_ns = sql_txn_clock_ns(txn)};
+    struct glance seen;
     uint32_t oid = request->step.oid;
-    bool has_notice = false, is_current = true;
-    bool asks = !has_permit(shard, request->relation) && !may_do_without_leader(txn, request);
-    if (asks && !glance(txn, request, &has_notice, &is_current, err)) return false;
-    if (has_notice || shard->recall_count != recall_count)
+    if (!find_fence_target(txn, request->relation, request->step.place, &permit.target, err)) return false;
+    hlc_t changed_at = data_guarded_changed(data_of(txn->data), permit.target.anchor.table);
+    if (may_do_without_leader(txn, request)) {
+        grant_by_shard(txn, &request->step, &permit.target, MAX(changed_at, txn->catalog.read_at));
+        return true;
+    }
+    uint64_t recall_count = shard->recall_count;
+    data_see(txn->side, MAX(changed_at, request->relation->version)); /* so that no earlier change refuses the commit */
+    if (!glance(txn, request, &seen, err)) return false;
+    if (seen.has_notice || shard->recall_count != recall_count)
         return ask_leader(txn, request, err) && follow_definitions(txn, err);
-    request->step.where = HELD_BY_SHARD;
-    held_add(txn, request->step);
-    if (!asks) return true;
-    if (!is_current && !follow_definitions(txn, err)) return false;
+    grant_by_shard(txn, &request->step, &permit.target, seen.read_at);
+    if (!seen.is_current && !follow_definitions(txn, err)) return false;
     const struct relation *newest = newest_definition(txn, oid);
     if (newest == NULL || shard->recall_count != recall_count) return true;
-    map_set(&shard->permits, oid, (void *)(uintptr_t)(newest->version + 1)); /* invariant 2 */
+    if (!placement_is_same(&newest->placement, &request->relation->placement)) return true;
+    permit.version = newest->version;
+    permit.checked_at = seen.read_at;
+    mem_free(map_set(&shard->permits, oid, mem_copy(&permit, sizeof permit))); /* invariant 2 */
     map_remove(&shard->must_ask, oid);
+    return true;
+}
+
+static bool lock_weakly(struct sql_txn *txn, struct request_for_lock *request, struct sql_error *err)
+{
+    const struct shard_locks *shard = shard_locks_of(txn->database);
+    const struct permit *permit = find_permit(shard, request->relation);
+    if (permit != NULL && request->step.mode != TABLE_ACCESS_SHARE && permit_may_be_fenced(txn, permit)) {
+        if (may_do_without_leader(txn, request)) return lock_without_permit(txn, request, err);
+        if (!check_permits(txn, permit->target, err)) return false;
+        permit = find_permit(shard, request->relation);
+    }
+    if (permit == NULL) return lock_without_permit(txn, request, err);
+    grant_by_shard(txn, &request->step, &permit->target, permit->checked_at);
+    return true;
+}
+
+/* DDL's lock is not confirmed, as it can be taken again (retake.h). But a rival that has had it must keep out the rows that were written
+ * under it. */
+static bool write_under_unconfirmed(struct sql_txn *txn, const struct request_for_lock *request, struct sql_error *err)
+{
+    struct fence_target target;
+    if (!find_fence_target(txn, request->relation, request->step.place, &target, err)) return false;
+    struct held_lock *held = held_find(txn, request->step.oid);
+    if (target.oid == 0 || MUTATION("writer_under_ddl_ignores_fences")) return true;
+    held->heeds_fences = true;
+    txn_heed_fences(txn->data, &target, TABLE_ROW_EXCLUSIVE, held->since, held->savepoint);
     return true;
 }
 
 /* ---- strong locks ---- */
 
-static bool post_notice(struct sql_txn *txn, const struct request_for_lock *request, struct sql_error *err)
+static bool post_notice(struct sql_txn *txn, const struct request_for_lock *request, hlc_t *out_time,
+                        struct sql_error *err)
 {
     struct table_lock notice = lock_on(request->step.place, request->step.oid, KEY_OF_NOTICE, LOCK_SHARE);
     struct bytes key = bytes_of(notice.key, sizeof notice.key);
-    struct data_value ignored;
+    struct data_value posted = {0};
     unsigned flags = DATA_LATEST | DATA_KEYS_ONLY | (is_relied_on(request) ? 0 : DATA_LOCK_UNCONFIRMED);
-    return sql_txn_ok(txn, data_get(txn->data, notice.table, &key, 1, DATA_SHARE, flags, &ignored, &txn->data_error),
-                      err);
+    enum status st = data_get(txn->data, notice.table, &key, 1, DATA_SHARE, flags, &posted, &txn->data_error);
+    *out_time = posted.read_at;
+    return sql_txn_ok(txn, st, err);
+}
+
+/* If the locker has lost its notice while it waited, shards may have got permits again. Its commit would find that out, but a locker that
+ * rolls back has relied on its lock too. */
+static bool check_notice(struct sql_txn *txn, const struct request_for_lock *request, struct held_lock *step,
+                         struct sql_error *err)
+{
+    struct table_lock notice = lock_on(step->place, step->oid, KEY_OF_NOTICE, LOCK_SHARE);
+    bool is_kept = true;
+    if (!cluster_has_fences(txn) || MUTATION("lost_notice_unnoticed")) return true;
+    if (!sql_txn_ok(txn, data_has_kept_lock(txn->data, &notice, step->notice_at, &is_kept, &txn->data_error), err))
+        return false;
+    step->must_fence = step->must_fence || !is_kept;
+    return is_kept || post_notice(txn, request, &step->notice_at, err);
 }
 
 /* The rows' lock can't be shared, and keeps out the locks of single rows too. So it goes with the modes that do the same, and with
@@ -183,13 +253,18 @@ static bool lock_strongly(struct sql_txn *txn, struct request_for_lock *request,
     struct held_lock *step = &request->step;
     bool is_of_rows = request->relation->kind == OBJECT_TABLE, is_complete = true;
     bool locks_rows = step->mode >= TABLE_EXCLUSIVE;
-    if (!has_recalled && !(post_notice(txn, request, err) &&
+    if (!has_recalled && !(post_notice(txn, request, &step->notice_at, err) &&
                            recall_permits(txn, step->oid, locks_rows || !is_of_rows, &is_complete, err)))
         return false;
     step->must_fence = step->must_fence || (is_of_rows && !is_complete && !MUTATION("strong_lock_without_fence"));
     if (!ask_leader(txn, request, err)) return false;
-    if (!is_of_rows || !is_relied_on(request) || !(locks_rows || step->must_fence)) return true;
-    return catalog_lock_rows(txn, request->relation, request->flags & RELATION_NOWAIT ? DATA_NOWAIT : 0, err);
+    if (!is_of_rows) return true;
+    step = held_find(txn, step->oid);
+    if (!check_notice(txn, request, step, err)) return false;
+    if (is_relied_on(request) && (locks_rows || step->must_fence) &&
+        !catalog_lock_rows(txn, request->relation, request->flags & RELATION_NOWAIT ? DATA_NOWAIT : 0, err))
+        return false;
+    return !step->must_fence || fence_table(txn, request->relation, step, err);
 }
 
 /* ---- any lock ---- */
@@ -214,9 +289,13 @@ static bool take(struct sql_txn *txn, struct request_for_lock *request, bool *ou
     enum lock_mode before = held != NULL ? held->mode : LOCK_NONE;
     step->mode = table_lock_join(before, mode_in_effect(txn, request));
     step->must_fence = held != NULL && held->must_fence;
+    step->notice_at = held != NULL ? held->notice_at : 0;
     step->where = HELD_AT_LEADER;
-    *out_is_new = held == NULL || step->mode != before || (is_explicit && held->where == HELD_BY_SHARD);
-    if (!*out_is_new) return true;
+    *out_is_new = held == NULL || step->mode != before || (is_explicit && !held->is_relied_on);
+    if (!*out_is_new) {
+        bool is_covered = held->where == HELD_BY_SHARD || held->is_relied_on || held->heeds_fences;
+        return is_covered || step->asked != TABLE_ROW_EXCLUSIVE || write_under_unconfirmed(txn, request, err);
+    }
     if (mode_is_strong(step->mode)) return lock_strongly(txn, request, mode_is_strong(before), err);
     return mode_is_weak(step->mode) && !is_explicit ? lock_weakly(txn, request, err) : ask_leader(txn, request, err);
 }
@@ -281,7 +360,8 @@ bool relation_await_writers(struct sql_txn *txn, const struct relation *table, s
     if (number == 0) return true;
     if (!find_place(txn, table, &place, err)) return false;
     struct table_lock lock = lock_on(place, table->oid, number, TABLE_SHARE);
-    return sql_txn_ok(txn, data_lock_table(txn->data, &lock, true, &txn->data_error), err);
+    hlc_t since;
+    return sql_txn_ok(txn, data_lock_table(txn->data, &lock, true, &since, &txn->data_error), err);
 }
 
 /* Only writers that have begun during the wait can be in the lock's way. Its patience grows, so that they can't starve it. */
