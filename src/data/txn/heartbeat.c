@@ -166,6 +166,7 @@ static bool is_in_pinned_range(struct txn *t, uint32_t table, struct data_range 
 struct lock_probe {
     struct data *data;
     uint64_t owner, sent_ns, sent_running_ns;
+    uint64_t savepoint; /* after a later one, the transaction may have given up the mode that this names */
     bool renews_long_lease;
     struct call call;
 };
@@ -224,7 +225,9 @@ static void on_probed(struct request *r)
     /* A request that has timed out while this node stood still says nothing of the leader. */
     bool is_unreachable = t != NULL && r->status == ST_UNAVAILABLE &&
                           heartbeat_running_ns(t->data) >= probe->sent_running_ns + unconfirmed_max_ns(t);
-    if (t != NULL && (answered ? answer.verdict == VERDICT_LOCK_LOST : is_unreachable)) report_lost(t);
+    bool is_lost = t != NULL && answered && answer.verdict == VERDICT_LOCK_LOST &&
+                   probe->savepoint >= t->locks.savepoint;
+    if (is_lost || is_unreachable) report_lost(t);
     call_deinit(&probe->call);
     mem_free(probe);
 }
@@ -262,6 +265,7 @@ static void probe_locks(struct txn *t)
         struct lock_probe *probe = mem_alloc(sizeof *probe);
         *probe = (struct lock_probe){
             .data = data_of_default_project(t->data), .owner = t->owner, .sent_ns = env_now_ns(t->data->env)};
+        probe->savepoint = t->locks.savepoint;
         probe->sent_running_ns = heartbeat_running_ns(t->data);
         uint32_t flags = TXN_FLAG_CONFIRMS | (t->locks.watch.asked_ns != 0 ? TXN_FLAG_ADVISORY : 0);
         probe->renews_long_lease = long_lease_of(t) != NULL;
@@ -362,7 +366,7 @@ void heartbeat_add_site(struct txn *t, const struct table_ref *table, const stru
     for (size_t i = count; i-- != 0;) {
         if (sites[i].partition_id != site.partition_id || sites[i].address.table != table->id) continue;
         site = sites[i];
-        site.savepoint = t->locks.savepoint;
+        site.savepoint = MAX(site.savepoint, t->locks.savepoint);
         if (point_compare(&partition.hi, &site.hi) > 0) site.hi = partition.hi; /* it has grown by a merge */
         sites[i] = sites[count - 1];
         sites[count - 1] = site;

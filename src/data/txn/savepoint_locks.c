@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/data_internal.h"
+#include "data/txn/advisory.h"
 #include "data/txn/fences.h"
 #include "data/txn/reclaim.h"
 #include "data/txn/release.h"
@@ -123,4 +124,23 @@ void txn_release_locks_soon(struct data_session *s, const struct lock_mark *mark
         build_unlock(t, site, mark->savepoint, &call);
         release_send(s, &call, &site->hi);
     }
+}
+
+/* ---- an advisory lock in two modes: the shared one counts as taken before all savepoints, and the exclusive one after ---- */
+
+enum status data_lock_sole_advisory(struct data_session *s, uint32_t table, struct bytes key, enum data_lock lock,
+                                    unsigned flags, struct error *err)
+{
+    uint64_t newest = txn_mark_locks(s).savepoint;
+    if (lock != DATA_EXCLUSIVE) s->txn->locks.savepoint = 0;
+    enum status st = data_lock_advisory(s, table, key, lock, flags, err);
+    s->txn->locks.savepoint = newest;
+    return st;
+}
+
+void txn_keep_shared_advisory(struct data_session *s)
+{
+    if (s->txn->locks.savepoint == 0) return; /* the cluster can't release it */
+    txn_release_locks_soon(s, &(struct lock_mark){.savepoint = 1});
+    s->txn->locks.savepoint++; /* which also voids the probes of the exclusive mode (heartbeat.c) */
 }
