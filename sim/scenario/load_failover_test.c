@@ -253,8 +253,8 @@ static void a_queued_run_outlasts_its_leader(void **state) { assert_true(queued_
 static const struct {
     const char *schema, *statement, *rival, *rows;
 } races[] = {
-    {EMPTY, "COPY t FROM STDIN", "INSERT INTO t VALUES (0)", "1;"},
-    {PLACED, "COPY t FROM STDIN", "INSERT INTO t VALUES (0)", "1;"},
+    {EMPTY, "COPY t FROM STDIN", "SET cairn.bulk_threshold = -1; INSERT INTO t VALUES (0)", "1;"},
+    {PLACED, "COPY t FROM STDIN", "SET cairn.bulk_threshold = -1; INSERT INTO t VALUES (0)", "1;"},
     {FULL, "CREATE INDEX ON t (kind)", "UPDATE t SET kind = 1 WHERE id = 7", "1200;"},
     {FULL, "CREATE INDEX ON t (kind)", "DELETE FROM t WHERE id = 700", "1199;"},
     {FULL, "SET cairn.bulk_threshold = -1; ALTER TABLE t ALTER name TYPE text",

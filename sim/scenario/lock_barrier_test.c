@@ -191,6 +191,36 @@ static unsigned count_commits_behind_barrier(void)
     return late;
 }
 
+/* The node is killed and starts again while its COMMIT is on the way, so it knows of no holder. */
+static bool orphan_commits_behind_barrier(uint64_t seed)
+{
+    unsigned victim = open_with_victim(seed, PAUSED_FOLLOWER), leader = database_leader();
+    struct session *holder = session_on(victim), *taker = session_on((victim + 1) % NODES);
+    run_sql(holder, "BEGIN; INSERT INTO near VALUES (1)", 0);
+    net_slow(machine(victim), machine(leader), 3500 * NS_PER_MS, 0);
+    net_cut(machine(leader), machine(victim)); /* or it would be told that the connection has ended */
+    send_sql(holder, "COMMIT", 0);
+    world_run(stage.world, 10 * NS_PER_MS);
+    server_crash(&stage.cluster->servers[victim], SIM_KILL);
+    server_start(&stage.cluster->servers[victim]);
+    world_run(stage.world, 500 * NS_PER_MS);
+    uint64_t seen = run_sql(taker, "BEGIN; LOCK near; ROLLBACK; SELECT count(*) FROM near", 0);
+    world_run(stage.world, 10 * NS_PER_S);
+    bool is_late = seen != run_sql(taker, "SELECT count(*) FROM near", 0);
+    stage_close();
+    return is_late;
+}
+
+/* The kill mostly resets the connection, and the COMMIT is lost. */
+static unsigned count_orphans_behind_barrier(void)
+{
+    unsigned late = 0;
+    for (uint64_t seed = 1; seed <= 24; seed++) late += orphan_commits_behind_barrier(seed);
+    return late;
+}
+
+static void test_a_restarted_node_is_fenced(void **state) { assert_int_equal(count_orphans_behind_barrier(), 0); }
+
 static void test_a_group_is_fenced(void **state) { assert_int_equal(count_late_grouped_commits(), 0); }
 
 static void test_a_prepared_holder_is_waited_for(void **state) { assert_int_equal(count_commits_behind_barrier(), 0); }
@@ -220,6 +250,7 @@ static const char *const storm_schema[] = {
 
 static const char *const storm_writers[] = {
     "BEGIN; INSERT INTO near TABLE epoch; SELECT pg_sleep(0.0@); COMMIT",
+    "BEGIN; INSERT INTO near TABLE epoch; SELECT pg_sleep(0.@); COMMIT",
     "INSERT INTO near TABLE epoch",
     "BEGIN; INSERT INTO far (e) SELECT e FROM epoch, generate_series(1, 4); SELECT pg_sleep(0.00@); COMMIT",
     "BEGIN; DELETE FROM gate; INSERT INTO far_beside (e) TABLE epoch; COMMIT",
@@ -282,12 +313,15 @@ static uint64_t count_broken_barriers(uint64_t seed, uint32_t faults)
     return broken;
 }
 
+static const uint32_t storm_faults = 1u << FAULT_KILL | 1u << FAULT_PAUSE | 1u << FAULT_CUT_BOTH |
+                                     1u << FAULT_CUT_ONE_WAY | 1u << FAULT_ISOLATE | 1u << FAULT_CLOCK_JUMP |
+                                     1u << FAULT_SLOW_LINK | 1u << FAULT_DRAIN | 1u << FAULT_FRAME_DROP |
+                                     1u << FAULT_FRAME_REPEAT | 1u << FAULT_FRAME_DELAY;
+
 static void test_barriers_hold_under_faults(void **state)
 {
-    uint32_t faults = 1u << FAULT_KILL | 1u << FAULT_PAUSE | 1u << FAULT_CUT_BOTH | 1u << FAULT_CUT_ONE_WAY |
-                      1u << FAULT_ISOLATE | 1u << FAULT_CLOCK_JUMP | 1u << FAULT_SLOW_LINK | 1u << FAULT_DRAIN |
-                      1u << FAULT_FRAME_DROP | 1u << FAULT_FRAME_REPEAT | 1u << FAULT_FRAME_DELAY;
-    for (uint64_t seed = 1; seed <= by_tier(1, 20); seed++) assert_int_equal(count_broken_barriers(seed, faults), 0);
+    for (uint64_t seed = 1; seed <= by_tier(1, 20); seed++)
+        assert_int_equal(count_broken_barriers(seed, storm_faults), 0);
 }
 
 #ifdef CAIRN_MUTATIONS
@@ -298,6 +332,15 @@ static void test_the_fence_is_enough(void **state)
     for (uint64_t seed = 1; seed <= 3; seed++) assert_int_equal(count_broken_barriers(seed, 0), 0);
     assert_int_equal(count_commits_behind_barrier(), 0);
     mutation_set(NULL);
+}
+
+static void test_the_storm_finds_a_missing_fence(void **state)
+{
+    uint64_t broken = 0;
+    mutation_set("strong_lock_without_fence");
+    for (uint64_t seed = 1; seed <= 5 && broken == 0; seed++) broken = count_broken_barriers(seed, 0);
+    mutation_set(NULL);
+    assert_int_not_equal(broken, 0);
 }
 
 static void test_planted_bugs_are_found(void **state)
@@ -312,10 +355,10 @@ static void test_planted_bugs_are_found(void **state)
     assert_false(holder_after_lost_notice_fails());
     mutation_set("dropped_fence_forgotten");
     assert_false(holder_of_forgotten_fence_fails());
-    mutation_set("strong_lock_without_fence");
-    assert_int_not_equal(count_broken_barriers(1, 0), 0);
     mutation_set("fence_overtakes_records");
     assert_int_not_equal(count_commits_behind_barrier(), 0);
+    mutation_set("restarted_node_vouches_for_recall");
+    assert_int_not_equal(count_orphans_behind_barrier(), 0);
     mutation_set("group_ignores_fences");
     assert_int_not_equal(count_late_grouped_commits(), 0);
     mutation_set(NULL);
@@ -329,10 +372,12 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_taker_that_has_lost_its_notice_fences),
         cmocka_unit_test(test_a_group_is_fenced),
         cmocka_unit_test(test_a_prepared_holder_is_waited_for),
+        cmocka_unit_test(test_a_restarted_node_is_fenced),
         cmocka_unit_test(test_a_full_list_forgets_no_fence),
         cmocka_unit_test(test_barriers_hold_under_faults),
 #ifdef CAIRN_MUTATIONS
         cmocka_unit_test(test_the_fence_is_enough),
+        cmocka_unit_test(test_the_storm_finds_a_missing_fence),
         cmocka_unit_test(test_planted_bugs_are_found),
 #endif
     };

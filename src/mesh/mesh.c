@@ -95,7 +95,11 @@ void mesh_magic_put(const struct mesh *m, struct buf *out)
     buf_put(out, MESH_MAGIC, MESH_MAGIC_BYTES);
 }
 
-void mesh_set_lineage(struct mesh *m, const struct lineage *l) { m->lineage = *l; }
+void mesh_set_lineage(struct mesh *m, const struct lineage *l)
+{
+    m->lineage = *l;
+    m->restarted_ns = lineage_now(l).boot > 1 ? env_now_ns(env_loop_env(m->o.loop)) : 0;
+}
 
 enum mesh_refusal mesh_admit(struct mesh *m, uint64_t node_id, const struct lineage *l, const char *where, char *why,
                              size_t max)

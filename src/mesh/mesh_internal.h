@@ -122,6 +122,7 @@ struct mesh_mailbox; /* from this shard to another, per lane */
 struct mesh {
     uint64_t mistaken_for, mistaken_ns; /* mesh_mistaken_for, and when that last happened */
     uint64_t broke_ns, mended_ns;       /* the latest of all peers */
+    uint64_t restarted_ns;              /* see mesh_silence.h */
     struct mesh_options o;
     uint16_t cluster_version; /* 0: not known yet */
     struct lineage lineage;

@@ -376,6 +376,8 @@ uint64_t mesh_mended_ns(const struct mesh *m, uint64_t node_id)
 
 uint64_t mesh_any_mended_ns(const struct mesh *m) { return m->mended_ns; }
 
+uint64_t mesh_restarted_ns(const struct mesh *m) { return m->restarted_ns; }
+
 bool mesh_is_silent(const struct mesh *m, uint64_t node_id)
 {
     const struct mesh_peer *p = map_get(&m->peers, node_id);

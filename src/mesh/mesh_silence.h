@@ -19,4 +19,7 @@ uint64_t mesh_any_broke_ns(const struct mesh *m); /* the latest of all nodes */
 uint64_t mesh_mended_ns(const struct mesh *m, uint64_t node_id);
 uint64_t mesh_any_mended_ns(const struct mesh *m);
 
+/* When this node began, if it has run before. What it sent then may still be on its way. 0: this is its first start. */
+uint64_t mesh_restarted_ns(const struct mesh *m);
+
 #endif

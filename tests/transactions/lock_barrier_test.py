@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A lock is a barrier: a holder whose node was paused while another got the lock does not commit. And an ended one holds nothing."""
+"""A holder whose node was paused while another got the lock does not commit. An ended transaction holds nothing."""
 # SPDX-License-Identifier: Apache-2.0
 # test-retry: no, it checks invariants or a model
 import io
@@ -19,7 +19,8 @@ PARTITIONED = KEYLESS + " PARTITION BY RANGE (k); CREATE TABLE {t}_part PARTITIO
 INHERITED = KEYLESS + "; CREATE TABLE {t}_part () INHERITS ({t})"
 INSERT = "INSERT INTO {t} VALUES (2, 1)"
 NOTHING = "DELETE FROM {t} WHERE k = 9"
-MODES = ["ROW SHARE", "ROW EXCLUSIVE", "SHARE UPDATE EXCLUSIVE", "SHARE", "SHARE ROW EXCLUSIVE", "EXCLUSIVE", "ACCESS EXCLUSIVE"]
+MODES = ["ROW SHARE", "ROW EXCLUSIVE", "SHARE UPDATE EXCLUSIVE", "SHARE", "SHARE ROW EXCLUSIVE", "EXCLUSIVE",
+         "ACCESS EXCLUSIVE"]
 
 HOLDERS = [(layout, INSERT) for layout in (KEYLESS, KEYED, SPREAD, PARTITIONED, INHERITED)] + [
     (PARTITIONED, "INSERT INTO {t}_part VALUES (2, 1)"),
@@ -50,7 +51,8 @@ numbers = itertools.count(1)
 
 class Session:
     def __init__(self, node):
-        self.connection = psycopg2.connect(host="127.0.0.1", port=cluster.nodes[node % 3].port, user="u", dbname="cairn")
+        port = cluster.nodes[node % 3].port
+        self.connection = psycopg2.connect(host="127.0.0.1", port=port, user="u", dbname="cairn")
         self.connection.autocommit = True
 
     def __call__(self, statement, i=0):

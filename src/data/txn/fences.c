@@ -200,6 +200,14 @@ enum status fences_check(struct data_session *s, uint32_t table, hlc_t changed_a
 
 uint64_t data_reconnected_ns(const struct data *d) { return mesh_any_mended_ns(d->shard->options.mesh); }
 
+/* The deadline of a COMMIT is shorter than this window (commit.c). */
+bool data_may_have_orphaned_commits(const struct data *d)
+{
+    uint64_t restarted_ns = mesh_restarted_ns(d->shard->options.mesh);
+    return restarted_ns != 0 && env_now_ns(d->env) < restarted_ns + TXN_COMMIT_WINDOW_MS * NS_PER_MS &&
+           !MUTATION("restarted_node_vouches_for_recall");
+}
+
 static bool misses_a_node(const struct data *d)
 {
     struct gate_map map;

@@ -47,6 +47,8 @@ hlc_t fences_last(const struct fences *fences, uint32_t oid, enum lock_mode mode
 
 /* When this shard last connected again to a node that it had lost, by the monotonic clock. Until then it may have missed a fence. */
 uint64_t data_reconnected_ns(const struct data *d);
+/* Whether this node has restarted so lately that a commit of its earlier process could still be accepted. */
+bool data_may_have_orphaned_commits(const struct data *d);
 
 /* ---- for the rest of data/txn ---- */
 

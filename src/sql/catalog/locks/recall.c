@@ -85,6 +85,8 @@ void recall_respond(struct sql_engine *engine, struct bytes question, struct buf
     struct recall recall;
     if (!recall_get(question, &recall)) return;
     if (count_nodes(engine) > recall.node_count) buf_put_u8(answer, HOLDER_PASSED); /* a new node is not being asked */
+    if (ends_permits(&recall) && data_may_have_orphaned_commits(engine->options.data))
+        buf_put_u8(answer, HOLDER_PASSED);
     struct sql_database *database = map_get(&engine->databases, recall.database_oid);
     if (database == NULL) return;
     struct shard_locks *shard = shard_locks_of(database);
