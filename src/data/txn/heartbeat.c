@@ -9,6 +9,7 @@
 #include "base/mutation.h"
 #include "data/data_internal.h"
 #include "data/txn/advisory.h"
+#include "data/txn/fences.h"
 #include "data/txn/long_lease.h"
 #include "data/txn/rounds.h"
 #include "data/txn/snapshot.h"
@@ -165,6 +166,7 @@ static bool is_in_pinned_range(struct txn *t, uint32_t table, struct data_range 
 struct lock_probe {
     struct data *data;
     uint64_t owner, sent_ns, sent_running_ns;
+    uint64_t savepoint; /* after a later one, the transaction may have given up the mode that this names */
     bool renews_long_lease;
     struct call call;
 };
@@ -223,7 +225,9 @@ static void on_probed(struct request *r)
     /* A request that has timed out while this node stood still says nothing of the leader. */
     bool is_unreachable = t != NULL && r->status == ST_UNAVAILABLE &&
                           heartbeat_running_ns(t->data) >= probe->sent_running_ns + unconfirmed_max_ns(t);
-    if (t != NULL && (answered ? answer.verdict == VERDICT_LOCK_LOST : is_unreachable)) report_lost(t);
+    bool is_lost = t != NULL && answered && answer.verdict == VERDICT_LOCK_LOST &&
+                   probe->savepoint >= t->locks.savepoint;
+    if (is_lost || is_unreachable) report_lost(t);
     call_deinit(&probe->call);
     mem_free(probe);
 }
@@ -261,6 +265,7 @@ static void probe_locks(struct txn *t)
         struct lock_probe *probe = mem_alloc(sizeof *probe);
         *probe = (struct lock_probe){
             .data = data_of_default_project(t->data), .owner = t->owner, .sent_ns = env_now_ns(t->data->env)};
+        probe->savepoint = t->locks.savepoint;
         probe->sent_running_ns = heartbeat_running_ns(t->data);
         uint32_t flags = TXN_FLAG_CONFIRMS | (t->locks.watch.asked_ns != 0 ? TXN_FLAG_ADVISORY : 0);
         probe->renews_long_lease = long_lease_of(t) != NULL;
@@ -332,6 +337,7 @@ static void on_heartbeat(struct env_timer *timer)
         else if (now - t->began_ns >= PIN_AFTER_NS) send_pins(t);
         if (now - t->began_ns >= RETAKE_AFTER_NS) retake_on_heartbeat(t);
         heartbeat_confirm_watched(t);
+        fences_on_heartbeat(t);
     }
     send_gathered_pins(d, &pins);
     if (!list_empty(&d->shard->beating)) start_timer(d);
@@ -343,7 +349,7 @@ void heartbeat_init(struct data *d)
     env_timer_init(d->loop, &d->shard->heartbeat, on_heartbeat);
 }
 
-static void start_beating(struct txn *t)
+void heartbeat_start(struct txn *t)
 {
     struct data *d = t->data;
     if (!link_linked(&t->beat.link)) list_push_back(&d->shard->beating, &t->beat.link);
@@ -356,11 +362,11 @@ void heartbeat_add_site(struct txn *t, const struct table_ref *table, const stru
     struct site site = {table_address(table, at), partition.id, partition.lo, partition.hi, t->locks.savepoint};
     struct site *sites = BUF_ITEMS(t->beat.sites, struct site);
     size_t count = BUF_COUNT(t->beat.sites, struct site);
-    start_beating(t);
+    heartbeat_start(t);
     for (size_t i = count; i-- != 0;) {
         if (sites[i].partition_id != site.partition_id || sites[i].address.table != table->id) continue;
         site = sites[i];
-        site.savepoint = t->locks.savepoint;
+        site.savepoint = MAX(site.savepoint, t->locks.savepoint);
         if (point_compare(&partition.hi, &site.hi) > 0) site.hi = partition.hi; /* it has grown by a merge */
         sites[i] = sites[count - 1];
         sites[count - 1] = site;
@@ -380,7 +386,7 @@ void heartbeat_add_pin(struct txn *t, uint32_t table)
 {
     if (is_pinned_whole(t, table)) return;
     buf_put_u32(&t->reads.pinning, table);
-    start_beating(t);
+    heartbeat_start(t);
 }
 
 void heartbeat_pin_range(struct txn *t, uint32_t table, struct data_range range)
@@ -393,22 +399,10 @@ void heartbeat_pin_range(struct txn *t, uint32_t table, struct data_range range)
     buf_put_u32(&t->reads.pinned_ranges, table);
     buf_put_lp(&t->reads.pinned_ranges, range.lo);
     buf_put_lp(&t->reads.pinned_ranges, range.hi);
-    start_beating(t);
+    heartbeat_start(t);
 }
 
 void heartbeat_pin_read(struct txn *t, uint32_t table, struct data_range keys)
 {
     if (!is_pinned_whole(t, table) && !is_in_pinned_range(t, table, keys)) heartbeat_add_pin(t, table);
-}
-
-void heartbeat_release_sites(struct txn *t)
-{
-    for (size_t i = 0; i < BUF_COUNT(t->beat.sites, struct site); i++) {
-        const struct site *site = &BUF_ITEMS(t->beat.sites, struct site)[i];
-        struct txn_address to = site_start(site);
-        struct call c;
-        call_init(&c, &to, TXN_OP_RELEASE, (struct txn_header){.owner = t->owner});
-        call_send_up_to(t->data, &c, &site->hi);
-    }
-    buf_clear(&t->beat.sites);
 }

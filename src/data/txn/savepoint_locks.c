@@ -9,7 +9,10 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/data_internal.h"
+#include "data/txn/advisory.h"
+#include "data/txn/fences.h"
 #include "data/txn/reclaim.h"
+#include "data/txn/release.h"
 #include "data/txn/table_locks.h"
 
 #define UNLOCK_NS (2 * NS_PER_S) /* for a leader's answer: rivals may take the locks after so long a silence */
@@ -54,6 +57,7 @@ static void forget_locks(struct txn *t, const struct lock_mark *mark)
     forget_range_checks(t, mark->range_check_count);
     reclaim_forget_since(t, mark->savepoint);
     table_locks_forget_since(t, mark->savepoint);
+    fences_forget_since(t, mark->savepoint);
     range_locks_truncate(&t->locks.of_ranges, mark->range_lock_count);
     t->locks.retake.prompt_keys.n = MIN(t->locks.retake.prompt_keys.n, mark->prompt_key_bytes);
     t->locks.retake.next_key_at = 0;
@@ -118,6 +122,25 @@ void txn_release_locks_soon(struct data_session *s, const struct lock_mark *mark
         struct call call;
         if (site->savepoint < mark->savepoint) continue;
         build_unlock(t, site, mark->savepoint, &call);
-        call_send_up_to(t->data, &call, &site->hi);
+        release_send(s, &call, &site->hi);
     }
+}
+
+/* ---- an advisory lock in two modes: the shared one counts as taken before all savepoints, and the exclusive one after ---- */
+
+enum status data_lock_sole_advisory(struct data_session *s, uint32_t table, struct bytes key, enum data_lock lock,
+                                    unsigned flags, struct error *err)
+{
+    uint64_t newest = txn_mark_locks(s).savepoint;
+    if (lock != DATA_EXCLUSIVE) s->txn->locks.savepoint = 0;
+    enum status st = data_lock_advisory(s, table, key, lock, flags, err);
+    s->txn->locks.savepoint = newest;
+    return st;
+}
+
+void txn_keep_shared_advisory(struct data_session *s)
+{
+    if (s->txn->locks.savepoint == 0) return; /* the cluster can't release it */
+    txn_release_locks_soon(s, &(struct lock_mark){.savepoint = 1});
+    s->txn->locks.savepoint++; /* which also voids the probes of the exclusive mode (heartbeat.c) */
 }
