@@ -101,8 +101,10 @@ void arena_adopt(struct arena *arena, struct arena *from)
 
 void *arena_alloc_block(struct arena *arena, size_t size)
 {
-    size_t capacity = arena->bytes < BLOCK_BYTES_MIN ? BLOCK_BYTES_MIN : arena->bytes;
-    if (capacity > BLOCK_BYTES_MAX) capacity = BLOCK_BYTES_MAX;
+    size_t capacity = BLOCK_BYTES_MIN;
+    while (capacity < BLOCK_BYTES_MAX && capacity + capacity / 2 < arena->bytes) capacity *= 2;
+    /* With its header a small block is a power of two. The allocator would round a few bytes more up by a quarter. */
+    if (capacity < BLOCK_BYTES_MAX) capacity -= sizeof(struct arena_block);
     if (capacity < size) capacity = size;
     struct arena_block *block = mem_alloc(sizeof *block + capacity);
     block->size = capacity;

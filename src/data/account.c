@@ -16,15 +16,13 @@
 #include "data/access/project_life.h"
 #include "data/account_internal.h"
 #include "data/data_internal.h"
+#include "data/kept_memory.h"
+#include "data/plan_cache.h"
 #include "env/mutex.h"
+#include "store/memory_account.h"
 
 enum { HELD_PER_FREE_PLACE = 4, RESERVED_PLACES = 8 };
 #define FULL_TEXT "max number of clients reached"
-
-struct counted_account {
-    struct account account;
-    size_t references;
-};
 
 struct connection_group {
     size_t open[PLACE_KINDS];
@@ -37,6 +35,29 @@ static const struct policy *policy_of(const struct data *d)
 
 /* ---- accounts ---- */
 
+/* These two need the mutex. */
+static struct counted_account *account_ref(struct accounts *all, uint32_t project, uint32_t family)
+{
+    struct counted_account *counted = map_get(&all->of_project, project);
+    if (counted == NULL) {
+        map_set(&all->of_project, project, counted = mem_zalloc(sizeof *counted));
+        counted->project = project;
+        counted->family = family != project ? account_ref(all, family, family) : NULL;
+        kept_pool_init(&counted->kept, family != project ? &counted->family->kept_by_branches : &all->kept);
+        kept_pool_init(&counted->kept_by_branches, &all->kept);
+    }
+    counted->references++;
+    return counted;
+}
+
+static void account_unref(struct accounts *all, struct counted_account *counted)
+{
+    if (counted == NULL || --counted->references != 0) return;
+    ASSERT(counted->kept.bytes == 0);
+    account_unref(all, counted->family);
+    mem_free(map_remove(&all->of_project, counted->project));
+}
+
 void account_open(struct data *d)
 {
     struct accounts *all = d->shard->accounts->node;
@@ -44,17 +65,20 @@ void account_open(struct data *d)
     if (project != NULL)
         d->connection_group = (uint64_t)project_family(project) << 1 | (project_family(project) != project->id);
     mutex_lock(all->mutex);
-    struct counted_account *counted = map_get(&all->of_project, d->project);
-    if (counted == NULL) map_set(&all->of_project, d->project, counted = mem_zalloc(sizeof *counted));
-    counted->references++;
+    d->account = &account_ref(all, d->project, project != NULL ? project_family(project) : d->project)->account;
     mutex_unlock(all->mutex);
-    d->account = &counted->account;
 }
 
 void accounts_open(struct data *d, struct data *first, struct account_host host)
 {
     struct accounts *all = first != NULL ? first->shard->accounts->node : mem_zalloc(sizeof *all);
-    if (first == NULL) all->mutex = mutex_new();
+    if (first == NULL) {
+        size_t limit_bytes = d->shard->options.memory != NULL ? d->shard->options.memory->limit_bytes : 0;
+        all->mutex = mutex_new();
+        all->kept.bytes_max = kept_memory_limit(limit_bytes);
+        all->cached_bytes_max = plan_cache_limit(limit_bytes);
+    }
+    all->shard_count++;
     d->shard->accounts = mem_copy(&(struct shard_accounts){all, host}, sizeof(struct shard_accounts));
     account_open(d);
 }
@@ -64,12 +88,13 @@ void account_close(struct data *d)
     struct shard_accounts *shard = d->shard->accounts;
     struct accounts *all = shard->node;
     mutex_lock(all->mutex);
-    if (--CONTAINER_OF(d->account, struct counted_account, account)->references == 0)
-        mem_free(map_remove(&all->of_project, d->project));
+    account_unref(all, CONTAINER_OF(d->account, struct counted_account, account));
     bool is_last = all->of_project.count == 0;
     mutex_unlock(all->mutex);
+    ASSERT(map_get(&shard->cached, d->project) == NULL);
     if (d->project != PROJECT_DEFAULT) return;
     ASSERT(shard->groups.count == 0);
+    map_deinit(&shard->cached);
     map_deinit(&shard->groups);
     mem_free(shard);
     if (!is_last) return;

@@ -138,6 +138,12 @@ void spool_add(struct doc_context *context, struct spool *spool, struct bytes ke
     else if (!doc_poll(&spool->held)) doc_fail(context, spool->held.code, "%s", spool->held.message);
 }
 
+void spool_move_to_file(struct doc_context *context, struct spool *spool)
+{
+    ASSERT(!spool->is_read);
+    if (doc_ok(context) && spool->runs.place.data != NULL && spool->entries.count != 0) spill(context, spool);
+}
+
 /* ---- reading ---- */
 
 /* A merge holds a block of each run, and a block is as large as a document. So large documents merge fewer runs at once. */

@@ -16,6 +16,8 @@ struct spool *spool_new(struct doc_context *context, size_t wanted);
 void spool_free(struct spool *spool); /* does not block; NULL is fine */
 /* Copies both. Entries with equal keys, or with none, keep their order. Not after the first spool_peek. */
 void spool_add(struct doc_context *context, struct spool *spool, struct bytes key, struct bytes value);
+void spool_move_to_file(struct doc_context *context,
+                        struct spool *spool); /* if it can. Not after the first spool_peek */
 
 struct spool_entry {
     struct bytes key, value;

@@ -33,10 +33,14 @@ void *coroutine_stack_map(size_t bytes)
     uint8_t *map = mmap(NULL, bytes + guard, PROT_READ | PROT_WRITE,
                         MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
     if (map == MAP_FAILED) return NULL;
+    madvise(map, bytes + guard,
+            MADV_NOHUGEPAGE); /* or the first touch could take megabytes. It fails if there are none */
     if (mprotect(map, guard, PROT_NONE) == 0) return map + guard;
     munmap(map, bytes + guard);
     return NULL;
 }
+
+void coroutine_stack_discard(void *part, size_t bytes) { madvise(part, bytes, MADV_DONTNEED); }
 
 void coroutine_stack_unmap(void *stack, size_t bytes)
 {

@@ -27,6 +27,7 @@ struct coroutine {
 
 /* A stack with a guard page below it. NULL: the address space or the kernel's limit on mappings is exhausted. */
 void *coroutine_stack_map(size_t bytes);
+void coroutine_stack_discard(void *part, size_t bytes); /* returns the pages of an unused part to the system */
 void coroutine_stack_unmap(void *stack, size_t bytes);
 
 /* main(arg) runs at the first resume. */

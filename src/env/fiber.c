@@ -4,15 +4,23 @@
  * A fiber's coroutine is a loop that runs one function after another, so starting a pooled fiber costs one switch. */
 #include "env/fiber.h"
 
+#include <stdatomic.h>
+
 #include "base/mem.h"
 #include "env/fiber_away.h"
 #include "env/fiber_internal.h"
+#include "env/fiber_stack.h"
 #include "env/stall.h"
 #include "env/yielding.h"
 
-#define IDLE_MAX    256u             /* fibers kept for reuse */
-#define AWAY_NS     (10 * NS_PER_MS) /* after which a fiber that is away is due back */
-#define LONG_RUN_NS (5 * NS_PER_MS)  /* a shorter run is never blamed for a stall */
+#define IDLE_MAX           256u             /* fibers kept for reuse */
+#define AWAY_NS            (10 * NS_PER_MS) /* after which a fiber that is away is due back */
+#define LONG_RUN_NS        (5 * NS_PER_MS)  /* a shorter run is never blamed for a stall */
+
+/* Far more than a fiber may ask for. A plan that one fiber has made deep may be walked by another, and by code that does not check. */
+#define MAPPED_STACK_BYTES ((size_t)64 << 20)
+
+static _Atomic size_t deep_stack_bytes, deep_stack_bytes_max = SIZE_MAX; /* of the process */
 
 static __thread struct fiber *current;
 
@@ -74,9 +82,16 @@ static void fiber_main(void *arg)
 static void fiber_free(struct fiber *f)
 {
     coroutine_deinit(&f->coroutine);
-    if (f->mapped) coroutine_stack_unmap(f->coroutine.stack, FIBER_STACK_BYTES);
+    if (f->mapped) coroutine_stack_unmap(f->coroutine.stack, MAPPED_STACK_BYTES);
     else mem_free(f->coroutine.stack);
     mem_free(f);
+}
+
+static void give_back_deep_stack(struct fiber *f)
+{
+    coroutine_stack_discard(f->coroutine.stack, MAPPED_STACK_BYTES - FIBER_STACK_BYTES / 8);
+    deep_stack_bytes -= f->deep_bytes;
+    f->deep_bytes = 0;
 }
 
 void fiber_run_on_loop(struct fiber *f)
@@ -93,6 +108,7 @@ void fiber_run_on_loop(struct fiber *f)
     }
     if (f->run != NULL) return;
     shares_end(f);
+    if (f->deep_bytes != 0) give_back_deep_stack(f);
     pool->running--;
     if (pool->idle_count == IDLE_MAX) {
         fiber_free(f);
@@ -110,10 +126,10 @@ static struct fiber *fiber_new(struct fiber_pool *pool)
 {
     struct fiber *f = mem_zalloc(sizeof *f);
     /* A simulated crash frees a process's heap and runs none of its code, so a mapping would be leaked there. */
-    void *stack = env_loop_env(pool->loop)->simulated ? NULL : coroutine_stack_map(FIBER_STACK_BYTES);
+    void *stack = env_loop_env(pool->loop)->simulated ? NULL : coroutine_stack_map(MAPPED_STACK_BYTES);
     f->mapped = stack != NULL;
     if (!f->mapped) stack = mem_alloc(FIBER_STACK_BYTES);
-    coroutine_init(&f->coroutine, stack, FIBER_STACK_BYTES, fiber_main, f);
+    coroutine_init(&f->coroutine, stack, f->mapped ? MAPPED_STACK_BYTES : FIBER_STACK_BYTES, fiber_main, f);
     f->pool = pool;
     f->resume.run = on_resume;
     env_timer_init(pool->loop, &f->timer, on_timer);
@@ -268,13 +284,41 @@ void fiber_suspend_as(enum time_kind kind, uint64_t timeout_ns)
     fiber_wait_end(mark, kind);
 }
 
+/* ---- the stack ---- */
+
+/* SIZE_MAX if the caller does not run on that fiber's stack. */
+static size_t stack_used(const struct fiber *f)
+{
+    if (f == NULL) return SIZE_MAX;
+    size_t above_bottom = (uintptr_t)__builtin_frame_address(0) - (uintptr_t)f->coroutine.stack;
+    return above_bottom <= f->coroutine.stack_bytes ? f->coroutine.stack_bytes - above_bottom : SIZE_MAX;
+}
+
 size_t fiber_stack_left(void)
 {
     const struct fiber *f = fiber_current();
-    if (f == NULL) return SIZE_MAX;
-    uintptr_t here = (uintptr_t)__builtin_frame_address(0), bottom = (uintptr_t)f->coroutine.stack;
-    return here > bottom && here - bottom <= FIBER_STACK_BYTES ? here - bottom : SIZE_MAX;
+    size_t used = stack_used(f);
+    if (used == SIZE_MAX) return SIZE_MAX;
+    size_t allowed = FIBER_STACK_BYTES + f->deep_bytes;
+    return allowed - MIN(used, allowed);
 }
+
+enum stack_room fiber_stack_reserve(size_t bytes)
+{
+    struct fiber *f = fiber_current();
+    size_t used = stack_used(f);
+    if (used == SIZE_MAX || used + bytes <= FIBER_STACK_BYTES + f->deep_bytes) return STACK_HAS_ROOM;
+    if (!f->mapped || used + bytes > FIBER_DEEP_STACK_BYTES) return STACK_TOO_DEEP;
+    size_t more = (used + bytes - 1) / FIBER_STACK_BYTES * FIBER_STACK_BYTES - f->deep_bytes;
+    if (atomic_fetch_add(&deep_stack_bytes, more) + more > deep_stack_bytes_max) {
+        deep_stack_bytes -= more;
+        return STACK_OTHERS_HOLD_IT;
+    }
+    f->deep_bytes += more;
+    return STACK_HAS_ROOM;
+}
+
+void fiber_set_deep_stack_limit(size_t bytes) { deep_stack_bytes_max = MAX(bytes, FIBER_DEEP_STACK_BYTES); }
 
 /* ---- away from the loop ---- */
 

@@ -88,6 +88,25 @@ def caches_yield_to_the_limit():
         assert memory["limit_bytes"] == 256 * MIB
 
 
+def health_tells_of_exhaustion():
+    """The definitions of tables have no budget, so they can fill a node."""
+    with Cluster(sys.argv[1], 1, ["--shards", "1", "--memory-limit", "256MiB", *PATIENT], aged=False) as cluster:
+        node = cluster.nodes[0]
+        sql = connect(node)
+        names = []
+        while node.resident_mib() < 245 or node.metric("cairn_memory_pressure") < 2:
+            assert len(names) < 2000
+            names.append(f"v{len(names)}")
+            sql.execute(f"CREATE VIEW {names[-1]} AS SELECT '{'x' * 200000}' AS x")
+        wait_until(lambda: node.http("GET", "/health")[0] == 503, "the node says that it refuses clients")
+        assert b"memory-limit" in node.http("GET", "/health")[1]
+        assert node.http("GET", "/health?leaving=drain")[0] == 404, "a balancer would cut the open connections"
+        sql.execute(f"DROP VIEW {', '.join(names)}")
+        sql.close()
+        wait_until(lambda: node.http("GET", "/health")[0] == 200, "the node has recovered")
+        assert node.http("GET", "/health?leaving=drain")[0] == 200
+
+
 def a_tiny_limit_is_refused():
     with Cluster(sys.argv[1], 0, ["--memory-limit", "1MiB"]) as cluster:
         done = subprocess.run(cluster.new_node().command(), capture_output=True, text=True, timeout=PATIENCE_SECONDS)
@@ -99,3 +118,4 @@ one_database_fills_the_cache()
 if by_tier(False, True):  # these write hundreds of MiB
     stores_do_not_multiply_memory()
     caches_yield_to_the_limit()
+    health_tells_of_exhaustion()

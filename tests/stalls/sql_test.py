@@ -89,8 +89,8 @@ WAITS = re.compile("pg_sleep|pg_terminate_backend|pg_cancel_backend")  # or ends
 
 # Statements that are hard on the parser, the planner or the client's connection, each with the error that it must give.
 STATEMENTS = [
-    ("SELECT " + "+".join(["$1.or"] * 4000), "54001"),
-    ("SELECT 1" + " AS case UNION SELECT 1 AS end UNION SELECT 1" * 1900, "54001"),
+    ("SELECT " + "+".join(["$1.or"] * 40000), "54001"),
+    ("SELECT 1" + " AS case UNION SELECT 1 AS end UNION SELECT 1" * 25000, "54001"),
     ("SELECT cardinality(string_to_array(repeat('a,', 50000000), ','))", "53200"),
     ("SELECT " + ", ".join(f"length(repeat('{letter}', 200000000))" for letter in "abcdef"), "53200"),
     ("SELECT length(translate(repeat('é', 300000), repeat('ü', 100000), 'x'))", None),

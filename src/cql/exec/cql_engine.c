@@ -9,7 +9,7 @@ struct cql_engine *cql_engine_new(const struct cql_engine_options *options)
     engine->options = *options;
     engine->env = env_loop_env(data_loop(options->data));
     engine->sessions.engine = options->sql;
-    list_init(&engine->prepared_use);
+    list_init(&engine->prepared_list);
     list_init(&engine->host_names);
     cql_background_start(engine);
     return engine;

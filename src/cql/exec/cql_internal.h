@@ -21,9 +21,8 @@ struct cql_engine {
     bool closed;
     int64_t clock_us; /* what now() gave last */
 
-    struct map prepared;      /* by the first bytes of the id */
-    struct list prepared_use; /* the least recently used first */
-    size_t prepared_bytes;
+    struct map prepared; /* by the first bytes of the id */
+    struct list prepared_list;
     struct schema_view *prepared_view; /* that their plans are bound to */
 
     struct arena system_arena;

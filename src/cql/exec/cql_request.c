@@ -7,12 +7,13 @@
 #include "base/mem.h"
 #include "cql/exec/cql_internal.h"
 #include "data/clock.h"
+#include "data/plan_cache.h"
 #include "router/gate/gate.h"
 #include "scalar/expr/heavy.h"
 #include "scalar/value/datetime.h"
 #include "scalar/value/scalar.h"
 
-enum { PREPARED_BYTES_MAX = 64 << 20, PREPARED_TEXT_MAX = 1 << 20, PLAN_BYTES_MAX = 32 << 20 };
+enum { PREPARED_TEXT_MAX = 1 << 20, PLAN_BYTES_MAX = 32 << 20 };
 
 /* A statement that is bound to one view of the schema. */
 struct plan {
@@ -27,6 +28,8 @@ typedef struct plan *plan_pointer;
 
 struct prepared {
     struct link link;
+    struct cql_engine *engine;
+    struct plan_cache_entry cached;
     uint8_t id[CQL_ID_BYTES];
     char keyspace[CQL_OBJECT_NAME_MAX + 1];
     struct plan *plan; /* NULL after a change of the schema */
@@ -115,7 +118,7 @@ static bool make_plan(struct cql_request *request, struct arena *arena, struct b
     struct sql_context context = request->context;
     context.arena = arena;
     struct parsing parsing = {text, statement};
-    bool is_kept = arena != &request->arena; /* then PREPARED_BYTES_MAX is its budget */
+    bool is_kept = arena != &request->arena; /* then the plan cache bounds it */
     if (!(is_kept && text.n > HEAVY_INPUT_BYTES ? heavy_run_uncharged(&context, parse_text, &parsing)
                                                 : heavy_run_if_large(&context, text.n, parse_text, &parsing)))
         return false;
@@ -149,31 +152,39 @@ static void release_plans(struct cql_request *request)
 
 /* ---- prepared statements. One that is forgotten costs its driver one more round trip. ---- */
 
-static void drop_plan(struct cql_engine *engine, struct prepared *prepared)
+static void drop_plan(struct prepared *prepared)
 {
     if (prepared->plan == NULL) return;
-    engine->prepared_bytes -= prepared->plan->arena.bytes;
     plan_unref(prepared->plan);
     prepared->plan = NULL;
 }
 
 static void forget(struct cql_engine *engine, struct prepared *prepared)
 {
-    drop_plan(engine, prepared);
+    drop_plan(prepared);
     map_remove(&engine->prepared, get_u64(prepared->id));
     link_remove(&prepared->link);
-    engine->prepared_bytes -= sizeof *prepared + prepared->text_size;
+    plan_cache_remove(&prepared->cached);
     mem_free(prepared);
 }
 
-static struct prepared *oldest(const struct cql_engine *engine)
+static void evict(struct plan_cache_entry *entry)
 {
-    return CONTAINER_OF(list_first(&engine->prepared_use), struct prepared, link);
+    struct prepared *prepared = CONTAINER_OF(entry, struct prepared, cached);
+    forget(prepared->engine, prepared);
+}
+
+static void count_in_plan_cache(struct prepared *prepared)
+{
+    size_t plan_bytes = prepared->plan != NULL ? sizeof *prepared->plan + prepared->plan->arena.bytes : 0;
+    plan_cache_put(prepared->engine->options.data, &prepared->cached,
+                   sizeof *prepared + prepared->text_size + plan_bytes, evict);
 }
 
 void cql_forget_prepared(struct cql_engine *engine)
 {
-    while (engine->prepared.count > 0) forget(engine, oldest(engine));
+    while (engine->prepared.count > 0)
+        forget(engine, CONTAINER_OF(list_first(&engine->prepared_list), struct prepared, link));
     map_deinit(&engine->prepared);
     schema_view_unref(engine->prepared_view);
 }
@@ -181,9 +192,9 @@ void cql_forget_prepared(struct cql_engine *engine)
 static void follow_view(struct cql_engine *engine, struct schema_view *view)
 {
     if (engine->prepared_view == view) return;
-    for (struct link *link = list_first(&engine->prepared_use); link != NULL;
-         link = list_next(&engine->prepared_use, link))
-        drop_plan(engine, CONTAINER_OF(link, struct prepared, link));
+    for (struct link *link = list_first(&engine->prepared_list); link != NULL;
+         link = list_next(&engine->prepared_list, link))
+        drop_plan(CONTAINER_OF(link, struct prepared, link));
     schema_view_unref(engine->prepared_view);
     engine->prepared_view = schema_view_ref(view);
 }
@@ -192,13 +203,6 @@ static struct prepared *find_prepared(const struct cql_engine *engine, const uin
 {
     struct prepared *prepared = map_get(&engine->prepared, get_u64(id));
     return prepared != NULL && memcmp(prepared->id, id, CQL_ID_BYTES) == 0 ? prepared : NULL;
-}
-
-static void mark_used(struct cql_engine *engine, struct prepared *prepared)
-{
-    link_remove(&prepared->link);
-    list_push_back(&engine->prepared_use, &prepared->link);
-    while (engine->prepared_bytes > PREPARED_BYTES_MAX && oldest(engine) != prepared) forget(engine, oldest(engine));
 }
 
 /* Planning yields. Meanwhile another request may forget the statement, plan it too, or bring another view of the schema.
@@ -218,8 +222,7 @@ static bool plan_anew(struct cql_request *request, const struct prepared *source
     } else if (engine->prepared_view == embedded_view(request->txn)) {
         prepared->plan = plan;
         plan->references++;
-        engine->prepared_bytes += plan->arena.bytes;
-        mark_used(engine, prepared);
+        count_in_plan_cache(prepared);
     }
     return ok;
 }
@@ -229,7 +232,7 @@ static bool plan_anew(struct cql_request *request, const struct prepared *source
 static bool plan_of(struct cql_request *request, struct prepared *prepared, const struct plan **out)
 {
     follow_view(request->engine, embedded_view(request->txn));
-    mark_used(request->engine, prepared);
+    plan_cache_touch(&prepared->cached);
     struct plan *plan = prepared->plan != NULL ? prepared->plan : mem_zalloc(sizeof *plan);
     plan->references++;
     buf_put(&request->plans, &plan, sizeof(plan_pointer));
@@ -260,8 +263,9 @@ static bool remember(struct cql_request *request, struct bytes text, struct prep
     memcpy(prepared->text, text.p, text.n);
     prepared->text_size = text.n;
     map_set(&engine->prepared, get_u64(digest), prepared);
-    list_push_back(&engine->prepared_use, &prepared->link);
-    engine->prepared_bytes += sizeof *prepared + text.n;
+    prepared->engine = engine;
+    list_push_back(&engine->prepared_list, &prepared->link);
+    count_in_plan_cache(prepared);
     return true;
 }
 

@@ -40,6 +40,7 @@
 #include "node/admin/node_settings.h"
 #include "node/admin/table_names.h"
 #include "node/alert/alert.h"
+#include "node/memory/node_memory.h"
 #include "node/project/branch/branch_http.h"
 #include "node/project/project_http.h"
 #include "node/project/project_pages.h"
@@ -165,6 +166,7 @@ static void health_for_balancer_reported(void *ctx, struct shard *s, const struc
 {
     if (r->routing == ROUTING_STOPS) answer_health(ctx, s, 404, "the node is stopping");
     else if (r->routing == ROUTING_FAILS && r->unhealthy[0] != 0) answer_health(ctx, s, 503, r->unhealthy);
+    else if (node_memory_stays_exhausted(s->node->memory)) answer_health(ctx, s, 404, MEMORY_EXHAUSTED_TEXT);
     else answer_health(ctx, s, is_leaving(s) ? 404 : 200, LEAVING_TEXT);
 }
 

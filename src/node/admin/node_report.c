@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "node/alert/alert.h"
 #include "node/init.h"
+#include "node/memory/node_memory.h"
 #include "table/place.h"
 
 struct gathering {
@@ -204,6 +205,7 @@ static void fill_health(struct shard *s, char *out, size_t max)
         if (told->lost != 0) snprintf(out, max, "%s", told->lost_text);
         else if (told->store_trouble[0] != 0) snprintf(out, max, "%s", told->store_trouble);
     }
+    if (out[0] == 0 && node_memory_stays_exhausted(n->memory)) snprintf(out, max, "%s", MEMORY_EXHAUSTED_TEXT);
     if (out[0] == 0 && !n->ready_told) snprintf(out, max, "the node leads partitions but waits for its leases");
 }
 

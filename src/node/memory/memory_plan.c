@@ -21,8 +21,9 @@ static uint64_t less(uint64_t a, uint64_t b) { return a - MIN(a, b); }
 
 const char *memory_use_name(enum memory_use use)
 {
-    static const char *const names[MEMORY_USES] = {"rows",   "blocks",  "columns", "memtables",    "operators",
-                                                   "values", "clients", "results", "write_results"};
+    static const char *const names[MEMORY_USES] = {"rows",    "blocks",   "columns",      "memtables",
+                                                   "plans",   "sessions", "operators",    "values",
+                                                   "clients", "results",  "write_results"};
     return names[use];
 }
 

@@ -23,6 +23,8 @@ enum memory_use {
     USE_BLOCKS,
     USE_COLUMNS,
     USE_MEMTABLES,
+    USE_PLANS, /* data/plan_cache.h and data/kept_memory.h, whose grants are always their caps */
+    USE_SESSIONS,
     USE_OPERATORS, /* work: the two parts of struct query_budget, … */
     USE_VALUES,
     USE_CLIENTS, /* … connections, and the two quotas of large results */

@@ -10,7 +10,10 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mem_trim.h"
+#include "data/kept_memory.h"
+#include "data/plan_cache.h"
 #include "data/shares.h"
+#include "env/fiber_stack.h"
 #include "node/node_internal.h"
 #include "node/project/account_host.h"
 #include "replica/host/host_memory.h"
@@ -24,6 +27,9 @@
 #define EVICTED_BLOCK_BYTES    (64 * MIB)  /* in one round, so that the next measurement is not late */
 #define ACTIVITY_FADES_MS      UINT64_C(10000)
 #define IDLE_WEIGHT            256 /* in look-ups: the few of a store's own upkeep do not make it the busiest */
+#define DEEP_STACKS_PART       8   /* of the limit */
+#define STAYS_EXHAUSTED_NS     (3 * NS_PER_S) /* spilling and evicting end a shortage sooner, if they can */
+#define RECOVERED_NS           NS_PER_S       /* a shorter relief does not count */
 #define SHRINKING_ROUND_NS     (10 * NS_PER_MS)
 #define PRESSURE_EVENT_REST_NS (10 * NS_PER_S)
 
@@ -43,12 +49,14 @@ struct node_memory {
     struct shard_memory *shards;
     _Atomic uint64_t client_cap_bytes;
     _Atomic uint64_t used_bytes[MEMORY_USES], granted_bytes[MEMORY_USES], other_bytes; /* as of the last plan */
+    atomic_bool stays_exhausted;
 
     /* Shard 0's. */
     struct memory_state state;
     struct store_activity *activity; /* these two by store */
     struct cache_claim *claims;
     uint64_t planned_ns, next_event_ns;
+    uint64_t exhausted_since_ns, last_exhausted_ns; /* the first is 0 while it has recovered */
     struct env_timer timer;
     struct env_worker *worker; /* NULL until it is needed */
     struct env_job job;
@@ -103,7 +111,10 @@ static void set_caps(struct memory_state *state, struct node *n)
     cap[USE_MEMTABLES] = MIN(MAX(o->cache_bytes / 2, o->limits.flush_bytes), limit != 0 ? limit / 8 : UINT64_MAX);
     cap[USE_OPERATORS] = o->query_memory_bytes != 0 ? o->query_memory_bytes : MAX(o->cache_bytes / 2, 64 * MIB);
     cap[USE_VALUES] = MAX(cap[USE_OPERATORS], VALUE_BYTES_MIN);
+    cap[USE_PLANS] = plan_cache_limit(limit);
+    cap[USE_SESSIONS] = kept_memory_limit(limit);
     state->shards = n->shard_count;
+    fiber_set_deep_stack_limit(limit != 0 ? limit / DEEP_STACKS_PART : SIZE_MAX);
 }
 
 /* Never more than one for each store: host_reclaim.c keeps room on the disk for so many. */
@@ -164,6 +175,9 @@ static void measure(struct node_memory *m)
     used[USE_COLUMNS] = n->column_cache != NULL ? column_cache_bytes(n->column_cache) : 0;
     used[USE_BLOCKS] = m->account.engines != NULL ? engine_pool_cached_bytes(m->account.engines) : 0;
     used[USE_MEMTABLES] = m->account.memtable_bytes;
+    const struct data *data = n->shards[0].data; /* NULL until the shard is made */
+    used[USE_PLANS] = data != NULL ? plan_cache_used(data) : 0;
+    used[USE_SESSIONS] = data != NULL ? kept_memory_used(data) : 0;
     used[USE_OPERATORS] = query_budget_used(&n->query_budget);
     used[USE_VALUES] = n->query_budget.values.bytes;
     used[USE_CLIENTS] = budget_used(budget_share(n->budget, 0));
@@ -230,6 +244,17 @@ static void report_exhaustion(struct node_memory *m)
          (unsigned long long)m->state.limit_bytes, (unsigned long long)m->other_bytes);
 }
 
+static void follow_exhaustion(struct node_memory *m, bool is_exhausted)
+{
+    if (is_exhausted) m->last_exhausted_ns = m->planned_ns;
+    if (is_exhausted && m->exhausted_since_ns == 0) m->exhausted_since_ns = m->planned_ns;
+    if (m->planned_ns - m->last_exhausted_ns >= RECOVERED_NS) m->exhausted_since_ns = 0;
+    m->stays_exhausted = m->exhausted_since_ns != 0 &&
+                         m->last_exhausted_ns - m->exhausted_since_ns >= STAYS_EXHAUSTED_NS;
+}
+
+bool node_memory_stays_exhausted(const struct node_memory *m) { return m->stays_exhausted; }
+
 /* A size that evicts nothing is set here, and others by the worker. Returns whether that has any left to set. */
 static bool resize_block_cache(struct node_memory *m)
 {
@@ -249,6 +274,7 @@ static void plan_round(struct node_memory *m)
     memory_plan(&m->state, &plan);
     hand_out(m, &plan);
     if (plan.pressure == PRESSURE_CRITICAL) report_exhaustion(m);
+    follow_exhaustion(m, plan.pressure == PRESSURE_CRITICAL);
     /* Far from the limit it is soon enough that each store and shard looks at its next tick. */
     uint64_t held_bytes = plan.other_bytes;
     for (size_t use = 0; use < MEMORY_USES; use++) held_bytes += m->state.used_bytes[use];
@@ -297,6 +323,7 @@ static void on_timer(struct env_timer *timer) { begin_round(CONTAINER_OF(timer, 
 void node_memory_tick(struct shard *s)
 {
     if (s->index == 0) begin_round(s->node->memory);
+    if (s->port != NULL && s->node->memory->account.pressure != PRESSURE_NONE) plan_cache_shed(s->data);
     follow_grants(s);
 }
 

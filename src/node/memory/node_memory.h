@@ -24,6 +24,8 @@ struct memory_account *node_memory_account(struct node_memory *m);
 void node_memory_tick(struct shard *s);                                 /* of each shard, once a second */
 void node_memory_set_client_cap(struct node_memory *m, uint64_t bytes); /* client-memory has changed */
 size_t node_memory_clients_max(const struct shard *s); /* of this shard: none while memory is exhausted */
+#define MEMORY_EXHAUSTED_TEXT "the node is near its memory-limit, and refuses new connections"
+bool node_memory_stays_exhausted(const struct node_memory *m); /* for seconds, not just for a moment */
 
 /* As of the last plan. */
 struct memory_report {

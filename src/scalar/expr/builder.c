@@ -2,8 +2,9 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "scalar/expr/builder.h"
 
-#include "env/fiber.h"
+#include "env/fiber_stack.h"
 #include "scalar/expr/heavy.h"
+#include "scalar/expr/stack.h"
 
 /* Functions on values need up to 64 KiB, and a scan calls down into the data layer. */
 #define STACK_RESERVE_BYTES ((size_t)96 << 10)
@@ -25,12 +26,17 @@ int builder_add_column(struct builder *builder, struct column_info info)
     return (int)builder->column_count++;
 }
 
-bool sql_check_stack(struct sql_error *error)
+bool sql_reserve_stack(size_t bytes, struct sql_error *error)
 {
-    if (fiber_stack_left() >= STACK_RESERVE_BYTES) return true;
+    enum stack_room room = fiber_stack_reserve(bytes);
+    if (room == STACK_HAS_ROOM) return true;
+    if (room == STACK_OTHERS_HOLD_IT)
+        return sql_fail(error, "53200", "out of memory: too many deeply nested statements are running on this node");
     sql_error_set(error, "54001", "stack depth limit exceeded");
     return sql_hint(error, "The statement is nested too deeply.");
 }
+
+bool sql_check_stack(struct sql_error *error) { return sql_reserve_stack(STACK_RESERVE_BYTES, error); }
 
 bool builder_step(struct builder *builder)
 {

@@ -6,6 +6,7 @@
 #include <stdatomic.h>
 
 #include "env/fiber.h"
+#include "scalar/expr/stack.h"
 #include "sql/bind/grammar.h"
 #include "sql/bind/json_syntax.h"
 #include "sql/bind/locality.h"
@@ -31,12 +32,19 @@ enum { UNNAMED_MAX = 100, UNNAMED_IN_LONG_TEXT_MAX = 10, LONG_TEXT_BYTES = 1 << 
 /* What a tree's `version` says, whichever library made it. */
 enum { VERSION_PLAIN = 150000, VERSION_LOWERED = 170000 };
 
-static bool stack_holds(size_t bytes) { return bytes + LIBRARY_BYTES <= MIN(fiber_stack_left(), FIBER_STACK_BYTES); }
-
 static bool too_deep(struct sql_error *err)
 {
     sql_error_set(err, "54001", "stack depth limit exceeded");
     return sql_hint(err, "The statement is nested too deeply.");
+}
+
+/* Outside a fiber nothing is known about the stack, so a text gets no more than a fiber always has. */
+static bool reserve_stack(size_t depth, struct sql_error *err)
+{
+    if (depth > SQL_NESTING_MAX) return too_deep(err);
+    size_t bytes = depth * PARSE_BYTES_PER_TOKEN + LIBRARY_BYTES;
+    if (fiber_stack_left() == SIZE_MAX) return bytes <= FIBER_STACK_BYTES || too_deep(err);
+    return sql_reserve_stack(bytes, err);
 }
 
 /* In the edited text. The library counts characters from 1. */
@@ -62,6 +70,8 @@ static const char *sqlstate_of(const char *message)
 /* The token that a message quotes may be one that an edit wrote. It then gets the user's token instead. */
 static bool syntax_error(struct edited_text *edited, const PgQueryError *error, struct sql_error *err)
 {
+    if (strstr(error->message, "memory exhausted") == error->message)
+        return too_deep(err); /* the grammar's own stack */
     sql_error_set(err, sqlstate_of(error->message), "%s", error->message);
     if (error->cursorpos <= 0) return false;
     size_t position = error_offset(edited, error), at = edited_text_first_origin(edited, position);
@@ -191,7 +201,7 @@ static bool parse_text(struct bytes text, struct edited_text *lowered, struct ar
                        struct sql_error *err)
 {
     size_t tokens, reserved, depth = sql_nesting_bound(text, &tokens);
-    if (depth > SQL_NESTING_MAX || !stack_holds(depth * PARSE_BYTES_PER_TOKEN)) return too_deep(err);
+    if (!reserve_stack(depth, err)) return false;
     if (!reserve(arena, tokens * HEAP_BYTES_PER_TOKEN + text.n * HEAP_BYTES_PER_BYTE, &reserved, err)) return false;
     struct edited_text edited = {text, .earlier = lowered};
     bool ok = grammar_keep_old_tokens(&edited, err);

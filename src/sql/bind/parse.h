@@ -14,7 +14,7 @@
 #include "base/bytes.h"
 #include "scalar/value/error.h"
 
-#define SQL_NESTING_MAX 2000 /* tokens on a path from the root of a statement to a leaf */
+#define SQL_NESTING_MAX 45000 /* tokens on a path from the root of a statement to a leaf */
 
 struct arena;
 struct sql_error;

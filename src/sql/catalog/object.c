@@ -40,6 +40,7 @@ enum { OBJECT_FORMAT = 1, OBJECT_FORMAT_RESOLVED = 2, OBJECT_FORMAT_EXTENDED = 3
 struct object_memory {
     struct relation relation;
     struct relation_cache cache;
+    struct grown_array *grown; /* GROWN_ARRAYS of them, in the arena; NULL until a long array grows */
 };
 
 /* Writes to `out`, or reads from `in` if that is NULL. */
@@ -1000,8 +1001,33 @@ const char *object_text(const struct relation *object, const char *text)
     return text != NULL ? arena_strdup(object_arena(object), text) : NULL;
 }
 
+enum { GROWN_ARRAYS = 8, LONG_ARRAY_ITEMS = 32 };
+
+/* An array that object_grow has given spare room. */
+struct grown_array {
+    void *items;
+    size_t count, capacity;
+};
+
+/* Copying a long array for each new item would take 50 MiB for a table of 1,000 columns. Objects have no place for the capacities of
+ * their arrays, so those of the last ones that grew are noted. The spare room is still zeroed if the count is as it was left. */
+static void *grow_long_array(const struct relation *object, const void *items, size_t count, size_t item_size)
+{
+    struct object_memory *memory = CONTAINER_OF(object->cache, struct object_memory, cache);
+    if (memory->grown == NULL) memory->grown = ARENA_ARRAY(object_arena(object), struct grown_array, GROWN_ARRAYS);
+    struct grown_array *array = memory->grown;
+    while (array->items != items && array->items != NULL && array < memory->grown + GROWN_ARRAYS - 1) array++;
+    if (array->items != items || array->count != count || count == array->capacity) {
+        *array = (struct grown_array){arena_zalloc(object_arena(object), 2 * count * item_size), count, 2 * count};
+        memcpy(array->items, items, count * item_size);
+    }
+    array->count++;
+    return array->items;
+}
+
 void *object_grow(const struct relation *object, const void *items, size_t count, size_t item_size)
 {
+    if (count >= LONG_ARRAY_ITEMS) return grow_long_array(object, items, count, item_size);
     void *grown = arena_zalloc(object_arena(object), (count + 1) * item_size);
     if (count > 0) memcpy(grown, items, count * item_size);
     return grown;

@@ -14,21 +14,24 @@
 #include "sql/catalog/announced_version.h"
 #include "sql/catalog/authorization.h"
 #include "sql/catalog/log_settings.h"
+#include "sql/catalog/setting_sizes.h"
 #include "sql/catalog/setting_sources.h"
 #include "sql/catalog/spill_limit.h"
 
-enum { USER_SETTINGS_MAX = 1000, SETTING_BYTES_MAX = 1 << 16, NORMAL_BYTES = 80 };
+enum { USER_SETTINGS_MAX = 1000, SETTING_BYTES_MAX = 1 << 16, NORMAL_BYTES = 80, TEXT_OVERHEAD_BYTES = 16 };
 
 /* A NULL text is not set, and the next lower scope shows through. */
 struct setting_value {
     char *name;
     char *texts[SETTING_LOCAL + 1]; /* by scope */
     enum setting_source source;     /* of the startup value */
+    size_t bytes;                   /* of the name and the texts */
 };
 
 struct setting_undo {
     size_t position; /* in values */
     char *txn, *local;
+    size_t bytes_so_far; /* of this entry and all before it */
 };
 
 struct unit {
@@ -453,6 +456,26 @@ static bool check_timing(const struct sql_settings *settings, const char *name, 
 
 static char *copy_or_null(const char *text) { return text != NULL ? mem_strdup(text) : NULL; }
 
+static size_t text_bytes(const char *text) { return text != NULL ? strlen(text) + TEXT_OVERHEAD_BYTES : 0; }
+
+static void measure_value(struct setting_value *value)
+{
+    value->bytes = sizeof *value + text_bytes(value->name);
+    for (int scope = SETTING_STARTUP; scope <= SETTING_LOCAL; scope++) value->bytes += text_bytes(value->texts[scope]);
+}
+
+static size_t undo_bytes(const struct sql_settings *settings)
+{
+    return settings->undo_count != 0 ? settings->undo[settings->undo_count - 1].bytes_so_far : 0;
+}
+
+size_t sql_settings_bytes(const struct sql_settings *settings)
+{
+    size_t bytes = undo_bytes(settings);
+    for (size_t i = 0; i < settings->value_count; i++) bytes += settings->values[i].bytes;
+    return bytes;
+}
+
 static void store(struct sql_settings *settings, const char *name, const char *text, enum setting_scope scope)
 {
     char *copy = copy_or_null(text);
@@ -463,17 +486,20 @@ static void store(struct sql_settings *settings, const char *name, const char *t
         *value = (struct setting_value){.name = mem_strdup(name)};
     }
     if (scope != SETTING_STARTUP) {
+        size_t bytes = undo_bytes(settings) + 2 * sizeof *settings->undo + text_bytes(value->texts[SETTING_SESSION]) +
+                       text_bytes(value->texts[SETTING_LOCAL]);
         size_t count = settings->undo_count++;
         if ((count & (count - 1)) == 0)
             settings->undo = mem_realloc(settings->undo, (2 * count + 1) * sizeof *settings->undo);
         settings->undo[count] = (struct setting_undo){(size_t)(value - settings->values),
                                                       copy_or_null(value->texts[SETTING_SESSION]),
-                                                      value->texts[SETTING_LOCAL]};
+                                                      value->texts[SETTING_LOCAL], bytes};
         value->texts[SETTING_LOCAL] = NULL;
     }
     if (scope == SETTING_STARTUP) value->source = SOURCE_CLIENT;
     mem_free(value->texts[scope]);
     value->texts[scope] = copy;
+    measure_value(value);
 }
 
 bool sql_settings_set(struct sql_settings *settings, const char *name, const char *value, enum setting_scope scope,
@@ -546,6 +572,7 @@ void sql_settings_roll_back(struct sql_settings *settings, size_t undo_count)
         mem_free(texts[SETTING_LOCAL]);
         texts[SETTING_SESSION] = undo->txn;
         texts[SETTING_LOCAL] = undo->local;
+        measure_value(&settings->values[undo->position]);
     }
     derive(settings);
 }
@@ -555,9 +582,10 @@ void sql_settings_end_transaction(struct sql_settings *settings)
     settings->transaction_started = false;
     if (settings->undo == NULL) return;
     for (size_t i = 0; i < settings->undo_count; i++) {
-        char **local = &settings->values[settings->undo[i].position].texts[SETTING_LOCAL];
-        mem_free(*local);
-        *local = NULL;
+        struct setting_value *value = &settings->values[settings->undo[i].position];
+        value->bytes -= text_bytes(value->texts[SETTING_LOCAL]);
+        mem_free(value->texts[SETTING_LOCAL]);
+        value->texts[SETTING_LOCAL] = NULL;
         mem_free(settings->undo[i].txn);
         mem_free(settings->undo[i].local);
     }

@@ -8,6 +8,7 @@
  * it gets a list of column aliases instead, which keeps the old name inside the view and hides a new column of the same
  * name. */
 #include "sql/ddl/stored_text.h"
+#include "scalar/expr/stack.h"
 #include "scalar/func/extension.h"
 #include "scalar/value/array.h"
 #include "scalar/value/scalar.h"
@@ -43,8 +44,7 @@ struct rewrite {
 static bool walk(struct rewrite *rewrite, ProtobufCMessage *message)
 {
     if (message == NULL) return true;
-    if (fiber_stack_left() < WALK_STACK_BYTES)
-        return sql_fail(rewrite->ddl->err, "54001", "stack depth limit exceeded");
+    if (!sql_reserve_stack(WALK_STACK_BYTES, rewrite->ddl->err)) return false;
     rewrite->visit(rewrite, message);
     if (rewrite->failed) return false;
     for (unsigned i = 0; i < message->descriptor->n_fields; i++) {

@@ -171,6 +171,15 @@ static struct column_set needed_of_inputs(struct finisher *finisher, struct plan
     return needed;
 }
 
+/* Each part of a long UNION gets only its own columns, or it would copy those of all the others. */
+static struct column_set needed_of_input(struct arena *arena, const struct plan *plan, size_t input,
+                                         struct column_set needed)
+{
+    if (plan->kind != PLAN_APPEND || plan->input_count <= 2) return needed;
+    struct column_set outputs = plan->inputs[input]->outputs;
+    return column_set_minus(arena, outputs, column_set_minus(arena, outputs, needed));
+}
+
 /* The columns that the operator works on. Where an id occurs twice, the later one counts. */
 static struct column_list working_columns(struct arena *arena, struct plan *plan)
 {
@@ -246,7 +255,7 @@ static struct plan *finish(struct finisher *finisher, struct plan *plan, struct 
     for (size_t i = 0; i < plan->input_count; i++) {
         if (i == 1 && plan->kind == PLAN_JOIN && plan->method != JOIN_HASH) /* its estimates are for one left row */
             finisher->runs *= rows_taken(plan->inputs[0]);
-        plan->inputs[i] = finish(finisher, plan->inputs[i], needed);
+        plan->inputs[i] = finish(finisher, plan->inputs[i], needed_of_input(builder->arena, plan, i, needed));
     }
     finisher->runs = runs;
     if (builder->failed) return plan;

@@ -4,7 +4,7 @@
 #include <strings.h>
 
 #include "base/mem.h"
-#include "env/fiber.h"
+#include "scalar/expr/stack.h"
 #include "sql/catalog/effective_role.h"
 #include "sql/catalog/newer_sql.h"
 #include "sql/catalog/privileges.h"
@@ -13,7 +13,7 @@
 #include "sql/procedure/parser_internal.h"
 #include "sql/procedure/runner.h"
 
-enum { COMPILED_MAX = 512, ROUTINE_STACK_BYTES = 256 << 10 /* what one statement may need */ };
+enum { ROUTINE_STACK_BYTES = 256 << 10 /* what one statement may need */ };
 
 typedef struct statement *statement_pointer;
 typedef struct formula *formula_pointer;
@@ -40,19 +40,41 @@ static void compiled_unref(struct compiled *compiled)
     mem_free(compiled);
 }
 
-static void forget_compiled(struct routine_session *session)
+/* For one that its session no longer lists. A call that is under way keeps it. NULL is fine. */
+static void forget_compiled(struct compiled *compiled)
 {
-    void *compiled;
-    uint64_t key;
-    for (size_t at = 0; map_each(&session->compiled, &at, &key, &compiled);) compiled_unref(compiled);
-    map_deinit(&session->compiled);
+    if (compiled == NULL) return;
+    plan_cache_remove(&compiled->cached);
+    compiled->session = NULL;
+    compiled_unref(compiled);
+}
+
+static void evict_compiled(struct plan_cache_entry *entry)
+{
+    const struct compiled *compiled = CONTAINER_OF(entry, struct compiled, cached);
+    forget_compiled(map_remove(&compiled->session->compiled, compiled->key));
+}
+
+static void count_compiled(struct compiled *compiled, struct sql_txn *txn)
+{
+    size_t bytes = sizeof *compiled + compiled->arena.bytes + compiled->type_arena.bytes + compiled->statement_bytes;
+    if (compiled->session != NULL) plan_cache_put(txn->engine->options.data, &compiled->cached, bytes, evict_compiled);
+}
+
+void compiled_count_statement(struct compiled *compiled, struct sql_txn *txn, const struct statement *statement)
+{
+    compiled->statement_bytes += nested_bytes(statement);
+    count_compiled(compiled, txn);
 }
 
 static void routine_session_free(struct sql_txn *txn)
 {
     if (txn->routines == NULL) return;
     ASSERT(txn->routines->top == NULL);
-    forget_compiled(txn->routines);
+    void *compiled;
+    uint64_t key;
+    for (size_t at = 0; map_each(&txn->routines->compiled, &at, &key, &compiled);) forget_compiled(compiled);
+    map_deinit(&txn->routines->compiled);
     arena_deinit(&txn->routines->scratch);
     mem_free(txn->routines);
     txn->routines = NULL;
@@ -84,6 +106,7 @@ static struct compiled *compile(struct sql_txn *txn, const struct relation *obje
         compiled_unref(compiled);
         return NULL;
     }
+    if (compiled->statement_count != 0) compiled->statement_bytes = nested_bytes(compiled->statements[0]);
     if (routine->language == LANGUAGE_SQL) return compiled;
     if (!program->names_conflict) program->conflict = conflict_by_setting(txn, routine);
     compiled->statement_count = program->text_count;
@@ -151,9 +174,12 @@ static struct compiled *find_compiled(struct sql_txn *txn, uint32_t oid, const s
         compiled = compile(txn, object, object->routine, err);
         if (compiled == NULL) return NULL;
         if (call != NULL) attach_table(compiled, call);
-        if (session->compiled.count >= COMPILED_MAX) forget_compiled(session);
-        compiled_unref(map_set(&session->compiled, key, compiled));
+        compiled->session = session;
+        compiled->key = key;
+        forget_compiled(map_set(&session->compiled, key, compiled));
+        count_compiled(compiled, txn);
     }
+    plan_cache_touch(&compiled->cached);
     if (compiled->references == 1 && compiled->view != NULL && compiled->view != txn->names.view) {
         schema_view_unref(compiled->view);
         compiled->view = NULL;
@@ -283,10 +309,7 @@ static bool run_sql_body(struct routine_frame *frame)
 
 /* ---- frames ---- */
 
-bool frame_check_stack(struct routine_frame *frame)
-{
-    return fiber_stack_left() >= ROUTINE_STACK_BYTES || sql_fail(frame->err, "54001", "stack depth limit exceeded");
-}
+bool frame_check_stack(struct routine_frame *frame) { return sql_reserve_stack(ROUTINE_STACK_BYTES, frame->err); }
 
 /* Takes the reference. Frames lie in the scratch arena, which they use as a stack. */
 static struct routine_frame *frame_push(struct sql_txn *txn, struct compiled *compiled, struct sql_error *err)

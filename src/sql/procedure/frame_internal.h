@@ -4,6 +4,7 @@
 #define CAIRN_SQL_PROCEDURE_FRAME_INTERNAL_H
 
 #include "base/map.h"
+#include "data/plan_cache.h"
 #include "scalar/value/array_edit.h"
 #include "sql/catalog/txn.h"
 #include "sql/procedure/program.h"
@@ -57,7 +58,14 @@ struct compiled {
     const struct relation *table; /* of a trigger */
     const struct layout *table_layout;
     struct relation *transitions[2]; /* the old rows and the new ones, as virtual relations; or NULL */
+
+    struct routine_session *session; /* that lists it under `key`, until the plan cache evicts it; or NULL */
+    uint64_t key;
+    struct plan_cache_entry cached;
+    size_t statement_bytes; /* of `statements` */
 };
+void compiled_count_statement(struct compiled *compiled, struct sql_txn *txn,
+                              const struct statement *statement); /* a new one */
 
 struct routine_frame {
     struct variable_source source;

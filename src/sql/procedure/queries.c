@@ -30,6 +30,7 @@ bool frame_statement(struct routine_frame *frame, const struct sql_text *text, s
         for (size_t i = 1; i < count; i++) nested_release(parsed[i]);
         if (count == 0) return sql_fail(frame->err, "42601", "missing SQL statement");
         *slot = parsed[0];
+        compiled_count_statement(frame->compiled, frame->txn, *slot);
         if (!sql_work(&frame->context, 4096)) return false;
     }
     *out = *slot;

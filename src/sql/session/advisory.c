@@ -10,6 +10,8 @@
 #include "sql/session/session_internal.h"
 
 enum { ADVISORY_LOCKS_MAX = 10000 };
+/* As measured, with the lock's entry at its leader. The session's own has a transaction too. */
+enum { TRANSACTION_LOCK_BYTES = 768, SESSION_LOCK_BYTES = 9 << 10 };
 #define LOCK_LOST "terminating connection because its advisory lock was lost"
 
 struct advisory_lock {
@@ -45,6 +47,16 @@ const struct data_session *advisory_holder(const struct sql_session *session, si
     return BUF_ITEMS(session->advisory_locks, struct advisory_lock)[index].holder;
 }
 
+static size_t lock_bytes(bool for_session) { return for_session ? SESSION_LOCK_BYTES : TRANSACTION_LOCK_BYTES; }
+
+size_t advisory_kept_bytes(struct sql_session *session)
+{
+    size_t bytes = session->advisory_locks.cap;
+    for (size_t i = 0; i < BUF_COUNT(session->advisory_locks, struct advisory_lock); i++)
+        bytes += lock_bytes(advisory_holder(session, i) != NULL);
+    return bytes;
+}
+
 static void release_unused(struct sql_session *session)
 {
     struct advisory_lock *locks = BUF_ITEMS(session->advisory_locks, struct advisory_lock);
@@ -54,6 +66,7 @@ static void release_unused(struct sql_session *session)
         else data_session_close(locks[i].holder);
     }
     session->advisory_locks.n = kept * sizeof *locks;
+    if (kept == 0) buf_deinit(&session->advisory_locks);
 }
 
 static void on_lock_lost(void *ctx)
@@ -92,6 +105,7 @@ bool advisory_lock(struct sql_session *session, struct advisory_request request,
     if (lock == NULL) {
         if (BUF_COUNT(session->advisory_locks, struct advisory_lock) >= ADVISORY_LOCKS_MAX)
             return sql_fail(err, "53200", "a session can hold at most %d advisory locks", ADVISORY_LOCKS_MAX);
+        if (!session_may_keep(session, KEPT_LOCKS, lock_bytes(!request.for_transaction), err)) return false;
         lock = (struct advisory_lock *)(void *)buf_extend(&session->advisory_locks, sizeof *lock);
         *lock = (struct advisory_lock){.number = request.number, .pair = request.pair};
         if (!request.for_transaction) {

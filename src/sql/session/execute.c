@@ -51,6 +51,7 @@ static bool run_attempt(struct sql_session *session, struct portal *portal, bool
     bool ok, is_left_to_read;
     if (!portal_plan_to_run(session, portal, &is_left_to_read, err)) return false;
     bool freed = sql_txn_set_frees_space(session->txn, statement_frees_space(portal->statement->node));
+    size_t kept_bytes = kept_transaction_bytes(session);
     session->txn->run->is_query = is_query(portal);
     /* Statements other than queries never leave the check of their view to a guard. */
     if (!is_query(portal) || (session->txn->run->fresh && plan_fits_view(session, portal->plan)))
@@ -60,10 +61,11 @@ static bool run_attempt(struct sql_session *session, struct portal *portal, bool
         ok = portal_start(session, portal, err) && confirm_view(session, portal, is_left_to_read, err);
         session->txn->run->repeatable = false;
     } else {
-        ok = utility_run(session, portal, err) && storage_finish_statement(session->txn, err);
+        ok = kept_run_utility(session, portal, err) && storage_finish_statement(session->txn, err);
         portal->state = PORTAL_STORED;
     }
     sql_txn_set_frees_space(session->txn, freed);
+    if (ok && !session->txn->run->alone) ok = kept_check_transaction(session, kept_bytes, err);
     if (!ok || !session->txn->run->alone || session->transaction.block != BLOCK_NONE || only_reads(portal)) return ok;
     return transaction_commit(session, err);
 }
@@ -365,7 +367,7 @@ bool sql_session_bind(struct sql_session *session, const struct sql_bind *bind, 
     prepared->uses++;
     portal->shape_hash = prepared->shape_hash;
     if (bind_parameters(session, portal, bind, prepared->parameter_types, err) &&
-        check_result_type(session, prepared, portal, err))
+        check_result_type(session, prepared, portal, err) && portal_check_kept(session, portal, err))
         return true;
     portal_free(session, portal);
     return false;
@@ -380,7 +382,7 @@ static bool describe(struct sql_session *session, struct portal *portal, struct 
     bool has_plan = statement_is_query(node) || execute_in(node) != NULL;
     if (has_plan && (!transaction_check_usable(session, node, err) || !catalog_refresh_if_reachable(session->txn, err)))
         return false;
-    if (!portal_plan(session, portal, false, err)) return false;
+    if (!portal_plan(session, portal, false, err) || !portal_check_kept(session, portal, err)) return false;
     if (has_plan) portal->shape_hash = result_shape_hash(query_describe(portal->plan->query));
     return true;
 }
@@ -414,7 +416,8 @@ static struct portal *find_portal(struct sql_session *session, const char *name,
 {
     session_begin_message(session, err);
     struct portal *portal = portal_find(session, name);
-    if (portal == NULL) sql_error_set(err, "34000", "portal \"%s\" does not exist", name);
+    if (portal == NULL && kept_check_not_closed(session, name, err))
+        sql_error_set(err, "34000", "portal \"%s\" does not exist", name);
     return portal;
 }
 

@@ -48,6 +48,12 @@ static struct descriptor *use_descriptor(struct descriptors *all, size_t number)
     return descriptor;
 }
 
+size_t descriptors_kept_bytes(struct sql_session *session)
+{
+    const struct descriptors *all = session->transaction.descriptors;
+    return all != NULL ? all->items.cap + all->saved.cap : 0;
+}
+
 uint64_t descriptors_mark(const struct sql_session *session)
 {
     return session->transaction.descriptors != NULL ? session->transaction.descriptors->opened : 0;
@@ -206,6 +212,9 @@ static bool lo_open(struct lo_call *call)
     while (number < count && BUF_ITEMS(all->items, struct descriptor)[number].serial != 0) number++;
     if (number == DESCRIPTORS_MAX)
         return sql_fail(call->err, "54000", "a transaction can have at most %d open large objects", DESCRIPTORS_MAX);
+    if (number == count &&
+        !session_may_keep(session_of_txn(call->object.txn), KEPT_DESCRIPTORS, sizeof(struct descriptor), call->err))
+        return false;
     if (number == count) buf_put(&all->items, &(struct descriptor){0}, sizeof(struct descriptor));
     all->first_free = number + 1;
     struct descriptor opened = {++all->opened,        call->object.oid,     writes,        0,

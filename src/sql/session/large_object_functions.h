@@ -6,10 +6,12 @@
 #ifndef CAIRN_SQL_SESSION_LARGE_OBJECT_FUNCTIONS_H
 #define CAIRN_SQL_SESSION_LARGE_OBJECT_FUNCTIONS_H
 
+#include <stddef.h>
 #include <stdint.h>
 
 struct sql_session;
 
+size_t descriptors_kept_bytes(struct sql_session *session);
 uint64_t descriptors_mark(const struct sql_session *session);
 void descriptors_close_since(struct sql_session *session, uint64_t mark);
 void descriptors_begin_statement(struct sql_session *session);

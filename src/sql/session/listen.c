@@ -18,6 +18,7 @@
 enum {
     PAYLOAD_BYTES_MAX = 7999,
     CHANNELS_MAX = 10000,
+    CHANNEL_BYTES = 192, /* with its entries in the listener's map and list */
     ROW_BYTES = 64 << 10,
     REQUEST_BYTES_MAX = 16 << 20, /* of one transaction */
     QUEUE_BYTES_MAX = 32 << 20,   /* of one listener */
@@ -85,6 +86,14 @@ static void put_notification(struct sql_notification notification, struct buf *o
     buf_put_lp(out, notification.payload);
 }
 
+size_t listen_kept_bytes(struct sql_session *session)
+{
+    const struct listener_state *listener = session->listener;
+    return session->listen_requests.cap +
+           (listener != NULL ? BUF_COUNT(listener->channels, channel_pointer) * CHANNEL_BYTES + listener->queue.cap
+                             : 0);
+}
+
 /* ---- following the log ---- */
 
 static void lose(struct listener_state *listener, const char *sqlstate, const char *why)
@@ -104,11 +113,15 @@ static void on_row(void *ctx, struct bytes value)
          link = list_next(&follower->listeners, link)) {
         struct listener_state *listener = CONTAINER_OF(link, struct listener_state, link);
         struct sql_notification notification;
-        size_t before = listener->queue.n;
+        struct sql_error refusal;
+        size_t before = listener->queue.n, capacity = listener->queue.cap;
         for (struct reader in = reader_of(value); !listener->lost && next_notification(&in, &notification);)
             if (bytes_map_get(&listener->by_name, notification.channel) != NULL)
                 put_notification(notification, &listener->queue);
         if (listener->queue.n > QUEUE_BYTES_MAX) lose(listener, "54000", "its client does not read them");
+        else if (listener->queue.cap > capacity &&
+                 !session_may_keep(listener->session, KEPT_NOTIFICATIONS, 0, &refusal))
+            lose(listener, refusal.sqlstate, refusal.message);
         else if (listener->queue.n > before) listener->session->frontend->notified(listener->session->frontend_ctx);
     }
 }
@@ -205,6 +218,7 @@ static bool apply_to_channels(struct listener_state *listener, const struct requ
     if (channel == NULL && request->verb == VERB_LISTEN) {
         if (count == CHANNELS_MAX)
             return sql_fail(err, "54000", "a session can listen on at most %d channels", CHANNELS_MAX);
+        if (!session_may_keep(listener->session, KEPT_NOTIFICATIONS, CHANNEL_BYTES, err)) return false;
         channel = mem_zalloc(sizeof *channel);
         memcpy(channel->name, request->channel.p, request->channel.n);
         bytes_map_add(&listener->by_name, bytes_str(channel->name), channel);
@@ -259,6 +273,8 @@ bool listen_request(struct sql_session *session, enum listen_verb verb, struct b
     if (requests->n > REQUEST_BYTES_MAX)
         return sql_fail(err, "54000", "the notifications of a transaction can have at most %d bytes",
                         REQUEST_BYTES_MAX);
+    bool frees = verb == VERB_UNLISTEN && session->txn->run->alone;
+    if (!frees && !session_may_keep(session, KEPT_NOTIFICATIONS, channel.n + payload.n, err)) return false;
     buf_put_u8(requests, (uint8_t)verb);
     buf_put_lp(requests, channel);
     buf_put_lp(requests, payload);
@@ -351,8 +367,10 @@ bool sql_session_next_notification(struct sql_session *session, struct sql_notif
         listener->queue_at = listener->queue.n - reader_left(&in);
         if (bytes_map_get(&listener->by_name, out->channel) != NULL) return true;
     }
+    bool had_queue = listener->queue.cap != 0;
     buf_deinit(&listener->queue);
     listener->queue_at = 0;
+    if (had_queue) kept_recount(session, KEPT_NOTIFICATIONS);
     return false;
 }
 

@@ -18,6 +18,7 @@ bool listen_request(struct sql_session *session, enum listen_verb verb, struct b
                     struct sql_error *err);
 bool listen_before_commit(struct sql_session *session, struct sql_error *err); /* blocks */
 void listen_end_transaction(struct sql_session *session, bool committed);      /* blocks if it has committed */
+size_t listen_kept_bytes(struct sql_session *session);
 void listen_stop(struct sql_session *session);
 
 bool listen_pg_notify(struct call *call, const struct value *arguments, struct value *out);

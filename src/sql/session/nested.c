@@ -79,6 +79,7 @@ bool nested_parse(struct sql_txn *txn, struct bytes text, struct arena *arena, s
 }
 
 void nested_release(struct statement *statement) { statement_unref(statement); }
+size_t nested_bytes(const struct statement *statement) { return sizeof *statement + source_bytes(statement->source); }
 const PgQuery__Node *nested_syntax(const struct statement *statement) { return statement->node; }
 
 /* The statement's plan, if that is of a lone expression and fits the variables. Otherwise *out is NULL. A loop comes here for each
@@ -230,7 +231,7 @@ static bool start(struct sql_session *session, struct portal *portal, struct nes
                portal_start(session, portal, err) &&
                (!options.stored || portal->parks || portal_store(session, portal, err));
     if (utility_needs_data(portal->statement->node) && !snapshot_check_unpinned(txn, err)) return false;
-    bool ok = utility_run(session, portal, err) && storage_finish_statement(txn, err);
+    bool ok = kept_run_utility(session, portal, err) && storage_finish_statement(txn, err);
     portal->state = PORTAL_STORED;
     const char *count = strrchr(portal->tag, ' ');
     portal->rows_changed = count != NULL ? strtoull(count, NULL, 10) : 0;

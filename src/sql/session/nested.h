@@ -22,7 +22,8 @@ bool nested_blame_in_statement(struct sql_txn *txn, struct sql_error *err, const
 /* The array lies in the arena. */
 bool nested_parse(struct sql_txn *txn, struct bytes text, struct arena *arena, struct statement ***out,
                   size_t *out_count, struct sql_error *err);
-void nested_release(struct statement *statement); /* NULL is fine */
+void nested_release(struct statement *statement);       /* NULL is fine */
+size_t nested_bytes(const struct statement *statement); /* with all others of its text, and without plans */
 const PgQuery__Node *nested_syntax(const struct statement *statement);
 bool nested_send_notices(struct sql_txn *txn, struct sql_error *err);         /* waits for a client that reads slowly */
 void nested_log_message(struct sql_txn *txn, const struct sql_error *raised); /* of RAISE LOG */

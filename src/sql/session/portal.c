@@ -26,6 +26,9 @@
 #include "sql/storage/routing.h"
 
 enum { PORTALS_MAX = 1000, UNSPILLED_BYTES = 1 << 20, SHORT_RESULT_BYTES = 256 << 10 };
+enum {
+    RUNNING_BYTES = 64 << 10
+}; /* an estimate for the operators of a query that is not read to its end, and their batches */
 
 struct spilled_rows {
     struct row_spool spool;
@@ -55,7 +58,10 @@ bool portal_new(struct sql_session *session, const char *name, struct statement 
         return sql_fail(err, "42P03", "cursor \"%s\" already exists", name);
     if (name != NULL && session->portal_count >= PORTALS_MAX)
         return sql_fail(err, "54000", "a session can have at most %d open cursors", PORTALS_MAX);
+    bool has_name = name != NULL && *name != 0;
+    if (has_name && !session_may_keep(session, KEPT_CURSORS, kept_source_cost(statement->source), err)) return false;
     struct portal *portal = mem_zalloc(sizeof *portal);
+    if (has_name) kept_source_ref(session, portal->kept_source = statement->source);
     portal->statement = statement;
     portal->created_us = session->txn->context.statement_time_us;
     statement->references++;
@@ -99,6 +105,7 @@ void portal_free(struct sql_session *session, struct portal *portal)
         link_remove(&portal->link);
         session->portal_count--;
     }
+    kept_source_unref(session, portal->kept_source);
     schema_view_unref(portal->view);
     plan_unref(portal->plan);
     statement_unref(portal->statement);
@@ -109,6 +116,40 @@ void portal_free(struct sql_session *session, struct portal *portal)
 void sql_session_close_portal(struct sql_session *session, const char *name)
 {
     portal_free(session, portal_find(session, name));
+}
+
+/* Sorts, joins and the like count against query-memory instead. */
+static size_t portal_bytes(const struct portal *portal)
+{
+    const struct spilled_rows *spilled = portal->spilled;
+    size_t bytes = sizeof *portal + portal->arena.bytes + portal->rows.cap + portal->current_keys.cap +
+                   plan_bytes(portal->plan) + (portal->cursor != NULL ? RUNNING_BYTES : 0);
+    if (portal->kept_source != NULL) bytes += kept_source_part(portal->kept_source);
+    if (portal->statement->source != portal->kept_source && portal->kept_source != NULL)
+        bytes += source_bytes(portal->statement->source); /* that of the statement that it EXECUTEs */
+    if (spilled != NULL)
+        bytes += spilled->spool.pages.cap + spilled->spool.open.cap + spilled->spool.open_offsets.cap +
+                 spilled->reader.text.cap + spilled->reader.values.cap;
+    return bytes;
+}
+
+size_t portals_kept_bytes(const struct sql_session *session, bool named)
+{
+    size_t bytes = 0;
+    for (struct link *link = list_first(&session->portals); link != NULL; link = list_next(&session->portals, link))
+        if ((portal_of(link)->name[0] != 0) == named) bytes += portal_bytes(portal_of(link));
+    return bytes;
+}
+
+/* A portal that is refused may outlast the error, under a savepoint. So it gives up a plan that it has not begun to run. */
+bool portal_check_kept(struct sql_session *session, struct portal *portal, struct sql_error *err)
+{
+    if (portal->name[0] == 0 || session_may_keep(session, KEPT_CURSORS, 0, err)) return true;
+    if (portal->state != PORTAL_READY) return false;
+    plan_unref(portal->plan);
+    portal->plan = NULL;
+    portal->shape = (struct sql_result_shape){0};
+    return false;
 }
 
 static bool set_formats(struct portal *portal, struct sql_error *err)
@@ -383,7 +424,8 @@ static bool read_variables(struct portal *portal, const struct query_description
 bool portal_start(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
     const struct query_description *description = query_describe(portal->plan->query);
-    if (!privileges_check_query(session->txn, description, err) || !definitions_check(session->txn, description, err))
+    if (!privileges_check_query(session->txn, description, err) || !definitions_check(session->txn, description, err) ||
+        !portal_check_kept(session, portal, err))
         return false;
     schema_view_unref(portal->view);
     bool keeps_view = session->txn->run->depth == 0 && !description->writes && !description->calls_volatile;
@@ -439,9 +481,10 @@ uint64_t portal_stored_bytes(const struct portal *portal)
 
 /* A cursor may stay for hours, so most of the budget is left to what can't spill. The budget does not count `rows`, so that alone has
  * a lower bound. The first row always stays, as SELECT INTO uses it after it has looked for a second. */
-static bool must_spill(const struct portal *portal)
+static bool must_spill(const struct sql_session *session, const struct portal *portal)
 {
     if (portal->stored_count == 0 || portal_stored_bytes(portal) < UNSPILLED_BYTES) return false;
+    if (link_linked(&portal->link) && kept_rows_should_spill(session, portal_stored_bytes(portal))) return true;
     for (const struct arena_budget *budget = portal->arena.budget; budget != NULL; budget = budget->parent)
         if (budget->bytes > budget->bytes_max / 4 || portal->rows.n > budget->bytes_max / 64) return true;
     return false;
@@ -452,7 +495,7 @@ bool portal_keep_row(struct sql_session *session, struct portal *portal, const s
 {
     if (portal->stored_count == 0 && sql_txn_budget(session->txn) != NULL)
         portal->arena.budget = &sql_txn_budget(session->txn)->values;
-    if (portal->spilled == NULL && !must_spill(portal)) {
+    if (portal->spilled == NULL && !must_spill(session, portal)) {
         portal_add_row(portal, values);
         return true;
     }
@@ -472,7 +515,7 @@ static void take_batch_row(struct portal *portal)
 }
 
 /* The session's cursors share one limit, and what they keep in memory also counts against the node's budget. */
-static bool check_stored_bytes(struct sql_session *session, const struct portal *portal, struct sql_error *err)
+static bool check_stored_bytes(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
     size_t bytes = portal_stored_bytes(portal), bytes_max = session->settings.query.memory_bytes_max;
     for (struct link *link = list_first(&session->portals); link != NULL && portal->rows.n > 0;
@@ -481,6 +524,7 @@ static bool check_stored_bytes(struct sql_session *session, const struct portal 
     if (bytes > bytes_max)
         return sql_fail(err, "53200",
                         "the rows that cursors or a RETURNING clause must keep do not fit into cairn.statement_memory");
+    if (!portal_check_kept(session, portal, err)) return false;
     if (portal->spilled != NULL) return true;
     return arena_check(
         &(struct arena){.bytes = portal->arena.bytes, .bytes_max = bytes_max, .budget = portal->arena.budget}, 0, err);

@@ -91,7 +91,7 @@ void sql_engine_free(struct sql_engine *engine)
     if (engine == NULL) return;
     ASSERT(engine->registry->sessions.count == 0);
     query_service_free(engine->service);
-    for (size_t i = 0; i < STATEMENT_CACHE_SLOTS; i++) statement_unref(engine->registry->cache[i].statement);
+    statements_forget(engine->registry);
     uint64_t oid;
     void *database;
     for (size_t at = 0; map_each(&engine->databases, &at, &oid, &database);) database_free(database);
@@ -362,6 +362,8 @@ char sql_session_ready(struct sql_session *session)
     source_blame(session, NULL);
     statement_log_forget(session);
     catalog_end_statement(session->txn);
+    if (serves_client(session)) arena_reset(&session->txn->arena);
+    kept_settle(session);
     if (block == BLOCK_NONE) session->transaction.timed = false;
     limit_transaction(session);
     if (timeout_ns != 0) env_timer_start(&session->idle_timer, timeout_ns);
@@ -417,6 +419,7 @@ void sql_session_free(struct sql_session *session)
     routine_runner()->session_free(session->txn);
     prepared_remove_all(session);
     sql_session_close_statement(session, "");
+    kept_end(session);
     source_blame(session, NULL);
     statement_log_forget(session);
     env_timer_stop(&session->idle_timer);

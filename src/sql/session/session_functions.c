@@ -124,7 +124,8 @@ static bool set_config(struct call *call, const struct value *arguments, struct 
     if (arguments[0].null) return sql_fail(call->context->error, "22004", "SET requires parameter name");
     const char *name = text_argument(call, arguments[0]),
                *value = arguments[1].null ? NULL : text_argument(call, arguments[1]);
-    if (!setting_change(session->txn, name, value, value_is_true(arguments[2]) ? SETTING_LOCAL : SETTING_SESSION,
+    if (!session_may_keep(session, KEPT_SETTINGS, value != NULL ? strlen(value) : 0, call->context->error) ||
+        !setting_change(session->txn, name, value, value_is_true(arguments[2]) ? SETTING_LOCAL : SETTING_SESSION,
                         call->context->error))
         return false;
     session_apply_settings(session);

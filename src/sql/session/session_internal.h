@@ -3,12 +3,14 @@
 #ifndef CAIRN_SQL_SESSION_SESSION_INTERNAL_H
 #define CAIRN_SQL_SESSION_SESSION_INTERNAL_H
 
+#include "data/plan_cache.h"
 #include "data/txn/parked.h"
 #include "data/txn/savepoint_locks.h"
 #include "sql/bind/row_expression.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/sql_settings.h"
 #include "sql/catalog/txn.h"
+#include "sql/session/kept.h"
 #include "sql/session/server_functions.h"
 #include "sql/session/session.h"
 #include "sql/session/statement_log.h"
@@ -31,10 +33,16 @@ struct statement {
     uint64_t query_id;              /* statement_stats.c; 0 until it first runs */
 
     struct explanation *explanation; /* not NULL: it holds `node`; see statement_explaining */
+
+    struct plan_cache_entry cached;    /* for `plan`, and for the source while `slot` holds it */
+    struct cache_slot *slot;           /* or NULL */
+    struct session_registry *registry; /* that lists it among the prepared ones, under `prepared_hash`; or NULL */
+    uint64_t prepared_hash;
 };
 
 struct source {
     size_t references;
+    size_t keepers; /* see kept_source_ref */
     struct arena arena;
     struct bytes text;
     PgQuery__ParseResult *tree;
@@ -68,6 +76,8 @@ struct session_registry {
     struct node_description node;
     struct map followers; /* by their database's table; see listen.c */
     struct cache_slot cache[STATEMENT_CACHE_SLOTS];
+    struct map
+        prepared; /* the queries that sessions have prepared, without references, so that equal ones are kept once */
     struct statement_stats statement_stats;
     struct statement_log_rates log_rates;
     struct idle_segments *idle_segments;
@@ -95,6 +105,7 @@ struct portal {
     char name[NAME_BYTES_MAX + 1];
     struct arena arena;
     struct statement *statement;
+    struct source *kept_source; /* if it has a name: see kept_source_ref */
     struct plan *plan;
     struct value *parameters;
     uint32_t *parameter_types;
@@ -208,6 +219,7 @@ struct sql_session {
     struct source *error_source;
     struct env_timer idle_timer;
     struct list loop_cursors; /* cursor_row.h; the innermost is first */
+    struct kept_state kept;
 };
 
 static inline struct sql_session *session_of_txn(const struct sql_txn *txn)
@@ -255,6 +267,7 @@ bool transaction_check_usable(struct sql_session *session, const PgQuery__Node *
 bool statement_check_names(const struct sql_session *session, const struct statement *statement, struct sql_error *err);
 bool source_parse(struct sql_session *session, struct bytes text, struct source **out, struct sql_error *err);
 void source_unref(struct source *source);
+size_t source_bytes(const struct source *source);                      /* it does not change once the text is parsed */
 void source_blame(struct sql_session *session, struct source *source); /* error positions refer to it from now on */
 struct statement *statement_new(struct source *source, PgQuery__Node *node, const uint32_t *types, size_t type_count,
                                 bool no_parameters);
@@ -263,6 +276,7 @@ struct statement *statement_explaining(const struct statement *explain, const st
 /* The EXECUTE that a statement is or explains; else NULL. */
 const PgQuery__ExecuteStmt *execute_in(const PgQuery__Node *node);
 void statement_unref(struct statement *statement);
+void statements_forget(struct session_registry *registry);      /* when its engine ends */
 struct bytes statement_text(const struct statement *statement); /* its part of the source, which must not be empty */
 /* From the cache, or parsed. If the text has several statements, *out is NULL and the caller gets *out_source. */
 bool statement_get(struct sql_session *session, struct bytes text, const uint32_t *types, size_t type_count,
@@ -277,10 +291,12 @@ bool plan_is_current(const struct sql_session *session, const struct plan *plan)
 /* Whether planning in the session's view would find the same objects. */
 bool plan_fits_view(struct sql_session *session, struct plan *plan);
 void plan_unref(struct plan *plan);
+size_t plan_bytes(const struct plan *plan); /* NULL is fine */
 
 bool prepared_add(struct sql_session *session, const char *name, struct statement *statement, struct sql_error *err);
 struct prepared *prepared_find(struct sql_session *session, const char *name, struct sql_error *err);
 void prepared_remove_all(struct sql_session *session);
+size_t prepared_unnamed_bytes(const struct sql_session *session);
 uint64_t result_shape_hash(const struct query_description *description);
 
 /* ---- portal.c ---- */
@@ -306,6 +322,10 @@ void portal_add_row(struct portal *portal, const struct value *values);
 bool portal_step(struct sql_session *session, struct portal *portal, bool forward, struct sql_error *err);
 bool portals_store_running(struct sql_session *session, const struct portal *except, bool held_only,
                            struct sql_error *err);
+size_t portals_kept_bytes(const struct sql_session *session,
+                          bool named); /* of those with a name, or of the unnamed one */
+/* Fails if the portal has a name, and the session may not keep it as it is now. */
+bool portal_check_kept(struct sql_session *session, struct portal *portal, struct sql_error *err);
 void portals_end_transaction(struct sql_session *session, bool committed);
 void portals_leave_savepoint(struct sql_session *session, size_t depth, bool rolled_back);
 
@@ -358,6 +378,7 @@ bool advisory_at(const struct sql_session *session, size_t index, struct advisor
 /* The data session that has that lock; NULL if the session's transaction has it. */
 const struct data_session *advisory_holder(const struct sql_session *session, size_t index);
 bool advisory_confirm(struct sql_session *session, struct sql_error *err); /* before each statement */
+size_t advisory_kept_bytes(struct sql_session *session);
 void advisory_before_commit(struct sql_session *session);
 void advisory_unlock_all(struct sql_session *session);
 void advisory_roll_back(struct sql_session *session, uint64_t savepoint); /* of a struct lock_mark */

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "data/access/draft.h"
+#include "data/deep_offload.h"
 #include "scalar/value/scalar.h"
 #include "sql/bind/qualified.h"
 #include "sql/bind/tokens.h"
@@ -19,7 +20,7 @@
 #include "sql/session/session_internal.h"
 
 enum { CACHED_TEXT_BYTES_MAX = 8192, PREPARED_MAX = 100000, LOOP_PARSE_BYTES_MAX = 32 << 10 };
-enum { LARGE_PLAN_BYTES = 1 << 20 };
+enum { LARGE_PLAN_BYTES = 1 << 20, SHARED_TEXT_BYTES_MAX = 64 << 10 };
 #define PLAN_LIFE_NS (30 * NS_PER_S) /* of a plan that depends on statistics, which other nodes may have renewed */
 
 struct parse_job {
@@ -48,6 +49,14 @@ bool statement_check_names(const struct sql_session *session, const struct state
            sql_check_qualified_names(statement->node, sql_txn_database(session->txn), err);
 }
 
+/* Only a deep text takes its fiber along, as few fibers can be away at once, and others would wait for it. */
+static enum status offload_parser(struct sql_txn *txn, struct parse_job *job)
+{
+    enum status st = data_offload(txn->data, run_parser, job, &txn->data_error);
+    bool needs_stack = st == ST_OK && !job->ok && strcmp(job->err->sqlstate, "54001") == 0;
+    return needs_stack ? data_offload_deep(txn->data, run_parser, job, &txn->data_error) : st;
+}
+
 /* The parser does not yield, so a long text is parsed on a worker. */
 static bool parse(struct sql_session *session, struct source *source, struct sql_error *err)
 {
@@ -56,7 +65,7 @@ static bool parse(struct sql_session *session, struct source *source, struct sql
     source->arena.budget = budget != NULL ? &budget->values : NULL;
     enum status st = ST_OK;
     if (source->text.n <= LOOP_PARSE_BYTES_MAX) run_parser(&job);
-    else st = data_offload(session->txn->data, run_parser, &job, &session->txn->data_error);
+    else st = offload_parser(session->txn, &job);
     return sql_txn_ok(session->txn, st, err) && job.ok &&
            (!sql_has_newer_syntax(source->tree) ||
             newer_sql_require(session->txn, "the syntax of PostgreSQL 16 and 17", err));
@@ -118,6 +127,8 @@ void source_unref(struct source *source)
     mem_free(source);
 }
 
+size_t source_bytes(const struct source *source) { return sizeof *source + source->arena.bytes; }
+
 void source_blame(struct sql_session *session, struct source *source)
 {
     if (source != NULL) source->references++;
@@ -176,6 +187,8 @@ const PgQuery__ExecuteStmt *execute_in(const PgQuery__Node *node)
 void statement_unref(struct statement *statement)
 {
     if (statement == NULL || --statement->references > 0) return;
+    plan_cache_remove(&statement->cached);
+    if (statement->registry != NULL) map_remove(&statement->registry->prepared, statement->prepared_hash);
     plan_unref(statement->plan);
     if (statement->explanation != NULL) source_unref(statement->explanation->source);
     mem_free(statement->explanation);
@@ -216,6 +229,37 @@ static bool is_same(const struct statement *statement, struct bytes text, struct
            bytes_equal(bytes_of(statement->declared_types, statement->declared_count * sizeof(uint32_t)), types);
 }
 
+static void leave_slot(struct statement *statement)
+{
+    if (statement == NULL || statement->slot == NULL) return;
+    statement->slot->statement = NULL;
+    statement->slot = NULL;
+    statement_unref(statement);
+}
+
+static void evict(struct plan_cache_entry *entry)
+{
+    struct statement *statement = CONTAINER_OF(entry, struct statement, cached);
+    plan_unref(statement->plan);
+    statement->plan = NULL;
+    leave_slot(statement);
+}
+
+/* The caller holds a reference. Afterwards any other statement may have lost its plan. */
+static void count_in_plan_cache(struct sql_session *session, struct statement *statement)
+{
+    size_t bytes = plan_bytes(statement->plan) + (statement->slot != NULL ? source_bytes(statement->source) : 0);
+    if (bytes == 0) plan_cache_remove(&statement->cached);
+    else plan_cache_put(session->engine->options.data, &statement->cached, bytes, evict);
+}
+
+void statements_forget(struct session_registry *registry)
+{
+    for (size_t i = 0; i < STATEMENT_CACHE_SLOTS; i++) leave_slot(registry->cache[i].statement);
+    ASSERT(registry->prepared.count == 0);
+    map_deinit(&registry->prepared);
+}
+
 /* A text enters the cache when it is seen for the second time, so that texts which come once displace nothing. */
 bool statement_get(struct sql_session *session, struct bytes text, const uint32_t *types, size_t type_count,
                    bool no_parameters, struct statement **out, struct source **out_source, struct sql_error *err)
@@ -228,6 +272,7 @@ bool statement_get(struct sql_session *session, struct bytes text, const uint32_
         is_same(slot->statement, text, type_bytes, no_parameters)) {
         *out = slot->statement;
         slot->statement->references++;
+        plan_cache_touch(&slot->statement->cached);
         return true;
     }
     struct source *source;
@@ -240,9 +285,11 @@ bool statement_get(struct sql_session *session, struct bytes text, const uint32_
                          no_parameters);
     source_unref(source);
     if (slot->hash == hash && is_cacheable(*out)) {
-        statement_unref(slot->statement);
+        leave_slot(slot->statement);
         slot->statement = *out;
+        slot->statement->slot = slot;
         slot->statement->references++;
+        count_in_plan_cache(session, *out);
     }
     slot->hash = hash;
     return true;
@@ -257,6 +304,11 @@ void plan_unref(struct plan *plan)
     schema_view_unref(plan->view);
     buf_deinit(&plan->lookups.items);
     mem_free(plan);
+}
+
+size_t plan_bytes(const struct plan *plan)
+{
+    return plan != NULL ? sizeof *plan + query_size_bytes(plan->query) + plan->lookups.items.cap : 0;
 }
 
 bool plan_fits_view(struct sql_session *session, struct plan *plan)
@@ -301,6 +353,7 @@ static bool plan_is_usable(struct sql_session *session, struct plan *plan)
 static bool may_keep(struct sql_session *session, const struct query *query)
 {
     const struct query_budget *budget = sql_txn_budget(session->txn);
+    if (query_size_bytes(query) > plan_cache_shard_limit(session->engine->options.data) / 2) return false;
     if (budget == NULL || query_size_bytes(query) < LARGE_PLAN_BYTES) return true;
     for (const struct arena_budget *values = &budget->values; values != NULL; values = values->parent)
         if (values->bytes > values->bytes_max / 4) return false;
@@ -314,6 +367,7 @@ bool statement_plan(struct sql_session *session, struct statement *statement, st
         (variables == NULL || variables_read(variables, query_describe(statement->plan->query), NULL))) {
         *out = statement->plan;
         statement->plan->references++;
+        plan_cache_touch(&statement->cached);
         return true;
     }
     struct query_options options = {.parameter_types = statement->declared_types,
@@ -357,6 +411,7 @@ bool statement_plan(struct sql_session *session, struct statement *statement, st
     plan_unref(statement->plan);
     statement->plan = may_keep(session, query) ? plan : NULL;
     plan->references += statement->plan != NULL;
+    count_in_plan_cache(session, statement);
     *out = plan;
     return true;
 }
@@ -406,9 +461,48 @@ uint64_t result_shape_hash(const struct query_description *description)
 /* Names count with their first NAME_BYTES_MAX bytes, as in PostgreSQL. */
 static uint64_t name_hash(const char *name) { return hash64(bytes_of(name, strnlen(name, NAME_BYTES_MAX)), 0); }
 
-static void prepared_free(struct prepared *prepared)
+static enum kept_kind kept_kind_of(const struct statement *statement)
+{
+    switch (statement->node != NULL ? statement->node->node_case : PG_QUERY__NODE__NODE__NOT_SET) {
+    case PG_QUERY__NODE__NODE_DEALLOCATE_STMT:
+    case PG_QUERY__NODE__NODE_CLOSE_PORTAL_STMT:
+    case PG_QUERY__NODE__NODE_DISCARD_STMT:
+    case PG_QUERY__NODE__NODE_UNLISTEN_STMT:
+    case PG_QUERY__NODE__NODE_TRANSACTION_STMT: return KEPT_RELEASING;
+    default: return KEPT_PREPARED;
+    }
+}
+
+/* Without its source. Its plan may be evicted, so that does not count. */
+static size_t prepared_own_bytes(size_t parameter_count)
+{
+    return sizeof(struct prepared) + sizeof(struct statement) + 2 * parameter_count * sizeof(uint32_t);
+}
+
+static size_t prepared_bytes(const struct prepared *prepared)
+{
+    return prepared_own_bytes(prepared->parameter_count) + kept_source_part(prepared->statement->source);
+}
+
+static size_t *bytes_of_its_kind(struct sql_session *session, const struct prepared *prepared)
+{
+    return kept_kind_of(prepared->statement) == KEPT_RELEASING ? &session->kept.releasing_bytes
+                                                               : &session->kept.prepared_bytes;
+}
+
+size_t prepared_unnamed_bytes(const struct sql_session *session)
+{
+    const struct prepared *prepared = map_get(&session->prepared, name_hash(""));
+    return prepared != NULL ? prepared_bytes(prepared) : 0;
+}
+
+static void prepared_free(struct sql_session *session, struct prepared *prepared)
 {
     if (prepared == NULL) return;
+    if (prepared->name[0] != 0) {
+        *bytes_of_its_kind(session, prepared) -= prepared_bytes(prepared);
+        kept_source_unref(session, prepared->statement->source);
+    }
     statement_unref(prepared->statement);
     mem_free(prepared->parameter_types);
     mem_free(prepared);
@@ -418,6 +512,7 @@ struct prepared *prepared_find(struct sql_session *session, const char *name, st
 {
     struct prepared *prepared = map_get(&session->prepared, name_hash(name));
     if (prepared != NULL) return prepared;
+    if (!kept_check_not_closed(session, name, err)) return NULL;
     if (*name == 0) sql_error_set(err, "26000", "unnamed prepared statement does not exist");
     else sql_error_set(err, "26000", "prepared statement \"%s\" does not exist", name);
     return NULL;
@@ -436,13 +531,38 @@ static bool plan_to_prepare(struct sql_session *session, struct statement *state
            definitions_plan(session, statement, NULL, out, err);
 }
 
-bool prepared_add(struct sql_session *session, const char *name, struct statement *statement, struct sql_error *err)
+/* Its text and its position in that must tell which query it is. */
+static bool is_shareable(const struct statement *statement)
 {
-    if (map_get(&session->prepared, name_hash(name)) != NULL)
-        return sql_fail(err, "42P05", "prepared statement \"%s\" already exists", name);
-    if (session->prepared.count >= PREPARED_MAX)
-        return sql_fail(err, "54000", "a session can have at most %d prepared statements", PREPARED_MAX);
-    if (!statement_check_names(session, statement, err)) return false;
+    const struct source *source = statement->source;
+    if (!statement_is_query(statement->node) || source->text.n > SHARED_TEXT_BYTES_MAX) return false;
+    const PgQuery__Node *whole = source->tree->stmts[statement->position]->stmt;
+    if (whole->node_case == PG_QUERY__NODE__NODE_PREPARE_STMT) whole = whole->prepare_stmt->query;
+    return whole == statement->node && !names_the_time((const char *)source->text.p);
+}
+
+/* The sessions of a pool prepare the same queries. Returns the equal one that the shard has already, or else this one. */
+static struct statement *share(struct session_registry *registry, struct statement *statement)
+{
+    if (statement->registry != NULL || !is_shareable(statement)) return statement;
+    const struct source *source = statement->source;
+    struct bytes types = bytes_of(statement->declared_types, statement->declared_count * sizeof(uint32_t));
+    uint64_t hash = hash64(source->text, hash64(types, (uint64_t)source->database_oid << 32 | statement->position));
+    struct statement *found = map_get(&registry->prepared, hash);
+    if (found == NULL) {
+        map_set(&registry->prepared, hash, statement);
+        statement->registry = registry;
+        statement->prepared_hash = hash;
+        return statement;
+    }
+    bool is_equal = found->source->database_oid == source->database_oid && found->position == statement->position &&
+                    is_same(found, source->text, types, statement->no_parameters);
+    return is_equal ? found : statement;
+}
+
+static bool add_prepared(struct sql_session *session, const char *name, struct statement *statement,
+                         struct sql_error *err)
+{
     struct plan *plan = NULL;
     PgQuery__Node *node = statement->node;
     bool ok = true;
@@ -467,13 +587,38 @@ bool prepared_add(struct sql_session *session, const char *name, struct statemen
                                              prepared->parameter_count * sizeof(uint32_t));
     if (*name != 0 && plan != NULL && statement_is_query(node)) prepared->shape_hash = result_shape_hash(description);
     plan_unref(plan);
+    if (*name != 0) {
+        *bytes_of_its_kind(session, prepared) += prepared_bytes(prepared);
+        kept_source_ref(session, statement->source);
+    }
     map_set(&session->prepared, name_hash(name), prepared);
     return true;
 }
 
+bool prepared_add(struct sql_session *session, const char *name, struct statement *statement, struct sql_error *err)
+{
+    if (map_get(&session->prepared, name_hash(name)) != NULL)
+        return sql_fail(err, "42P05", "prepared statement \"%s\" already exists", name);
+    if (session->prepared.count >= PREPARED_MAX)
+        return sql_fail(err, "54000", "a session can have at most %d prepared statements", PREPARED_MAX);
+    if (!statement_check_names(session, statement, err)) return false;
+    if (*name == 0) {
+        session->kept.has_closed_unnamed = false;
+        return add_prepared(session, name, statement, err);
+    }
+    statement = share(session->engine->registry, statement);
+    statement->references++; /* planning may wait, while the statement's other sessions end */
+    bool ok = session_may_keep(session, kept_kind_of(statement),
+                               prepared_own_bytes(statement->declared_count) + kept_source_cost(statement->source),
+                               err) &&
+              add_prepared(session, name, statement, err);
+    statement_unref(statement);
+    return ok;
+}
+
 void sql_session_close_statement(struct sql_session *session, const char *name)
 {
-    prepared_free(map_remove(&session->prepared, name_hash(name)));
+    prepared_free(session, map_remove(&session->prepared, name_hash(name)));
 }
 
 /* The unnamed statement stays. */
@@ -482,7 +627,7 @@ void prepared_remove_all(struct sql_session *session)
     struct prepared *unnamed = map_remove(&session->prepared, name_hash(""));
     uint64_t hash;
     void *prepared;
-    for (size_t at = 0; map_each(&session->prepared, &at, &hash, &prepared);) prepared_free(prepared);
+    for (size_t at = 0; map_each(&session->prepared, &at, &hash, &prepared);) prepared_free(session, prepared);
     map_deinit(&session->prepared);
     session->prepared = (struct map){0};
     if (unnamed != NULL) map_set(&session->prepared, name_hash(""), unnamed);

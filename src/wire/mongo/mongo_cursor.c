@@ -8,11 +8,12 @@
 #include "document/collation.h"
 #include "document/collection_capped.h"
 #include "document/spool.h"
+#include "wire/mongo/mongo_kept.h"
 #include "wire/mongo/mongo_watch.h"
 
-enum { FIRST_BATCH_COUNT = 101, BATCH_BYTES = 8 << 20, CURSORS_MAX = 10000, CURSOR_BYTES_MAX = 512 << 20 };
-enum { FILE_COST_BYTES = 2 << 20 }; /* what a file counts as, so that cursors take few descriptors */
-enum { STREAM_COST_BYTES = 256 << 10 };
+enum { FIRST_BATCH_COUNT = 101, BATCH_BYTES = 8 << 20, CURSORS_MAX = 10000 };
+enum { FILES_MAX = 256, FILES_PER_FREE_FILE = 4 }; /* of a shard; a project leaves some to the others */
+enum { STREAM_COST_BYTES = 256 << 10, CURSOR_COST_BYTES = 1 << 10 };
 #define IDLE_NS         (MONGO_CURSOR_IDLE_S * NS_PER_S)
 #define TAIL_SPACING_NS (5 * NS_PER_MS)
 #define SESSION_IDLE_NS \
@@ -21,6 +22,7 @@ enum { STREAM_COST_BYTES = 256 << 10 };
 struct cursor {
     uint64_t id, role_id, used_ns, idle_ns_max;
     uint64_t pinned_to; /* see struct mongo_command */
+    struct mongo_kept kept;
     char *database, *collection;
     struct spool *results; /* NULL: it is a find that reads on, with the fields below */
     struct buf find;
@@ -38,8 +40,23 @@ struct cursor {
 static size_t cursor_size(const struct cursor *cursor)
 {
     if (cursor->stream != NULL) return cursor->find.cap + STREAM_COST_BYTES;
-    if (cursor->results == NULL) return cursor->find.cap + cursor->candidates.cap;
-    return spool_bytes(cursor->results) + (spool_has_file(cursor->results) ? FILE_COST_BYTES : 0);
+    if (cursor->results != NULL) return CURSOR_COST_BYTES + spool_bytes(cursor->results);
+    return CURSOR_COST_BYTES + cursor->find.cap + cursor->candidates.cap;
+}
+
+static bool has_file(const struct cursor *cursor) { return cursor->results != NULL && spool_has_file(cursor->results); }
+
+static void count_file(struct mongo_server *server, const struct cursor *cursor, int change)
+{
+    if (!has_file(cursor)) return;
+    server->cursor_files += (size_t)change;
+    server->of_default->all_cursor_files += (size_t)change;
+}
+
+static bool may_keep_file(const struct mongo_server *server)
+{
+    return server->cursor_files <
+           FILES_PER_FREE_FILE * (FILES_MAX - MIN(server->of_default->all_cursor_files, FILES_MAX));
 }
 
 struct batch {
@@ -85,6 +102,7 @@ static struct cursor *cursor_new(struct mongo_command *command)
 
 static void cursor_free(struct cursor *cursor)
 {
+    mongo_kept_release(&cursor->kept);
     mem_free(cursor->database);
     mem_free(cursor->collection);
     spool_free(cursor->results);
@@ -104,7 +122,7 @@ static struct cursor *cursor_take(struct mongo_command *command, struct bson id)
     if (cursor == NULL || cursor->role_id != command->principal.role_id ||
         strcmp(cursor->database, command->message.database) != 0)
         return NULL;
-    command->server->of_default->cursor_bytes -= cursor_size(cursor);
+    count_file(command->server, cursor, -1);
     return map_remove(&command->server->cursors, cursor->id);
 }
 
@@ -116,9 +134,10 @@ static void reply_batch(struct mongo_command *command, struct cursor *cursor, st
     has_more &= !bson_is_true(command_field(command, "singleBatch"));
     if (has_more && server->closed) doc_fail(context, DOC_SHUTTING_DOWN, "%s", data_stop_reason(server->options.data));
     if (has_more && (server->cursors.count >= CURSORS_MAX ||
-                     server->of_default->cursor_bytes + cursor_size(cursor) > CURSOR_BYTES_MAX ||
+                     (cursor->kept.bytes == 0 && has_file(cursor) && !may_keep_file(server)) ||
                      map_get(&server->cursors, cursor->id) != NULL))
-        doc_fail(context, DOC_MEMORY_EXCEEDED, "too many cursors are open, or they hold too much");
+        doc_fail(context, DOC_MEMORY_EXCEEDED, "too many cursors are open");
+    if (has_more && doc_ok(context)) mongo_keep(command, &cursor->kept, cursor_size(cursor));
     struct doc_builder reply = doc_begin(context, BSON_DOCUMENT);
     doc_put(&reply, "id", doc_wide(context, BSON_INT64, has_more ? (int64_t)cursor->id : 0));
     doc_put_text(&reply, "ns", arena_printf(&context->arena, "%s.%s", cursor->database, cursor->collection));
@@ -133,7 +152,7 @@ static void reply_batch(struct mongo_command *command, struct cursor *cursor, st
     command->message.repeats = command->message.allows_repeats && batch->documents.count != 0 &&
                                strcmp(command->name, "getMore") == 0;
     cursor->used_ns = env_now_ns(server->env);
-    server->of_default->cursor_bytes += cursor_size(cursor);
+    count_file(server, cursor, 1);
     map_set(&server->cursors, cursor->id, cursor);
     mongo_sweep_later(server);
 }
@@ -147,7 +166,7 @@ void mongo_cursors_expire(struct mongo_server *server, uint64_t now_ns)
     for (size_t at = 0; map_each(&all, &at, &id, &value);) {
         struct cursor *cursor = value;
         if (now_ns - cursor->used_ns < cursor->idle_ns_max) continue;
-        server->of_default->cursor_bytes -= cursor_size(cursor);
+        count_file(server, cursor, -1);
         cursor_free(map_remove(&server->cursors, id));
     }
     map_deinit(&all);
@@ -178,6 +197,7 @@ void mongo_reply_spool(struct mongo_command *command, struct spool *results, str
 {
     struct cursor *cursor = cursor_new(command);
     cursor->results = results;
+    if (mongo_should_spill(command, spool_bytes(results))) spool_move_to_file(&command->context, results);
     reply_held(command, cursor, batch_begin(command, batch_size, true));
 }
 

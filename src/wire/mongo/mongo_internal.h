@@ -33,7 +33,9 @@ struct mongo_server {
     struct map transactions; /* by a hash of the session's id and the user */
     struct collection_cache cache;
     struct mongo_server *of_default; /* that of the default project */
-    size_t cursor_bytes;             /* of all projects; only `of_default` counts them */
+    struct map keepers;              /* see mongo_kept.c */
+    size_t cursor_files;             /* the cursors that have a temporary file */
+    size_t all_cursor_files;         /* of all projects; only `of_default` counts them */
     struct env_timer sweep_timer;
     bool sweeping, draining, closed;
 };

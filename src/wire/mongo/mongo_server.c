@@ -311,5 +311,6 @@ void mongo_server_free(struct mongo_server *server)
     collection_cache_clear(&server->cache);
     map_deinit(&server->cursors);
     map_deinit(&server->transactions);
+    map_deinit(&server->keepers);
     mem_free(server);
 }

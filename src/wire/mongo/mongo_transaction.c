@@ -5,8 +5,10 @@
 #include "data/changes/versions.h"
 #include "document/record.h"
 #include "wire/mongo/mongo_internal.h"
+#include "wire/mongo/mongo_kept.h"
 
 enum { SESSIONS_MAX = 100000, SESSION_ID_BYTES_MAX = 128 };
+enum { OPEN_BYTES = 16 << 10 };         /* an estimate for an open transaction, with its first reads and writes */
 #define IDLE_NS         (60 * NS_PER_S) /* then an open transaction is aborted */
 #define DESERTED_NS     (2 * NS_PER_S)  /* the same on a secondary: the driver has gone on with the new primary */
 #define LOCK_TIMEOUT_NS NS_PER_S
@@ -26,7 +28,9 @@ struct mongo_transaction {
     uint64_t pinned_to;     /* see struct mongo_command */
     struct backend backend; /* these two while it is open */
     struct backend_request listed;
+    struct mongo_kept kept;
 };
+#define ENDED_BYTES (sizeof(struct mongo_transaction) + SESSION_ID_BYTES_MAX)
 
 /* ---- writing once ---- */
 
@@ -90,8 +94,13 @@ static struct mongo_transaction *find_session(struct mongo_command *command, boo
     uint64_t hash = hash64(buf_view(&owner), 0);
     struct mongo_transaction *transaction = map_get(transactions, hash);
     if (transaction == NULL && create && transactions->count < SESSIONS_MAX) {
+        struct mongo_kept kept = {0};
+        if (!mongo_keep(command, &kept, ENDED_BYTES)) {
+            buf_deinit(&owner);
+            return NULL;
+        }
         transaction = mem_zalloc(sizeof *transaction);
-        *transaction = (struct mongo_transaction){.owner = owner, .number = -1};
+        *transaction = (struct mongo_transaction){.owner = owner, .number = -1, .kept = kept};
         map_set(transactions, hash, transaction);
         mongo_sweep_later(command->server);
         return transaction;
@@ -109,6 +118,7 @@ static void end(struct mongo_transaction *transaction, enum outcome outcome)
     data_session_close(transaction->session);
     transaction->session = NULL;
     transaction->outcome = outcome;
+    if (outcome != OPEN) mongo_kept_shrink(&transaction->kept, ENDED_BYTES);
 }
 
 /* A command that is interrupted fails, which aborts its transaction. */
@@ -227,7 +237,10 @@ struct mongo_transaction *mongo_transaction_enter(struct mongo_command *command)
                  "another command of this session is still running");
         return NULL;
     }
-    if (transaction != NULL && starts && number > transaction->number) begin(command, transaction, number);
+    if (transaction != NULL && starts && number > transaction->number &&
+        mongo_keep(command, &transaction->kept, OPEN_BYTES))
+        begin(command, transaction, number);
+    if (!doc_ok(context)) return NULL;
     if (transaction == NULL || transaction->number != number || transaction->outcome != OPEN) {
         refuse_ended(command, transaction, number);
         return NULL;
@@ -282,6 +295,7 @@ void mongo_transactions_expire(struct mongo_server *server, uint64_t now_ns)
         if (transaction->in_use || now_ns - transaction->used_ns < idle_ns_max) continue;
         end(transaction, ABORTED);
         map_remove(&server->transactions, hash);
+        mongo_kept_release(&transaction->kept);
         buf_deinit(&transaction->owner);
         mem_free(transaction);
     }

@@ -240,7 +240,8 @@ struct resp_conn {
     bool watch_apart;       /* the watched keys lie in several slots */
     bool watch_failed;      /* a WATCH could not read its versions: EXEC must not run */
 
-    struct budget_holder holder; /* these five: resp_memory.c */
+    struct budget_holder holder; /* these six: resp_memory.c */
+    size_t kept_bytes;           /* as counted for its project */
     bool evicted;                /* by the budget: no more output is sent */
     bool replies_lost;           /* … and something was unanswered then */
     char *evicted_why;           /* NULL: it was not, or can't be told, being in the middle of a reply */

@@ -5,11 +5,13 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "data/access/access.h"
+#include "data/kept_memory.h"
 #include "wire/reserve.h"
 #include "wire/resp/resp_txn.h"
 
 /* Silence is counted in sweeps over all connections, not by the clock: a node that was itself stopped for a minute blames no client. */
-#define SWEEPS 12
+#define SWEEPS           12
+#define SMALL_KEPT_BYTES (256u << 10)
 
 /* The connection may be in the middle of a command, so its input stays until its turn closes it. Its replies go at once: within one
  * turn of the loop many connections may each be given a large reply. */
@@ -59,9 +61,37 @@ bool resp_door_evict_anonymous(struct resp_door *of_default, const char *why)
     return false;
 }
 
+static void count_kept(struct resp_conn *c, size_t bytes)
+{
+    if (bytes != c->kept_bytes) kept_memory_add(c->door->config.data, bytes - c->kept_bytes);
+    c->kept_bytes = bytes;
+}
+
+void resp_memory_leave_project(struct resp_conn *c) { count_kept(c, 0); }
+
+/* What stays between commands also counts for the project. client-memory alone would let it fill a small node. */
+static bool may_keep_its_state(struct resp_conn *c)
+{
+    struct data *data = c->door->config.data;
+    if (data == NULL) return true;
+    size_t bytes = resp_txn_bytes(c) + c->watch_keys.cap + c->subscribed_bytes;
+    bytes -= bytes % BUDGET_STEP;
+    if (bytes > c->kept_bytes && !kept_memory_is_small(data, bytes, SMALL_KEPT_BYTES) &&
+        !kept_memory_admits(data, c->kept_bytes, bytes - c->kept_bytes))
+        return false;
+    count_kept(c, bytes);
+    return true;
+}
+
 void resp_memory_report(struct resp_conn *c)
 {
     if (c->kill) return; /* it is closed in this turn */
+    if (!may_keep_its_state(c)) {
+        budget_hold(c->door->config.budget, &c->holder, 0);
+        on_evict(&c->holder,
+                 "no room for MULTI, WATCH and subscriptions: this connection or its project " KEPT_MEMORY_REFUSAL);
+        return;
+    }
     c->holder.evict = on_evict;
     size_t output = c->out.cap + env_stream_queued(c->stream);
     budget_hold(c->door->config.budget, &c->holder, resp_memory_of_input(c) + resp_txn_bytes(c) + output);
@@ -87,6 +117,7 @@ void resp_memory_close(struct resp_conn *c)
 {
     c->kill = true; /* nothing that closing sets off counts it again */
     budget_hold(c->door->config.budget, &c->holder, 0);
+    resp_memory_leave_project(c);
     if (c->evicted_why == NULL) return;
     struct buf error = {0};
     if (c->replies_lost || c->out.n != 0 || c->pending_count != 0) /* then, or by the command that it was in */

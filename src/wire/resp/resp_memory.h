@@ -33,6 +33,8 @@ static inline void resp_memory_count(struct resp_conn *c)
 size_t resp_memory_of_command(const struct resp_conn *c);
 /* A barrier keeps so many more bytes of results. False: nobody is left to read them. */
 bool resp_memory_gather(struct resp_cmd *cmd, size_t bytes);
+/* Before it moves to another project: it counts for this one no longer. */
+void resp_memory_leave_project(struct resp_conn *c);
 /* The connection is being closed: it holds nothing any more, and is told if it was evicted. */
 void resp_memory_close(struct resp_conn *c);
 /* With each tick of the door: closes those that have left a command unfinished for config.sender_ns. */

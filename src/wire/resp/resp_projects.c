@@ -8,6 +8,7 @@
 #include "data/projects.h"
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/resp_backend.h"
+#include "wire/resp/resp_memory.h"
 #include "wire/resp/resp_txn.h"
 #include "wire/resp/tracking/tracking.h"
 
@@ -25,6 +26,7 @@ void resp_conn_move(struct resp_conn *c, struct resp_door *to)
     ASSERT(c->door == to->of_default && c->door != to);
     ASSERT(resp_conn_quiet(c) && c->txn == NULL && c->subscriber == NULL && c->tracker == NULL);
     tracking_detach(c);
+    resp_memory_leave_project(c);
     backend_close(&c->backend);
     link_remove(&c->link);
     if (link_linked(&c->late)) link_remove(&c->late); /* its next turn lists it again */

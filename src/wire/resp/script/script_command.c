@@ -9,6 +9,7 @@
 
 #include "base/hex.h"
 #include "base/mem.h"
+#include "data/plan_cache.h"
 #include "env/stall.h"
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/command_build.h"
@@ -87,6 +88,8 @@ void script_keep_text(struct resp_door *d, struct bytes sha, struct bytes text)
     struct resp_scripts *all = script_all(d);
     if (script_find_text(d, sha) != NULL || text.n > SCRIPT_TEXT_MAX) return;
     size_t bytes_max = d->project == PROJECT_DEFAULT ? TEXT_BYTES_MAX : PROJECT_TEXT_BYTES_MAX;
+    if (d->config.data != NULL)
+        bytes_max = MIN(bytes_max, plan_cache_shard_limit(d->config.data) / 2); /* a small node */
     if (all->texts.count >= TEXTS_MAX || all->text_bytes > bytes_max) forget_old_texts(all);
     row_tree_put(&all->texts, sha, text)->number = ++all->uses;
     all->text_bytes += text.n;
