@@ -106,6 +106,11 @@ const struct function *function_named(const char *name)
     return function_next_named(&cursor, name);
 }
 
+const struct function *function_next_overload(const struct function *function)
+{
+    return function_next_named(&(struct function_cursor){function_number(function) + 1}, function->name);
+}
+
 const struct function *older_function_named(const char *name)
 {
     struct function_cursor cursor = {0};

@@ -1,8 +1,9 @@
 /* registry.h - the index of all built-in functions, and which of them are additions.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   an addition is a function that came with FEATURE_CATALOG_FUNCTIONS. A call finds one only if it finds no
- *            older function and none of the user's, so every call that worked before keeps its meaning.
+ * Purpose:   an addition is a function that came with FEATURE_CATALOG_FUNCTIONS or later. Among built-in functions, a call finds one
+ *            only if no older one fits, so that stored text goes on calling what it called. That is all it means: where a built-in
+ *            function ranks among those of users is up to the search path (user_choices.h).
  * Threading: the index is built before other threads start, and is only read afterwards. */
 #ifndef CAIRN_SCALAR_FUNC_REGISTRY_H
 #define CAIRN_SCALAR_FUNC_REGISTRY_H
@@ -15,6 +16,8 @@ enum {
     FUNCTION_ALIAS = 1 << 27,   /* another name of the function or operator whose number is `variant` */
     /* It orders its arguments. If a collation applies, the binder appends a sort key for each argument. */
     FUNCTION_TAKES_KEYS = 1 << 28,
+    FUNCTION_OF_AGGREGATE =
+        1 << 29, /* a routine that an aggregate calls, so the aggregate's owner needs EXECUTE on it */
 };
 
 /* For sql/built_in, after functions_register and extensions_register. The tables after `last_older` hold additions. */
@@ -24,6 +27,7 @@ const struct function *function_add(struct function model, const struct extensio
 
 bool function_is_addition(const struct function *function);
 const struct function *older_function_named(const char *name); /* as function_named, without the additions */
+const struct function *function_next_overload(const struct function *function); /* after function_named; or NULL */
 /* The function or operator with exactly these parameters, or NULL. */
 const struct function *function_with(const char *name, const uint32_t parameters[FUNCTION_PARAMETERS_MAX]);
 #define FUNCTION_WITH(name, ...) function_with(name, (const uint32_t[FUNCTION_PARAMETERS_MAX]){__VA_ARGS__})

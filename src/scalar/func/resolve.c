@@ -1,5 +1,9 @@
 /* resolve.c - chooses among the functions of one name, as the chapter "Type Conversion" of PostgreSQL's manual says.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * If users have routines of the name, those and the built-in functions compete as equals, and of two that take the same types the one
+ * at the earlier place stays. Unless a routine wins, the choice is then made among the built-in functions alone. Stored text makes only
+ * that second choice for a name without a schema, and so comes to the same function. */
 #include "scalar/func/func_internal.h"
 #include "scalar/func/registry.h"
 #include "scalar/func/user_choices.h"
@@ -9,6 +13,8 @@
 enum { CANDIDATES_MAX = 96 };
 
 struct search {
+    const char *name;
+    bool is_operator;
     const uint32_t *types;
     size_t count;
     const struct function *candidates[CANDIDATES_MAX];
@@ -217,55 +223,153 @@ static bool matches_exactly(const struct search *search, const struct function *
     return true;
 }
 
-/* pg_catalog comes first on the search path, so its operator hides a user's with the same operands. */
-static bool is_hidden(struct sql_context *context, const char *name, const struct function *routine, size_t count)
+static void keep_best_of_all(struct search *search)
 {
-    struct function_cursor cursor = {0};
-    for (const struct function *f; (f = function_next_named(&cursor, name)) != NULL;) {
-        bool is_same = f->kind == FUNCTION_OPERATOR && function_parameter_count(f) == count;
-        for (size_t i = 0; is_same && i < count; i++) is_same = parameter_at(f, i) == parameter_at(routine, i);
-        if (is_same && function_exists(context, f)) return true;
-    }
-    return false;
-}
-
-static void find_best(struct sql_context *context, struct search *search, const char *name, bool is_operator)
-{
-    struct function_cursor cursor = {0};
-    struct binding binding;
-    search->candidate_count = 0;
-    for (const struct function *f; (f = function_next_named(&cursor, name)) != NULL;) {
-        if (cursor.at_addition && !search->with_additions) break;
-        size_t count = function_parameter_count(f);
-        if ((f->kind == FUNCTION_OPERATOR) != is_operator) continue;
-        if ((f->flags & FUNCTION_VARIADIC) != 0 ? search->count < count : search->count != count) continue;
-        if (matches_exactly(search, f) && function_exists(context, f)) {
-            search->candidates[0] = f;
-            search->candidate_count = 1;
-            return;
-        }
-        if (search->candidate_count < CANDIDATES_MAX && accepts(search, f, search->types, &binding) &&
-            function_exists(context, f))
-            search->candidates[search->candidate_count++] = f;
-    }
-    for (size_t i = 0; i < search->users.routine_count && search->candidate_count < CANDIDATES_MAX; i++) {
-        const struct function *routine = &search->users.routines[i];
-        if (is_operator && is_hidden(context, name, routine, search->count)) continue;
-        bool is_exact = is_operator && matches_exactly(search, routine);
-        if (is_exact) search->candidate_count = 0;
-        if (accepts(search, routine, search->types, &binding)) search->candidates[search->candidate_count++] = routine;
-        if (is_exact) return;
-    }
     keep_best(search, count_exact);
     keep_best(search, count_exact_or_preferred);
     keep_best(search, suits_unknowns);
     keep_best(search, accepts_known_type);
 }
 
-/* Earlier releases gave LSNs as text, so they are taken for text where no one function fits them. */
-static void find_candidates(struct sql_context *context, struct search *search, const char *name, bool is_operator)
+bool parameter_takes_as_is(uint32_t parameter, uint32_t type)
 {
-    find_best(context, search, name, is_operator);
+    if (parameter == TYPE_RECORD) return type_is_row(type);
+    return type_category(parameter) == 'P' ? bind_argument(&(struct binding){0}, parameter, type) : parameter == type;
+}
+
+static unsigned place_of(const struct user_choices *users, const struct function *function)
+{
+    if (users->order != NULL) return users->order->place_of(users->order, function);
+    return (function->flags & FUNCTION_ROUTINE) != 0 ? 1 : users->without_built_in ? PLACE_NONE : 0;
+}
+
+static bool takes_count(const struct function *built_in, size_t count)
+{
+    size_t declared = function_parameter_count(built_in);
+    return (built_in->flags & FUNCTION_VARIADIC) != 0 ? count >= declared : count == declared;
+}
+
+/* ---- among built-in functions ---- */
+
+static bool is_in_reach(struct sql_context *context, const struct search *search, const struct function *built_in)
+{
+    return function_exists(context, built_in) && place_of(&search->users, built_in) != PLACE_NONE;
+}
+
+static void find_built_in(struct sql_context *context, struct search *search)
+{
+    struct function_cursor cursor = {0};
+    struct binding binding;
+    search->candidate_count = 0;
+    for (const struct function *f; (f = function_next_named(&cursor, search->name)) != NULL;) {
+        if (cursor.at_addition && !search->with_additions) break;
+        if ((f->kind == FUNCTION_OPERATOR) != search->is_operator || !takes_count(f, search->count)) continue;
+        if (matches_exactly(search, f) && is_in_reach(context, search, f)) {
+            search->candidates[0] = f;
+            search->candidate_count = 1;
+            return;
+        }
+        if (search->candidate_count < CANDIDATES_MAX && accepts(search, f, search->types, &binding) &&
+            is_in_reach(context, search, f))
+            search->candidates[search->candidate_count++] = f;
+    }
+    keep_best_of_all(search);
+}
+
+/* ---- among routines and built-in functions ---- */
+
+static bool is_rearranged(const struct user_choices *users)
+{
+    return users->argument_names != NULL || users->has_variadic_array;
+}
+
+static bool is_routine(const struct search *search, const struct function *candidate)
+{
+    for (size_t i = 0; i < search->users.routine_count; i++)
+        if (candidate == &search->users.routines[i]) return true;
+    return false;
+}
+
+/* The built-in function with a parameter for each argument, in the order of the call. NULL if it takes no such call. */
+static const struct function *as_called(struct sql_context *context, const struct search *search,
+                                        const struct function *built_in)
+{
+    const struct user_choices *users = &search->users;
+    if (!is_rearranged(users)) return takes_count(built_in, search->count) ? built_in : NULL;
+    size_t declared = function_parameter_count(built_in);
+    bool is_given[FUNCTION_PARAMETERS_MAX] = {0};
+    uint32_t *types = ARENA_ARRAY(context->arena, uint32_t, search->count);
+    for (size_t i = 0; i < search->count; i++) {
+        const char *name = users->argument_names != NULL ? users->argument_names[i] : NULL;
+        int at = name != NULL ? function_parameter_position(built_in->name, name) : (int)i;
+        if (at < 0 || (size_t)at >= declared) return NULL;
+        is_given[at] = true;
+        types[i] = built_in->parameters[at];
+        if (users->has_variadic_array && (built_in->flags & FUNCTION_VARIADIC) != 0 && (size_t)at == declared - 1 &&
+            types[i] != TYPE_ANY)
+            types[i] = type_array_of(types[i]);
+    }
+    for (size_t at = 0; at < declared; at++)
+        if (!is_given[at] && function_parameter_default(built_in->name, at) == NULL) return NULL;
+    struct function *called = ARENA_NEW(context->arena, struct function);
+    *called = (struct function){.kind = built_in->kind, .flags = FUNCTION_ROUTINE, .routine_parameters = types};
+    return called;
+}
+
+static bool take_same_types(const struct search *search, const struct function *a, const struct function *b)
+{
+    for (size_t i = 0; i < search->count; i++)
+        if (parameter_at(a, i) != parameter_at(b, i)) return false;
+    return true;
+}
+
+/* Up to 0.5.0, a routine could repeat an extension's function in the extension's own schema. Stored text, which names that schema,
+ * means the routine then. */
+static void add_unless_hidden(struct search *search, unsigned *places, const struct function *function, unsigned place)
+{
+    struct binding binding;
+    if (place >= PLACE_LAST ||
+        !(matches_exactly(search, function) || accepts(search, function, search->types, &binding)))
+        return;
+    size_t at = 0, count = search->candidate_count;
+    while (at < count && !take_same_types(search, search->candidates[at], function)) at++;
+    bool loses_tie = search->users.schema != NULL && !search->is_operator;
+    if (at == CANDIDATES_MAX || (at < count && (places[at] < place || (places[at] == place && loses_tie)))) return;
+    search->candidates[at] = function;
+    search->candidate_count += at == count;
+    places[at] = place;
+}
+
+static void find_among_all(struct sql_context *context, struct search *search)
+{
+    const struct user_choices *users = &search->users;
+    unsigned places[CANDIDATES_MAX] = {0};
+    search->candidate_count = 0;
+    for (size_t i = 0; i < users->routine_count; i++)
+        add_unless_hidden(search, places, &users->routines[i], place_of(users, &users->routines[i]));
+    struct function_cursor cursor = {0};
+    for (const struct function *f; (f = function_next_named(&cursor, search->name)) != NULL;) {
+        const struct function *called = (f->kind == FUNCTION_OPERATOR) == search->is_operator
+                                            ? as_called(context, search, f)
+                                            : NULL;
+        if (called != NULL && function_exists(context, f))
+            add_unless_hidden(search, places, called, place_of(users, f));
+    }
+    for (size_t i = 0; i < search->candidate_count; i++) {
+        if (!matches_exactly(search, search->candidates[i])) continue;
+        search->candidates[0] = search->candidates[i];
+        search->candidate_count = 1;
+    }
+    keep_best_of_all(search);
+}
+
+/* ---- calls ---- */
+
+/* Earlier releases gave LSNs as text, so they are taken for text where no one function fits them. */
+static void find_candidates(struct sql_context *context, struct search *search,
+                            void (*find)(struct sql_context *, struct search *))
+{
+    find(context, search);
     if (search->candidate_count == 1) return;
     uint32_t *types = NULL;
     for (size_t i = 0; i < search->count; i++) {
@@ -276,8 +380,18 @@ static void find_candidates(struct sql_context *context, struct search *search, 
     if (types == NULL) return;
     struct search as_text = *search;
     as_text.types = types;
-    find_best(context, &as_text, name, is_operator);
+    find(context, &as_text);
     if (as_text.candidate_count == 1) *search = as_text;
+}
+
+/* True if a routine wins, or is among those between which the call can't decide. */
+static bool finds_routine(struct sql_context *context, struct search *search)
+{
+    if (search->users.routine_count == 0) return false;
+    find_candidates(context, search, find_among_all);
+    for (size_t i = 0; i < search->candidate_count; i++)
+        if (is_routine(search, search->candidates[i])) return true;
+    return false;
 }
 
 static bool describe_call(struct sql_context *context, const struct search *search, struct resolved_call *out)
@@ -326,24 +440,45 @@ bool function_resolve_among(struct sql_context *context, const char *name, bool 
                                  count, out);
 }
 
+/* A cast that needs no function comes before every function but one that matches exactly. */
+static bool is_plain_cast(const struct search *search, uint32_t type)
+{
+    if (type == TYPE_NONE || (search->candidate_count == 1 && matches_exactly(search, search->candidates[0])))
+        return false;
+    uint32_t from = search->types[0];
+    return from == TYPE_UNKNOWN || from == type || type_category(from) == 'S' ||
+           (type_category(type) == 'S' && !type_is_row(from));
+}
+
 bool function_resolve_with(struct sql_context *context, const char *name, struct user_choices choices,
                            const uint32_t *types, size_t count, struct resolved_call *out)
 {
     struct sql_error *error = context->error;
-    bool with_built_in = !choices.without_built_in;
     if (count > FUNCTION_ARGUMENTS_MAX)
         return sql_fail(error, "54023", "cannot pass more than %d arguments to a function", FUNCTION_ARGUMENTS_MAX);
-    struct search search = {.types = types, .count = count, .users = choices};
-    find_candidates(context, &search, with_built_in ? name : "?", false);
+    struct search search = {name, .types = types, .count = count, .users = choices};
+    bool may_be_cast = count == 1 && !choices.hides_type && !choices.without_built_in && !is_rearranged(&choices);
+    uint32_t cast = may_be_cast ? type_by_name(name) : TYPE_NONE;
+    if (finds_routine(context, &search)) {
+        if (is_plain_cast(&search, cast) && resolve_cast(context, types[0], cast, out)) return true;
+    } else if (is_rearranged(&choices)) {
+        *out = (struct resolved_call){0};
+        if (function_named(name) != NULL) return true;
+    } else {
+        find_candidates(context, &search, find_built_in);
+        if (search.candidate_count == 0 && may_be_cast && resolve_cast(context, types[0], cast, out)) return true;
+        /* The additions that have a type's name are its casts. With a literal, the call is a cast to the type that hides it. */
+        search.with_additions = !(choices.hides_type && count == 1 && types[0] == TYPE_UNKNOWN &&
+                                  type_by_name(name) != TYPE_NONE);
+        if (search.candidate_count != 1) find_candidates(context, &search, find_built_in);
+    }
     if (search.candidate_count == 1) return describe_call(context, &search, out);
-    if (search.candidate_count == 0 && count == 1 && resolve_cast(context, types[0], type_by_name(name), out))
-        return true;
-    search.with_additions = true;
-    if (with_built_in) find_candidates(context, &search, name, false);
-    if (search.candidate_count == 1) return describe_call(context, &search, out);
-    if (choices.routine_count == 0 && function_is_unsupported(name) && function_named(name) == NULL)
+    if (choices.routine_count == 0 && function_is_unsupported(name) && function_named(name) == NULL &&
+        (choices.schema == NULL || strcmp(choices.schema, "pg_catalog") == 0))
         return sql_fail(error, "0A000", "function %s is not supported", name);
 
+    if (choices.schema != NULL && strchr(name, '.') == NULL)
+        name = arena_printf(context->arena, "%s.%s", choices.schema, name);
     const char *list = "";
     for (size_t i = 0; i < count; i++)
         list = arena_printf(context->arena, "%s%s%s", list, i > 0 ? ", " : "", type_format(context, types[i], -1));
@@ -369,18 +504,20 @@ bool operator_resolve_with(struct sql_context *context, const char *name, struct
     struct sql_error *error = context->error;
     uint32_t types[] = {left, right};
     bool prefix = left == TYPE_NONE;
-    struct search search = {.types = types + prefix, .count = prefix ? 1 : 2, .users = choices};
-    search.with_additions = type_is_added_vector(left) || type_is_added_vector(right); /* or || would be that of text */
-    const char *sign = choices.without_built_in ? "none" : strcmp(name, "!=") == 0 ? "<>" : name;
-    find_candidates(context, &search, sign, true);
-    search.with_additions = true;
-    /* An added operator never takes the place of an earlier built-in one, but it competes with a user's as an equal. */
-    if (search.candidate_count != 1 || (search.candidates[0]->flags & FUNCTION_ROUTINE) != 0)
-        find_candidates(context, &search, sign, true);
+    struct search search = {strcmp(name, "!=") == 0 ? "<>" : name, true, types + prefix, prefix ? 1 : 2,
+                            .users = choices};
+    if (!finds_routine(context, &search)) {
+        /* Without the additions, || of such a vector would be that of text. */
+        search.with_additions = type_is_added_vector(left) || type_is_added_vector(right);
+        find_candidates(context, &search, find_built_in);
+        search.with_additions = true;
+        if (search.candidate_count != 1) find_candidates(context, &search, find_built_in);
+    }
     if (search.candidate_count == 1) return describe_call(context, &search, out);
     if (name[0] == '*' && name[1] != '\0' && type_is_row(left) && type_is_row(right))
         return sql_fail(error, "0A000", "operator %s, which orders rows by their stored bytes, is not supported", name);
 
+    if (choices.schema != NULL) name = arena_printf(context->arena, "%s.%s", choices.schema, name);
     const char *text = arena_printf(context->arena, "%s%s%s %s", prefix ? "" : type_format(context, left, -1),
                                     prefix ? "" : " ", name, type_format(context, right, -1));
     if (search.candidate_count > 1) {

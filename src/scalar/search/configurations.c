@@ -258,10 +258,12 @@ static bool parse(struct sql_context *context, uint32_t type, struct bytes text,
 {
     const char *name = arena_string(context->arena, text_trim(text));
     if (ascii_is_digit(*name)) return integer_parse(context, TYPE_OID, text, out);
-    if (strncasecmp(name, "pg_catalog.", strlen("pg_catalog.")) == 0) name += strlen("pg_catalog.");
+    bool is_of_catalog = strncasecmp(name, "pg_catalog.", strlen("pg_catalog.")) == 0;
+    if (is_of_catalog) name += strlen("pg_catalog.");
     const struct configuration *configuration;
     uint32_t oid;
-    for (size_t i = 0; (configuration = configuration_at(i, &oid)) != NULL; i++)
+    bool follows_path = !is_of_catalog && has_users_configurations(context);
+    for (size_t i = 0; !follows_path && (configuration = configuration_at(i, &oid)) != NULL; i++)
         if (strcasecmp(name, configuration->name) == 0 ||
             (*name == '"' && strcmp(name, arena_printf(context->arena, "\"%s\"", configuration->name)) == 0))
             return give(out, value_int(oid));
@@ -272,9 +274,9 @@ static bool parse(struct sql_context *context, uint32_t type, struct bytes text,
 
 static bool format(struct sql_context *context, uint32_t type, struct value value, struct buf *out)
 {
-    const char *name = find(value.i) != NULL ? find(value.i)->name : NULL;
-    if (name == NULL && has_users_configurations(context))
-        name = context->hooks->object_name(context, type, (uint32_t)value.i);
+    const char *name = has_users_configurations(context) ? context->hooks->object_name(context, type, (uint32_t)value.i)
+                       : find(value.i) != NULL           ? find(value.i)->name
+                                                         : NULL;
     if (name != NULL) buf_put_text(out, name);
     else integer_format(value.i, out);
     return true;

@@ -127,7 +127,7 @@ static struct expr *assign_key(struct binder *binder, struct expr *store, const 
     struct expr *before[] = {store, expr_constant(builder, TYPE_HSTORE, value_string(""))};
     struct expr *added = bind_cast(binder, expr_node(builder, EXPR_ARRAY, TYPE_TEXT_ARRAY, pair, 2), TYPE_HSTORE, -1,
                                    -1);
-    return bind_operator(binder, "||", expr_node(builder, EXPR_COALESCE, TYPE_HSTORE, before, 2), added, -1);
+    return bind_operator(binder, "pg_catalog.||", expr_node(builder, EXPR_COALESCE, TYPE_HSTORE, before, 2), added, -1);
 }
 
 /* NULL is taken for an empty array if the first subscript is a number, and else for an empty object. */

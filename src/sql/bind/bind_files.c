@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "format/column_names.h"
 #include "router/gate/gate.h"
-#include "sql/bind/binder_internal.h"
+#include "sql/bind/bind_schemas.h"
 #include "sql/bind/owned_calls.h"
 #include "sql/catalog/effective_role.h"
 #include "sql/catalog/model_readers.h"
@@ -20,6 +20,19 @@ struct called_scan {
     struct lake_scan lake;
 };
 
+static bool scan_init(struct called_scan *out, const char *name)
+{
+    *out = (struct called_scan){0};
+    out->is_lake = lake_scan_init(&out->lake, name);
+    return out->is_lake || file_scan_init(&out->files, name);
+}
+
+bool names_file_reader(const char *name)
+{
+    struct called_scan scan;
+    return scan_init(&scan, name);
+}
+
 static const PgQuery__FuncCall *file_call(const PgQuery__RangeFunction *syntax, struct called_scan *out)
 {
     const PgQuery__Node *node = syntax->functions[0]->list->items[0];
@@ -27,10 +40,7 @@ static const PgQuery__FuncCall *file_call(const PgQuery__RangeFunction *syntax, 
     const PgQuery__FuncCall *call = node->func_call;
     bool is_ours = call->n_funcname == 1 ||
                    (call->n_funcname == 2 && strcmp(node_string(call->funcname[0]), "cairn") == 0);
-    const char *name = node_string(call->funcname[call->n_funcname - 1]);
-    *out = (struct called_scan){0};
-    out->is_lake = lake_scan_init(&out->lake, name);
-    return is_ours && (out->is_lake || file_scan_init(&out->files, name)) ? call : NULL;
+    return scan_init(out, node_string(call->funcname[call->n_funcname - 1])) && is_ours ? call : NULL;
 }
 
 bool bind_reads_files(const PgQuery__RangeFunction *syntax)

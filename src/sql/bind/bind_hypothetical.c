@@ -45,15 +45,16 @@ static bool add_key(struct counting *counting, const PgQuery__Node *argument, co
         return false;
     struct expr *key = order.column, *key_is_null = expr_test(builder, EXPR_IS_NULL, key),
                 *given_is_null = expr_test(builder, EXPR_IS_NULL, pair[1]);
-    struct expr *cases[] = {expr_both(builder, EXPR_AND, key_is_null, given_is_null),
-                            counting->precedes,
-                            key_is_null,
-                            expr_constant(builder, TYPE_BOOL, value_bool(order.nulls_first)),
-                            given_is_null,
-                            expr_constant(builder, TYPE_BOOL, value_bool(!order.nulls_first)),
-                            bind_operator(binder, "=", key, pair[1], by->location),
-                            counting->precedes,
-                            bind_operator(binder, order.descending ? ">" : "<", key, pair[1], by->location)};
+    struct expr *cases[] = {
+        expr_both(builder, EXPR_AND, key_is_null, given_is_null),
+        counting->precedes,
+        key_is_null,
+        expr_constant(builder, TYPE_BOOL, value_bool(order.nulls_first)),
+        given_is_null,
+        expr_constant(builder, TYPE_BOOL, value_bool(!order.nulls_first)),
+        bind_operator(binder, "pg_catalog.=", key, pair[1], by->location),
+        counting->precedes,
+        bind_operator(binder, order.descending ? "pg_catalog.>" : "pg_catalog.<", key, pair[1], by->location)};
     counting->precedes = expr_node(builder, EXPR_CASE, TYPE_BOOL, cases, ARRAY_COUNT(cases));
     named_columns_add(binder, &counting->keys, (struct named_column){.value = bind_key(binder, key, KEY_FOR_EQUALITY)});
     expr_list_add(builder, &counting->given, given_is_null);
@@ -81,7 +82,7 @@ static struct expr *count_rows(struct counting *counting, struct expr *condition
 
 static struct expr *plus_one(struct binder *binder, struct expr *count)
 {
-    return bind_operator(binder, "+", count, expr_constant(binder->builder, TYPE_INT8, value_int(1)), -1);
+    return bind_operator(binder, "pg_catalog.+", count, expr_constant(binder->builder, TYPE_INT8, value_int(1)), -1);
 }
 
 static struct expr *position_of(struct counting *counting, enum kind kind)
@@ -94,7 +95,7 @@ static struct expr *position_of(struct counting *counting, enum kind kind)
     struct expr *bounds[] = {all, expr_constant(binder->builder, TYPE_INT8, value_int(1))};
     struct expr greatest = {.kind = EXPR_EXTREME, .type = TYPE_INT8, .typmod = -1, .location = -1, .number = 1};
     all = kind == CUME_DIST ? plus_one(binder, all) : expr_make(binder->builder, &greatest, bounds, 2);
-    return bind_operator(binder, "/",
+    return bind_operator(binder, "pg_catalog./",
                          bind_cast(binder, kind == CUME_DIST ? plus_one(binder, before) : before, TYPE_FLOAT8, -1, -1),
                          all, -1);
 }

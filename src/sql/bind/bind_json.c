@@ -3,6 +3,7 @@
 #include "sql/bind/bind_json.h"
 
 #include "scalar/func/json_build.h"
+#include "sql/bind/bind_schemas.h"
 #include "sql/catalog/newer_sql.h"
 
 /* What is stored already has passed the check. */
@@ -307,7 +308,7 @@ static struct expr *bind_construct(struct binder *binder, const PgQuery__FuncCal
 bool bind_is_json_call(struct binder *binder, const PgQuery__FuncCall *call)
 {
     return json_form_of(call) != FORM_NONE &&
-           (sql_is_reserved(node_string(call->funcname[0])) || !bind_may_call_routine(binder, call));
+           (sql_is_reserved(node_string(call->funcname[0])) || !bind_routine_hides_syntax(binder, call));
 }
 
 struct expr *bind_json_call(struct binder *binder, const PgQuery__FuncCall *call, const size_t *references)

@@ -1,9 +1,11 @@
-/* bind_notation.c - `row.function`, SYSTEM_USER and `field(row)`, which are other ways to write a call and a field.
+/* bind_notation.c - `row.function`, SYSTEM_USER, `field(row)` and `type(x)`: other ways to write a call, a field and a cast.
  * SPDX-License-Identifier: Apache-2.0
  *
  * The usual meaning is tried first. The other one is bound as a piece of syntax of its own, which stored SQL then holds. */
 #include "scalar/value/added_types.h"
-#include "sql/bind/binder_internal.h"
+#include "sql/bind/bind_schemas.h"
+#include "sql/catalog/search_path.h"
+#include "sql/catalog/txn.h"
 
 /* Brings back the first error if the second attempt also finds nothing of that name. */
 static struct expr *bind_instead(struct binder *binder, const PgQuery__Node *written, PgQuery__Node meaning)
@@ -67,13 +69,36 @@ struct expr *bind_field_as_call(struct binder *binder, const PgQuery__Node *whol
     return bind_instead(binder, whole, call_of(binder, list_of(binder, name), 1, row));
 }
 
-struct expr *bind_call_as_field(struct binder *binder, const PgQuery__Node *call)
+/* The type of a row has no such cast, and resolve.c finds those to the types of pg_catalog. */
+static struct expr *bind_call_as_cast(struct binder *binder, const PgQuery__Node *call)
 {
     const PgQuery__FuncCall *syntax = call->func_call;
-    if (!failed_with(binder, "42883") || syntax->n_funcname != 1 || syntax->n_args != 1 || syntax->over != NULL ||
-        syntax->agg_distinct || syntax->agg_filter != NULL || syntax->n_agg_order != 0 || syntax->func_variadic ||
-        NODE_IS(syntax->args[0], NAMED_ARG_EXPR))
+    struct sql_txn *txn = binder->builder->txn;
+    if (txn == NULL || txn->names.view == NULL || binds_stored_text(binder)) return NULL;
+    struct type_use type = schema_find_type_to_call(&txn->names, schema_of_names(syntax->funcname, syntax->n_funcname),
+                                                    node_string(syntax->funcname[syntax->n_funcname - 1]));
+    uint32_t declared = type_declared(type.type, type.modifier), namespace_oid;
+    const char *name;
+    if (declared < TYPE_CITEXT || type_is_composite(declared) ||
+        !type_identity(&txn->names, declared, &namespace_oid, &name))
         return NULL;
+    PgQuery__TypeName type_name = PG_QUERY__TYPE_NAME__INIT;
+    type_name.names = names_in_schema(binder, schema_namespace_name(&txn->names, namespace_oid), name);
+    type_name.n_names = 2;
+    type_name.location = syntax->location;
+    PgQuery__TypeCast cast = PG_QUERY__TYPE_CAST__INIT;
+    cast.arg = syntax->args[0];
+    cast.type_name = arena_copy(binder->arena, &type_name, sizeof type_name);
+    cast.location = syntax->location;
+    return bind_instead(binder, call,
+                        (PgQuery__Node){.node_case = PG_QUERY__NODE__NODE_TYPE_CAST,
+                                        .type_cast = arena_copy(binder->arena, &cast, sizeof cast)});
+}
+
+static struct expr *bind_call_as_selection(struct binder *binder, const PgQuery__Node *call)
+{
+    const PgQuery__FuncCall *syntax = call->func_call;
+    if (syntax->n_funcname != 1) return NULL;
     PgQuery__AIndirection selection = PG_QUERY__A__INDIRECTION__INIT;
     selection.arg = syntax->args[0];
     selection.indirection = syntax->funcname;
@@ -81,4 +106,16 @@ struct expr *bind_call_as_field(struct binder *binder, const PgQuery__Node *call
     return bind_instead(binder, call,
                         (PgQuery__Node){.node_case = PG_QUERY__NODE__NODE_A_INDIRECTION,
                                         .a_indirection = arena_copy(binder->arena, &selection, sizeof selection)});
+}
+
+struct expr *bind_call_as_field(struct binder *binder, const PgQuery__Node *call)
+{
+    const PgQuery__FuncCall *syntax = call->func_call;
+    if (!failed_with(binder, "42883") || syntax->n_args != 1 || syntax->over != NULL || syntax->agg_distinct ||
+        syntax->agg_filter != NULL || syntax->n_agg_order != 0 || syntax->func_variadic ||
+        NODE_IS(syntax->args[0], NAMED_ARG_EXPR))
+        return NULL;
+    struct expr *field = bind_call_as_selection(binder, call);
+    return field != NULL || strcmp(binder->builder->error->sqlstate, "42883") != 0 ? field
+                                                                                   : bind_call_as_cast(binder, call);
 }

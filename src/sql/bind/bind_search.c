@@ -66,7 +66,8 @@ static bool add_search(struct extended_term *to, const PgQuery__CTESearchClause 
         return add_path(to, syntax->search_seq_column,
                         row_of(to, NULL, syntax->search_col_list, syntax->n_search_col_list));
     struct expr *depth = expr_constant(binder->builder, TYPE_INT8, value_int(to->last != NULL));
-    if (to->last != NULL) depth = bind_operator(binder, "+", bind_field(binder, to->last->value, 0), depth, -1);
+    if (to->last != NULL)
+        depth = bind_operator(binder, "pg_catalog.+", bind_field(binder, to->last->value, 0), depth, -1);
     return add_column(to, syntax->search_seq_column,
                       row_of(to, depth, syntax->search_col_list, syntax->n_search_col_list));
 }
@@ -84,7 +85,7 @@ static bool add_cycle(struct extended_term *to, const PgQuery__CTECycleClause *s
     if (to->last == NULL) {
         mark = choice[2];
     } else {
-        struct expr *unmarked = bind_operator(binder, "<>", to->last[0].value, choice[1], -1);
+        struct expr *unmarked = bind_operator(binder, "pg_catalog.<>", to->last[0].value, choice[1], -1);
         if (unmarked == NULL) return false;
         if (!operator_resolve(&binder->builder->context, "=", TYPE_RECORD, TYPE_RECORD, &equal))
             return bind_failed_at(binder, -1) != NULL;

@@ -20,6 +20,7 @@
  *   An operator
  *       In parentheses */
 #include "sql/bind/print_internal.h"
+#include "sql/bind/stored_query.h"
 
 struct note *bind_note(struct binder *binder, const void *syntax)
 {
@@ -78,19 +79,33 @@ bool print_resolved(struct builder *builder, struct notes *notes, bool bound, st
     return ok;
 }
 
-bool bind_resolve_query(struct builder *builder, const PgQuery__Node *select, const struct resolve_options *options,
-                        const char **out)
+static bool resolve_query(struct builder *builder, const PgQuery__Node *select, const struct resolve_options *options,
+                          bool is_stored, const char **out)
 {
     struct notes notes = {0};
     struct bound_statement statement = {0};
     struct binder binder = {builder, builder->arena, .statement = &statement, .no_parameters = true, .notes = &notes};
     struct bound_query query;
     binder.no_files = options->no_files;
+    binder.is_stored = is_stored;
     bool bound = bind_query(&binder, select, (struct select_options){0}, &query) &&
                  (statement.modifying_cte_count == 0 ||
                   bind_false(&binder, -1, "0A000", "views must not contain data-modifying statements in WITH"));
-    struct printer printer = {.rename = options->rename.name != NULL ? &options->rename : NULL};
+    struct printer printer = {.rename = options->rename.name != NULL ? &options->rename : NULL,
+                              .has_stored_notes = is_stored};
     return print_resolved(builder, &notes, bound, printer, select, out);
+}
+
+bool bind_resolve_query(struct builder *builder, const PgQuery__Node *select, const struct resolve_options *options,
+                        const char **out)
+{
+    return resolve_query(builder, select, options, false, out);
+}
+
+bool bind_resolve_stored_query(struct builder *builder, const PgQuery__Node *select,
+                               const struct resolve_options *options, const char **out)
+{
+    return resolve_query(builder, select, options, true, out);
 }
 
 bool bind_resolve_expression(struct builder *builder, const PgQuery__Node *node,
@@ -98,5 +113,5 @@ bool bind_resolve_expression(struct builder *builder, const PgQuery__Node *node,
 {
     struct notes notes = {0};
     bool bound = bind_noted_row_expression(builder, node, options, &notes) != NULL;
-    return print_resolved(builder, &notes, bound, (struct printer){0}, node, out);
+    return print_resolved(builder, &notes, bound, (struct printer){.has_stored_notes = options->is_stored}, node, out);
 }

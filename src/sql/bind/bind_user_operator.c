@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/bind/bind_user_operator.h"
 
-#include "sql/catalog/extensions.h"
+#include "sql/bind/bind_schemas.h"
+#include "sql/catalog/overloads.h"
 #include "sql/catalog/txn.h"
 #include "sql/catalog/user_operators.h"
 
@@ -13,13 +14,9 @@ static struct sql_names *names_of(const struct binder *binder)
     return txn != NULL && txn->names.view != NULL && binder->statement != NULL ? &txn->names : NULL;
 }
 
-/* Stored text is also bound without files when it is examined, and as a statement when its view is computed. */
 static bool reads_fresh_text(const struct binder *binder)
 {
-    const struct sql_txn *txn = binder->builder->txn;
-    if (names_of(binder) == NULL || binder->is_stored || binder->view_depth != 0) return false;
-    return binder->variables != NULL ||
-           (!binder->no_files && txn->computed_view == NULL && txn->identity.rules.refreshed_view == NULL);
+    return names_of(binder) != NULL && !binds_stored_text(binder);
 }
 
 static bool bind_function_of(struct binder *binder, const struct user_operator *operation, const uint32_t *types,
@@ -52,13 +49,13 @@ static bool note_operator(struct binder *binder, const char *name, const struct 
 bool bind_resolve_operator(struct binder *binder, const char *name, const uint32_t types[2],
                            struct expr *const operands[2], struct resolved_call *out)
 {
-    const char *dot = strrchr(name, '.');
+    const char *dot = strrchr(name, '.'), *sign = dot != NULL ? dot + 1 : name;
     const char *schema = dot != NULL ? arena_string(binder->arena, bytes_of(name, (size_t)(dot - name))) : NULL;
-    bool is_prefix = types[0] == TYPE_NONE;
+    bool is_prefix = types[0] == TYPE_NONE, is_of_catalog = schema != NULL && strcmp(schema, "pg_catalog") == 0;
     size_t count = 0;
     const struct relation *const *objects = NULL;
-    if (schema != NULL || reads_fresh_text(binder))
-        objects = schema_find_operators(names_of(binder), binder->arena, schema, dot != NULL ? dot + 1 : name, &count);
+    if (schema != NULL ? !is_of_catalog : reads_fresh_text(binder))
+        objects = schema_find_operators(names_of(binder), binder->arena, schema, sign, &count);
     struct user_choices choices = bind_user_casts(binder);
     struct function *candidates = count != 0 ? ARENA_ARRAY(binder->arena, struct function, count) : NULL;
     for (size_t i = 0; i < count; i++) {
@@ -68,18 +65,16 @@ bool bind_resolve_operator(struct binder *binder, const char *name, const uint32
                                                                 .kind = FUNCTION_OPERATOR,
                                                                 .flags = FUNCTION_ROUTINE,
                                                                 .result = TYPE_VOID,
-                                                                .variant = (int)i,
+                                                                .variant = (int)objects[i]->oid,
                                                                 .routine_parameters = declared};
     }
     choices.routines = candidates;
-    bool has_built_in = dot != NULL && (strcmp(schema, "pg_catalog") == 0 ||
-                                        extensions_have_function(names_of(binder), schema, dot + 1));
-    choices.without_built_in = dot != NULL && !has_built_in;
-    if (!operator_resolve_with(&binder->builder->context, has_built_in ? dot + 1 : name, choices, types[0], types[1],
-                               out))
-        return false;
-    if (objects == NULL || (out->function->flags & FUNCTION_ROUTINE) == 0) return true;
-    const struct relation *object = objects[out->function->variant];
+    choices.schema = schema;
+    if (count != 0 || (schema != NULL && !is_of_catalog))
+        choices.order = overload_order(names_of(binder), binder->arena, schema, binds_stored_text(binder));
+    if (!operator_resolve_with(&binder->builder->context, sign, choices, types[0], types[1], out)) return false;
+    if ((out->function->flags & FUNCTION_ROUTINE) == 0) return true;
+    const struct relation *object = schema_object(names_of(binder), (uint32_t)out->function->variant);
     struct expr_list args = {0};
     for (size_t i = is_prefix; i < 2; i++) expr_list_add(binder->builder, &args, operands[i]);
     return bind_check_schema_of(binder, object, -1) && note_operator(binder, name, object) &&
@@ -92,25 +87,6 @@ struct expr *bind_routine_operator(struct binder *binder, struct resolved_call c
     expr_list_add_all(binder->builder, &planned.args, (struct expr_list){args, count});
     struct expr *inlined = bind_inlined_expression(binder, &planned);
     return inlined != NULL || binder->builder->failed ? inlined : bind_routine_result(binder, &planned);
-}
-
-bool printed_user_schema(struct printer *printer, const PgQuery__AExpr *syntax, const char **out)
-{
-    const char *name = node_string(syntax->name[syntax->n_name - 1]);
-    const struct note *note = printer_note(printer, name);
-    if (note != NULL && note->routine != NULL) {
-        *out = schema_namespace_name(&printer->context->txn->names, note->routine->namespace_oid);
-        return true;
-    }
-    if (!printer->options.for_reader || syntax->n_name != 2) return false;
-    struct sql_names *names = &printer->context->txn->names;
-    size_t count;
-    const struct relation *const *visible = schema_find_operators(names, printer->context->arena, NULL, name, &count);
-    uint32_t namespace_oid = schema_find_namespace(names, node_string(syntax->name[0]));
-    for (size_t i = 0; i < count; i++)
-        if (visible[i]->namespace_oid != namespace_oid) return false;
-    *out = NULL;
-    return count != 0;
 }
 
 /* ---- casts ---- */

@@ -23,8 +23,6 @@ bool user_cast_allows(const struct relation *cast, enum cast_context where);
 /* The result has the cast's target type, or is a text that is yet to be cast to it. */
 struct expr *bind_user_cast(struct binder *binder, const struct relation *cast, struct expr *expr);
 
-/* False if the operator is not known to be a user's. Else *out is the schema to print, or NULL for none. */
-bool printed_user_schema(struct printer *printer, const PgQuery__AExpr *syntax, const char **out);
 /* Prints what stands before the operand, and returns what follows it. */
 const char *print_user_cast(struct printer *printer, const struct relation *cast);
 

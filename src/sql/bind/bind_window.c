@@ -76,7 +76,8 @@ static struct expr *bind_range_edge(struct binder *binder, const PgQuery__Node *
     if (is_integer) value = bind_coerce(binder, value, TYPE_NUMERIC, -1, CAST_IMPLICIT);
     if (value->type == TYPE_FLOAT4) value = bind_coerce(binder, value, TYPE_FLOAT8, -1, CAST_IMPLICIT);
     offset = bind_require(binder, offset, category == 'N' ? value->type : TYPE_INTERVAL, "RANGE");
-    return bind_operator(binder, (edge == FRAME_PRECEDING) != key.descending ? "-" : "+", value, offset, -1);
+    return bind_operator(binder, (edge == FRAME_PRECEDING) != key.descending ? "pg_catalog.-" : "pg_catalog.+", value,
+                         offset, -1);
 }
 
 static enum frame_edge edge_of(int options, int current, int preceding, int following)

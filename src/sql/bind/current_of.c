@@ -65,6 +65,6 @@ struct expr *bind_current_of(struct binder *binder, const PgQuery__CurrentOfExpr
     struct expr *args[] = {bind_cursor_name(binder, syntax->cursor_name),
                            expr_constant(builder, TYPE_OID, value_int(table->relation->oid))};
     binder->statement->needs_snapshot = true;
-    return bind_operator(binder, "=", expr_column(builder, key_column(table->scan->produces)),
+    return bind_operator(binder, "pg_catalog.=", expr_column(builder, key_column(table->scan->produces)),
                          bind_cursor_row(binder, args), -1);
 }

@@ -8,7 +8,6 @@
 #include "sql/bind/file_views.h"
 
 #include "sql/bind/print_internal.h"
-#include "sql/bind/stored_catalogs.h"
 #include "sql/files/file_scan.h"
 
 static struct type_choices changed_types(struct binder *binder, const struct relation *view,
@@ -77,20 +76,19 @@ bool bind_view_text_with_types(struct builder *builder, const struct relation *v
     struct bound_statement statement = {0};
     struct type_choices changed = {0};
     struct view_files files = {&changed};
-    struct binder binder = {builder, builder->arena, .statement = &statement, .no_parameters = true,
-                            .view_files = &files};
+    struct binder binder = {
+        builder,          builder->arena, .statement = &statement, .no_parameters = true, .view_files = &files,
+        .is_stored = true};
     struct bound_query query;
     PgQuery__ParseResult *parsed;
     *out = view->view_sql;
     if (strstr(*out, "read_csv") == NULL && strstr(*out, "read_json") == NULL) return true;
-    if (!sql_parse(bytes_str(stored_catalogs_pin(builder->txn, builder->arena, *out)), builder->arena, &parsed,
-                   builder->error))
-        return false;
+    if (!sql_parse(bytes_str(*out), builder->arena, &parsed, builder->error)) return false;
     const PgQuery__Node *select = parsed->stmts[0]->stmt;
     if (!bind_query(&binder, select, (struct select_options){0}, &query)) return false;
     if (!files.lack_types) return true;
     changed = changed_types(&binder, view, query.results);
     binder.notes = &notes;
     bool bound = bind_query(&binder, select, (struct select_options){0}, &query);
-    return print_resolved(builder, &notes, bound, (struct printer){0}, select, out);
+    return print_resolved(builder, &notes, bound, (struct printer){.has_stored_notes = true}, select, out);
 }

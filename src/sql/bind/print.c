@@ -1,8 +1,10 @@
 /* print.c - the printer's entry points, and its smallest parts: names, types and constants.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "env/fiber.h"
+#include "sql/bind/bind_schemas.h"
 #include "sql/bind/lower.h"
-#include "sql/bind/print_internal.h"
+#include "sql/bind/print_schemas.h"
+#include "sql/bind/user_types.h"
 #include "sql/catalog/newer_sql.h"
 #include "sql/catalog/user_types.h"
 
@@ -106,11 +108,13 @@ static const char *full_type_name(struct sql_context *context, uint32_t type, in
 void print_type(struct printer *printer, uint32_t type, int32_t typmod)
 {
     bool shortened = printer->options.for_reader && type_declared(type, typmod) >= TYPE_CITEXT;
-    print_text(printer, (shortened ? type_format : full_type_name)(printer->context, type, typmod));
+    const char *name = (shortened ? type_format : full_type_name)(printer->context, type, typmod);
+    print_text(printer, printer->options.for_reader
+                            ? with_catalog_if_hidden(printer->context, type_declared(type, typmod), name)
+                            : name);
 }
 
-/* False if the name is not that of a built-in type, or of one that the reader has. */
-static bool known_type(struct printer *printer, const PgQuery__TypeName *name, uint32_t *out_type, int32_t *out_typmod)
+bool printer_knows_type(struct printer *printer, const PgQuery__TypeName *name, uint32_t *out_type, int32_t *out_typmod)
 {
     const char *last = node_string(name->names[name->n_names - 1]);
     const char *schema = name->n_names > 1 ? node_string(name->names[name->n_names - 2]) : NULL;
@@ -139,7 +143,9 @@ void print_type_name(struct printer *printer, const PgQuery__TypeName *name)
     const struct note *note = printer_note(printer, name);
     uint32_t type = note != NULL ? note->type : TYPE_NONE;
     int32_t typmod = note != NULL ? note->typmod : -1;
-    if (note != NULL || known_type(printer, name, &type, &typmod)) {
+    if (note != NULL || printer_knows_type(printer, name, &type, &typmod)) {
+        bool is_as_written = note == NULL && !printer->options.for_reader;
+        if (is_as_written && name->n_names > 1 && !type_has_keyword(type)) print_text(printer, "pg_catalog.");
         print_type(printer, type, typmod);
         return;
     }
@@ -160,6 +166,19 @@ struct qualifying_hooks {
     const struct sql_hooks *session_hooks;
 };
 
+/* With only pg_catalog in its path, a session gives every other object its schema. */
+static const char *name_outside_path(struct sql_context *context, uint32_t type, uint32_t oid)
+{
+    struct sql_names *names = &context->txn->names;
+    const struct sql_settings *own = names->settings;
+    struct sql_settings *settings = arena_copy(context->arena, own, sizeof *own);
+    settings->search_path = "pg_catalog, pg_temp";
+    names->settings = settings;
+    const char *name = context->hooks->object_name(context, type, oid);
+    names->settings = own;
+    return name;
+}
+
 static const char *full_object_name(struct sql_context *context, uint32_t type, uint32_t oid)
 {
     const struct relation *object = NULL;
@@ -169,11 +188,11 @@ static const char *full_object_name(struct sql_context *context, uint32_t type, 
         if (index != NULL) return qualified(context, object->namespace_oid, index->name);
         object = schema_object(&context->txn->names, oid);
     }
-    if (type == TYPE_REGCONFIG) object = schema_object(&context->txn->names, oid);
     if (object != NULL) return qualified(context, object->namespace_oid, object->name);
     struct sql_context plain = *context;
     plain.hooks = ((const struct qualifying_hooks *)context->hooks)->session_hooks;
-    return plain.hooks->object_name(&plain, type, oid);
+    bool has_schema = type != TYPE_REGROLE && type != TYPE_REGNAMESPACE;
+    return (has_schema ? name_outside_path : plain.hooks->object_name)(&plain, type, oid);
 }
 
 /* The text of a literal's value, which every session reads as that value. NULL after an error. */
@@ -182,7 +201,9 @@ static const char *evaluated(struct printer *printer, const char *text, uint32_t
     struct sql_context context = *printer->context;
     struct qualifying_hooks hooks = {*context.hooks, context.hooks};
     struct value value;
-    if (!value_from_text(&context, type, type == TYPE_INTERVAL ? typmod : -1, bytes_str(text), &value)) return NULL;
+    if (!literal_in_text(&context, type, type == TYPE_INTERVAL ? typmod : -1, bytes_str(text),
+                         printer_reads_stored_text(printer), &value))
+        return NULL;
     if (!printer->options.for_reader) {
         hooks.hooks.object_name = full_object_name;
         context.hooks = &hooks.hooks;
@@ -266,7 +287,7 @@ void print_cast_literal(struct printer *printer, const PgQuery__TypeCast *cast)
     uint32_t type;
     int32_t typmod;
     if (printer->options.for_reader && literal->val_case == PG_QUERY__A__CONST__VAL_SVAL &&
-        known_type(printer, cast->type_name, &type, &typmod)) {
+        printer_knows_type(printer, cast->type_name, &type, &typmod)) {
         uint32_t element = type_is_array(type) ? type_element(type) : type;
         if (element == TYPE_TIMESTAMPTZ || element == TYPE_REGCONFIG || type_is_object_name(element))
             text = evaluated(printer, literal->sval->sval, type, typmod);

@@ -24,6 +24,7 @@ struct printer {
     struct sql_print_options options;
     const struct notes *notes;          /* if not NULL, the tree is printed as the binder resolved it */
     const struct column_rename *rename; /* or NULL */
+    bool has_stored_notes;              /* the notes are of text that was stored already */
     struct buf out;
     int indent;
     const struct taken_name *item_names, *cte_names;
@@ -32,6 +33,11 @@ struct printer {
     bool failed;
     uintptr_t stack_start; /* where the stack stood when printer_run began */
 };
+
+static inline bool printer_reads_stored_text(const struct printer *printer)
+{
+    return printer->options.for_reader || printer->has_stored_notes;
+}
 
 /* ---- bind_stored.c ---- */
 

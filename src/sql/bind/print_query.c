@@ -201,7 +201,9 @@ static void print_function_item(struct printer *printer, const PgQuery__Node *no
     const struct note *files = printer_note(printer, syntax);
     const struct notes *notes = printer->notes;
     /* The arguments of these are options, and the columns of files are known only from the files. */
-    bool is_source = bind_reads_files(syntax) || bind_is_stream(syntax);
+    const PgQuery__Node *first = syntax->functions[0]->list->items[0];
+    const struct note *call = NODE_IS(first, FUNC_CALL) ? printer_note(printer, first->func_call) : NULL;
+    bool is_source = (bind_reads_files(syntax) || bind_is_stream(syntax)) && (call == NULL || call->routine == NULL);
     bool is_table = json_table_of(syntax) != NULL; /* it names its columns itself */
     if (note != NULL && !is_source && !is_table)
         note->item->listed_count = syntax->n_coldeflist != 0 ? 0 : note->item->columns.count;

@@ -140,7 +140,8 @@ static bool add_statement(struct body_resolver *resolver, const PgQuery__Node *n
     struct bound_query query;
     const char *text;
     bool bound = bind_query(&binder, node, (struct select_options){.keep_unknown = true}, &query);
-    struct printer printer = {.rename = resolver->rename.name != NULL ? &resolver->rename : NULL};
+    struct printer printer = {.rename = resolver->rename.name != NULL ? &resolver->rename : NULL,
+                              .has_stored_notes = binder.is_stored};
     if (!print_resolved(builder, &notes, bound, printer, node, &text)) return false;
     buf_printf(&resolver->text, "%s%s", resolver->text.n != 0 ? ";\n" : "", text);
     return true;

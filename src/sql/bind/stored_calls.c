@@ -4,7 +4,7 @@
 
 #include "sql/bind/parse.h"
 #include "sql/bind/routine_body.h"
-#include "sql/bind/stored_catalogs.h"
+#include "sql/bind/stored_query.h"
 #include "sql/catalog/routine.h"
 
 /* A view over files is bound without them, and so only as far as the first file. */
@@ -25,9 +25,9 @@ void stored_calls(struct sql_txn *txn, const struct relation *owner, const char 
         struct builder builder;
         const char *resolved;
         builder_init(&builder, &txn->context, &arena, &ignored);
-        if (sql_parse(bytes_str(stored_catalogs_pin(txn, &arena, text)), &arena, &parsed, &ignored))
-            bind_resolve_query(&builder, parsed->stmts[0]->stmt, &(struct resolve_options){.no_files = true},
-                               &resolved);
+        if (sql_parse(bytes_str(text), &arena, &parsed, &ignored))
+            bind_resolve_stored_query(&builder, parsed->stmts[0]->stmt, &(struct resolve_options){.no_files = true},
+                                      &resolved);
     } else {
         const struct row_expression *expression;
         row_expression_parse(txn, text, &options, &arena, &expression, &ignored);

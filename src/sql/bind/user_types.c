@@ -28,6 +28,27 @@ const char *user_type_name(struct sql_context *context, uint32_t type)
     return name;
 }
 
+bool type_has_keyword(uint32_t type)
+{
+    static const uint32_t types[] = {
+        TYPE_BOOL,    TYPE_INT2, TYPE_INT4,   TYPE_INT8, TYPE_FLOAT4, TYPE_FLOAT8,    TYPE_NUMERIC,     TYPE_BPCHAR,
+        TYPE_VARCHAR, TYPE_BIT,  TYPE_VARBIT, TYPE_TIME, TYPE_TIMETZ, TYPE_TIMESTAMP, TYPE_TIMESTAMPTZ, TYPE_INTERVAL};
+    for (size_t i = 0; i < ARRAY_COUNT(types); i++)
+        if (type == types[i] || type == type_array_of(types[i])) return true;
+    return false;
+}
+
+const char *with_catalog_if_hidden(struct sql_context *context, uint32_t type, const char *name)
+{
+    if (type >= TYPE_CITEXT || type_has_keyword(type)) return name;
+    const struct type_info *info = type_info(type) != NULL ? type_info(type) : type_info(type_element(type));
+    if (info == NULL) return name;
+    struct type_use visible = schema_find_type(&context->txn->names, NULL, info->name);
+    return type_declared(visible.type, visible.modifier) == info->oid
+               ? name
+               : arena_printf(context->arena, "pg_catalog.%s", name);
+}
+
 bool user_find_row_type(struct sql_context *context, uint32_t type, struct row_type *out)
 {
     const struct relation *object = schema_object(&context->txn->names, type_object(type));

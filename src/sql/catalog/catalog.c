@@ -39,6 +39,7 @@
 #include "sql/catalog/regional.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/catalog/schema_log.h"
+#include "sql/catalog/search_path.h"
 #include "sql/catalog/snapshot_schema.h"
 #include "sql/catalog/table_group.h"
 #include "sql/catalog/txn.h"
@@ -225,26 +226,28 @@ static bool storage_of_guards(const struct relation *old, struct buf *ids)
     return true;
 }
 
-/* A new operator or cast may change what any statement means, and none guards it. */
-static bool adds_operation(const struct catalog_session *catalog)
+/* A new operator or cast, or an object that gets the name of a built-in one, may change what any statement means, and none guards it. */
+static bool may_hide_built_in(const struct catalog_session *catalog)
 {
     for (size_t i = 0; i < BUF_COUNT(catalog->changes, struct catalog_change); i++) {
         const struct catalog_change *change = &BUF_ITEMS(catalog->changes, struct catalog_change)[i];
-        if (change->object != NULL && object_is_operation(change->object) &&
-            schema_view_object(catalog->base, change->oid) == NULL)
+        const struct relation *object = change->object, *old = schema_view_object(catalog->base, change->oid);
+        if (object != NULL &&
+            (old == NULL || old->namespace_oid != object->namespace_oid || strcmp(old->name, object->name) != 0) &&
+            (object_is_operation(object) || object_is_named_like_built_in(object)))
             return true;
     }
     return false;
 }
 
-/* Nobody guards a new object. All partitions hear of a new operator or cast, so that a node which has missed the news gets it from
- * its next request. */
+/* Nobody guards a new object. All partitions hear of one that may hide a built-in one, so that a node which has missed the news gets
+ * it from its next request. */
 static void declare_guarded_changes(struct sql_txn *txn)
 {
     const struct catalog_session *catalog = &txn->catalog;
     struct map seen = {0};
     struct buf ids = {0};
-    bool in_ranges = !adds_operation(catalog);
+    bool in_ranges = !may_hide_built_in(catalog);
     for (size_t i = 0; in_ranges && i < BUF_COUNT(catalog->changes, struct catalog_change); i++) {
         uint32_t oid = BUF_ITEMS(catalog->changes, struct catalog_change)[i].oid;
         const struct relation *old = schema_view_object(catalog->base, oid);
@@ -696,7 +699,7 @@ bool catalog_store_beside_writers(struct sql_txn *txn, struct relation *object, 
 
 void catalog_announce_grants(struct sql_txn *txn)
 {
-    bool any = adds_operation(&txn->catalog);
+    bool any = may_hide_built_in(&txn->catalog);
     for (size_t i = 0; !any && i < BUF_COUNT(txn->catalog.changes, struct catalog_change); i++)
         any = compatible_since(buf_view(&BUF_ITEMS(txn->catalog.changes, struct catalog_change)[i].stored)) != 0;
     if (any) data_announce_compatible(txn->data, txn->database->table);

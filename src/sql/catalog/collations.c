@@ -24,11 +24,13 @@
 #include "scalar/func/collator.h"
 #include "scalar/value/scalar.h"
 #include "scalar/value/type_io.h"
+#include "sql/catalog/announced_version.h"
 #include "sql/catalog/database_registry.h"
+#include "sql/catalog/search_path.h"
 #include "sql/catalog/txn.h"
 
 enum spelling { SPELLED_ICU /* de-AT-x-icu */, SPELLED_UTF8 /* de_AT.utf8 */, SPELLED_PLAIN /* de_AT */ };
-enum { LETTER_BITS = 5, LANGUAGE_SHIFT = 10, SPELLING_SHIFT = 25, SEARCH_PATH_MAX = 66 };
+enum { LETTER_BITS = 5, LANGUAGE_SHIFT = 10, SPELLING_SHIFT = 25 };
 
 const struct collation_definition usual_locale = {"C", "C.UTF-8"};
 static const struct collation_definition c_locale = {"C", "C"};
@@ -125,22 +127,28 @@ static void describe_locale(struct arena *arena, uint32_t oid, struct collation 
 
 /* ---- any collation ---- */
 
+/* Also the names that later versions of PostgreSQL have brought. */
+static uint32_t find_in_catalog(const char *name, unsigned *out_version)
+{
+    *out_version = strcmp(name, "unicode") == 0     ? POSTGRESQL_16
+                   : strcmp(name, "pg_c_utf8") == 0 ? POSTGRESQL_17
+                                                    : POSTGRESQL_15;
+    if (*out_version == POSTGRESQL_15) return find_built_in(name);
+    return *out_version == POSTGRESQL_16 ? collation_of_icu_locale("und") : COLLATION_C_UTF8;
+}
+
 uint32_t collation_find(struct sql_names *names, const char *schema, const char *name)
 {
-    uint32_t path[SEARCH_PATH_MAX];
-    size_t count = 1;
-    if (schema != NULL) path[0] = schema_find_namespace(names, schema);
-    else count = schema_search_path(names, true, path, ARRAY_COUNT(path));
-    for (size_t i = 0; i < count && path[i] != 0; i++) {
-        uint32_t oid = path[i] == OID_NAMESPACE_CATALOG ? find_built_in(name) : 0;
-        if (oid != 0) return oid;
-        const struct relation *object = schema_find_collation(names, path[i], name);
+    struct search_path path;
+    unsigned version;
+    search_path_init(&path, names, schema, NAME_OF_OTHER_OBJECT);
+    uint32_t built_in = find_in_catalog(name, &version);
+    unsigned place = built_in != 0 ? search_path_place_of_built_in(&path, version) : PLACE_NONE;
+    for (size_t i = 0; i < MIN(path.count, (size_t)place); i++) {
+        const struct relation *object = schema_find_collation(names, path.schemas[i], name);
         if (object != NULL) return object->oid;
     }
-    /* Other names, from PostgreSQL 16 and 17. They come last, as a user's collation may have had one first. */
-    if (schema != NULL && path[0] != OID_NAMESPACE_CATALOG) return 0;
-    if (strcmp(name, "unicode") == 0) return collation_of_icu_locale("und");
-    return strcmp(name, "pg_c_utf8") == 0 ? COLLATION_C_UTF8 : 0;
+    return place != PLACE_NONE ? built_in : 0;
 }
 
 static bool has_version_3(const struct sql_txn *txn)

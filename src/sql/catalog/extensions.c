@@ -3,8 +3,7 @@
 #include "sql/catalog/extensions.h"
 
 #include "scalar/func/extension.h"
-
-enum { PATH_MAX_SCHEMAS = 66 };
+#include "sql/catalog/search_path.h"
 
 const char *extension_schema(struct sql_names *names, const char *extension)
 {
@@ -15,12 +14,7 @@ const char *extension_schema(struct sql_names *names, const char *extension)
 bool extension_is_in(struct sql_names *names, const char *extension, const char *schema)
 {
     const struct relation *object = schema_find_extension(names, extension);
-    if (object == NULL) return false;
-    if (schema != NULL) return schema_find_namespace(names, schema) == extension_schema_oid(object);
-    uint32_t path[PATH_MAX_SCHEMAS];
-    for (size_t i = schema_search_path(names, true, path, ARRAY_COUNT(path)); i-- > 0;)
-        if (path[i] == extension_schema_oid(object)) return true;
-    return false;
+    return object != NULL && search_path_reaches(names, schema, extension_schema_oid(object));
 }
 
 bool extensions_have_function(struct sql_names *names, const char *schema, const char *name)

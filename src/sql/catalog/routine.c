@@ -3,6 +3,7 @@
 #include "sql/catalog/routine.h"
 
 #include "scalar/value/range.h"
+#include "sql/catalog/overloads.h"
 #include "sql/catalog/txn.h"
 #include "sql/catalog/user_types.h"
 
@@ -120,14 +121,9 @@ const char *routine_signature(struct sql_context *context, const struct relation
 const struct relation *schema_find_routine(struct sql_names *names, struct arena *arena, const char *namespace_name,
                                            const char *name, const uint32_t *input_types, size_t count)
 {
-    uint32_t types[FUNCTION_ARGUMENTS_MAX];
-    size_t found;
-    const struct relation *const *objects = schema_find_routines(names, arena, namespace_name, name, &found);
-    for (size_t i = 0; i < found; i++)
-        if (routine_input_types(objects[i]->routine, types) == count &&
-            (count == 0 || memcmp(types, input_types, count * sizeof *types) == 0))
-            return objects[i];
-    return NULL;
+    const struct overload *found = overload_taking(
+        overloads_named(names, arena, namespace_name, name, OVERLOAD_FUNCTION), input_types, count);
+    return found != NULL ? found->object : NULL;
 }
 
 const char *trigger_event_name(unsigned event)

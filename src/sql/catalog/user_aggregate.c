@@ -3,6 +3,9 @@
  *
  * An aggregate is a transition function and perhaps a final function, each a routine or built in. It never runs in
  * phases, so its state stays on one node. */
+#include "scalar/func/registry.h"
+#include "sql/catalog/overloads.h"
+#include "sql/catalog/past_grants.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/txn.h"
@@ -37,12 +40,34 @@ static bool keep_state(struct call *call, struct value *state, struct value valu
     return sql_work(call->context, value.n);
 }
 
+/* As in PostgreSQL, it is the aggregate's owner who must be allowed to call its functions. */
+static bool check_owner_may_call(struct sql_context *context, const struct routine *aggregate, uint32_t oid)
+{
+    struct sql_txn *txn = context->txn;
+    const struct relation *part = oid >= OID_FIRST_USER ? schema_object(&txn->names, oid) : NULL;
+    if (part == NULL || !privileges_are_enforced(txn) ||
+        !(part->routine->restricted || grants_present_form(txn, part)->routine->restricted))
+        return true;
+    if (privileges_role_id(txn, aggregate->owner) != aggregate->owner_role) /* the owner is gone */
+        return privileges_check_execute(txn, part, context->error);
+    return privileges_role_administers(txn, aggregate->owner) ||
+           (privileges_of_user(txn, aggregate->owner, privileges_object(txn, part)) & MAY_EXECUTE) != 0 ||
+           sql_fail(context->error, "42501", "permission denied for function %s", part->name);
+}
+
+static bool check_execute(struct sql_context *context, const struct relation *object)
+{
+    return privileges_check_execute(context->txn, object, context->error) &&
+           check_owner_may_call(context, object->routine, object->routine->step_oid) &&
+           check_owner_may_call(context, object->routine, object->routine->final_oid);
+}
+
 static bool first_state(struct call *call, struct value *out)
 {
     const struct user_aggregate *aggregate = aggregate_of(call);
     const struct relation *object = schema_object(&call->context->txn->names, (uint32_t)call->function->variant);
     *out = value_null();
-    return (object == NULL || privileges_check_execute(call->context->txn, object, call->context->error)) &&
+    return (object == NULL || check_execute(call->context, object)) &&
            (aggregate->initial_state == NULL ||
             value_from_text(call->context, aggregate->state_type, -1, bytes_str(aggregate->initial_state), out));
 }
@@ -127,7 +152,9 @@ bool aggregate_find_function(struct sql_context *context, uint32_t oid, const ch
         (void)sql_txn_stale(context->txn, context->error);
         return false;
     }
-    if (!function_resolve_among(context, name, known == NULL, functions, candidates, types, count, out) ||
+    struct user_choices choices = {functions, candidates, .without_built_in = known != NULL};
+    if (oid == 0) choices.order = overload_order(names, context->arena, schema, false);
+    if (!function_resolve_with(context, name, choices, types, count, out) ||
         ((out->function->flags & FUNCTION_ROUTINE) != 0 &&
          !routine_describe_call(context, schema_object(names, (uint32_t)out->function->variant)->routine, out)))
         return false;
@@ -139,10 +166,11 @@ bool aggregate_find_function(struct sql_context *context, uint32_t oid, const ch
     return true;
 }
 
-static void pass_collation(const struct function *aggregate, const struct function *part)
+static void adopt_part(const struct function *aggregate, const struct function *part)
 {
-    if (part != NULL && (part->flags & FUNCTION_ROUTINE) != 0)
-        ((struct function *)part)->collation = aggregate->collation;
+    if (part == NULL || (part->flags & FUNCTION_ROUTINE) == 0) return;
+    ((struct function *)part)->collation = aggregate->collation;
+    ((struct function *)part)->flags |= FUNCTION_OF_AGGREGATE;
 }
 
 bool aggregate_describe_call(struct sql_context *context, const struct routine *routine, struct resolved_call *call)
@@ -170,8 +198,8 @@ bool aggregate_describe_call(struct sql_context *context, const struct routine *
             context->error, "42P13",
             "must not omit initial value when transition function is strict and transition type is not compatible with input type");
     unsigned flags = aggregate->step.function->flags | (routine->final_oid != 0 ? aggregate->final.function->flags : 0);
-    pass_collation(function, aggregate->step.function);
-    pass_collation(function, aggregate->final.function);
+    adopt_part(function, aggregate->step.function);
+    adopt_part(function, aggregate->final.function);
     function->kind = FUNCTION_AGGREGATE;
     function->flags |= FUNCTION_SESSION | FUNCTION_TAKES_NULL | (flags & (FUNCTION_STABLE | FUNCTION_VOLATILE));
     function->aggregate = &aggregate->class;

@@ -3,9 +3,8 @@
 #include "sql/catalog/user_operators.h"
 
 #include "scalar/func/extension.h"
+#include "sql/catalog/overloads.h"
 #include "sql/catalog/txn.h"
-
-enum { SEARCH_PATH_MAX = 64 };
 
 typedef const struct relation *object_pointer;
 
@@ -62,18 +61,14 @@ static bool is_hidden(const object_pointer *earlier, size_t count, const struct 
 const struct relation *const *schema_find_operators(struct sql_names *names, struct arena *arena,
                                                     const char *namespace_name, const char *name, size_t *out_count)
 {
-    uint32_t path[SEARCH_PATH_MAX];
-    size_t count = 1;
+    struct search_path path;
     object_pointer *found = NULL, object;
     *out_count = 0;
     if (schema_next_operation(names, &(uint32_t){0}) == NULL) return NULL;
-    bool is_named = namespace_name != NULL && *namespace_name != 0;
-    if (is_named) path[0] = schema_find_namespace(names, namespace_name);
-    else count = schema_search_path(names, false, path, ARRAY_COUNT(path));
-    for (size_t i = 0; i < count; i++) {
-        if (!is_named && path[i] == names->temporary_namespace) continue;
+    search_path_init(&path, names, namespace_name, NAME_OF_OTHER_OBJECT);
+    for (size_t i = 0; i < path.count; i++) {
         for (uint32_t after = 0; (object = schema_next_operation(names, &after)) != NULL;) {
-            if (object->kind != OBJECT_OPERATOR || object->namespace_oid != path[i] ||
+            if (object->kind != OBJECT_OPERATOR || object->namespace_oid != path.schemas[i] ||
                 strcmp(object->name, name) != 0 || is_hidden(found, *out_count, object->operation))
                 continue;
             found = arena_grow(arena, found, *out_count, sizeof(object_pointer));
@@ -87,11 +82,11 @@ const struct relation *const *schema_find_operators(struct sql_names *names, str
 const struct relation *schema_find_operator(struct sql_names *names, struct arena *arena, const char *namespace_name,
                                             const char *name, uint32_t left, uint32_t right)
 {
-    size_t count;
-    const struct relation *const *all = schema_find_operators(names, arena, namespace_name, name, &count);
-    for (size_t i = 0; i < count; i++)
-        if (all[i]->operation->left == left && all[i]->operation->right == right) return all[i];
-    return NULL;
+    uint32_t types[2];
+    size_t count = operator_operands(&(struct user_operator){left, right}, types);
+    const struct overload *found = overload_taking(
+        overloads_named(names, arena, namespace_name, name, OVERLOAD_OPERATOR), types, count);
+    return found != NULL ? found->object : NULL;
 }
 
 const struct relation *schema_find_cast(struct sql_names *names, uint32_t source, uint32_t target)

@@ -4,11 +4,9 @@
 
 #include <stdio.h>
 
-#include "scalar/value/added_types.h"
 #include "scalar/value/type_io.h"
 #include "sql/catalog/extensions.h"
-
-enum { PATH_MAX_SCHEMAS = 66 };
+#include "sql/catalog/search_path.h"
 
 static struct type_use use_of_object(const struct relation *object)
 {
@@ -28,25 +26,36 @@ static struct type_use find_in(struct sql_names *names, const char *schema, cons
         type != TYPE_NONE && extension_is_in(names, type_extension(type), schema) ? type : TYPE_NONE, -1};
 }
 
-static struct type_use find_on_path(struct sql_names *names, const char *schema, const char *name)
+/* A built-in type leaves `shadowable` alone (see object_is_named_like_built_in). */
+static struct type_use find_on_path(struct sql_names *names, const char *schema, const char *name, enum name_kind kind)
 {
     if (schema != NULL) return find_in(names, schema, name);
-    struct type_use built_in = {type_by_name(name), -1}, found = built_in;
-    if (type_is_addition(found.type)) found.type = TYPE_NONE;
-    uint32_t path[PATH_MAX_SCHEMAS];
-    size_t count = found.type == TYPE_NONE ? schema_search_path(names, true, path, ARRAY_COUNT(path)) : 0;
-    for (size_t i = 0; i < count && found.type == TYPE_NONE; i++) {
-        schema = schema_namespace_name(names, path[i]);
-        if (schema != NULL && (built_in.type == TYPE_NONE || path[i] != OID_NAMESPACE_CATALOG))
-            found = find_in(names, schema, name);
-    }
-    return found.type != TYPE_NONE ? found : built_in;
+    struct type_use found = {TYPE_NONE, -1};
+    struct search_path path;
+    bool was_shadowable = names->shadowable;
+    search_path_init(&path, names, NULL, kind);
+    for (size_t i = 0; i < path.count && found.type == TYPE_NONE; i++)
+        found = find_in(names, schema_namespace_name(names, path.schemas[i]), name);
+    if (found.type != TYPE_NONE && found.type == type_by_name(name) && found.modifier == -1)
+        names->shadowable = was_shadowable;
+    return found;
+}
+
+static struct type_use find_type(struct sql_names *names, const char *schema, const char *name, enum name_kind kind)
+{
+    struct type_use found = find_on_path(names, schema, name, kind);
+    return found.type == TYPE_NONE && name[0] == '_' ? type_use_array(find_on_path(names, schema, name + 1, kind))
+                                                     : found;
 }
 
 struct type_use schema_find_type(struct sql_names *names, const char *schema, const char *name)
 {
-    struct type_use found = find_on_path(names, schema, name);
-    return found.type == TYPE_NONE && name[0] == '_' ? type_use_array(find_on_path(names, schema, name + 1)) : found;
+    return find_type(names, schema, name, NAME_OF_RELATION_OR_TYPE);
+}
+
+struct type_use schema_find_type_to_call(struct sql_names *names, const char *schema, const char *name)
+{
+    return find_type(names, schema, name, NAME_OF_OTHER_OBJECT);
 }
 
 struct type_use type_use_array(struct type_use element)

@@ -4,11 +4,12 @@
 #include "base/mem.h"
 #include "sql/catalog/announced_version.h"
 #include "sql/catalog/routine.h"
+#include "sql/catalog/search_path.h"
 #include "sql/catalog/shared_tree.h"
 #include "sql/catalog/txn.h"
 #include "sql/catalog/user_operators.h"
 
-enum { SEARCH_PATH_MAX = 64, LOOKUPS_MAX = 64 };
+enum { LOOKUPS_MAX = 64 };
 
 static const struct {
     uint32_t oid;
@@ -228,62 +229,6 @@ const char *schema_namespace_name(struct sql_names *names, uint32_t oid)
     return object != NULL && object->kind == OBJECT_NAMESPACE ? object->name : NULL;
 }
 
-/* Takes the next name off a list such as `"$user", public`. */
-static bool next_path_name(const char **list, char name[NAME_BYTES_MAX + 1])
-{
-    const char *at = *list + strspn(*list, ", \t");
-    if (*at == 0) return false;
-    bool quoted = *at == '"';
-    size_t length = 0;
-    for (at += quoted; *at != 0 && (quoted || strchr(", \t", *at) == NULL); at++) {
-        if (quoted && *at == '"' && *++at != '"') break;
-        if (length < NAME_BYTES_MAX) name[length++] = (char)(!quoted && *at >= 'A' && *at <= 'Z' ? *at + 32 : *at);
-    }
-    name[length] = 0;
-    *list = at;
-    return true;
-}
-
-static size_t add_once(uint32_t *oids, size_t count, size_t max, uint32_t oid)
-{
-    for (size_t i = 0; i < count; i++)
-        if (oids[i] == oid) return count;
-    if (oid != 0 && count < max) oids[count++] = oid;
-    return count;
-}
-
-size_t schema_search_path(struct sql_names *names, bool implicit, uint32_t *out, size_t out_max)
-{
-    uint32_t named[SEARCH_PATH_MAX];
-    size_t named_count = 0, count = 0;
-    char name[NAME_BYTES_MAX + 1];
-    for (const char *list = names->settings->search_path; next_path_name(&list, name);) {
-        uint32_t oid = schema_find_namespace(names, strcmp(name, "$user") == 0 ? names->user : name);
-        /* A user called cairn must not find the system schema of that name in place of public. */
-        if (oid != OID_NAMESPACE_CAIRN || strcmp(name, "$user") != 0)
-            named_count = add_once(named, named_count, SEARCH_PATH_MAX, oid);
-    }
-    const uint32_t first[] = {temporary_namespace(names), OID_NAMESPACE_CATALOG};
-    for (size_t i = 0; implicit && i < ARRAY_COUNT(first); i++) {
-        bool listed = false;
-        for (size_t k = 0; k < named_count; k++) listed = listed || named[k] == first[i];
-        if (!listed) count = add_once(out, count, out_max, first[i]);
-    }
-    for (size_t i = 0; i < named_count; i++) count = add_once(out, count, out_max, named[i]);
-    return count;
-}
-
-bool schema_path_begins_temporary(struct sql_names *names)
-{
-    char name[NAME_BYTES_MAX + 1];
-    for (const char *list = names->settings->search_path; next_path_name(&list, name);) {
-        if (strcmp(name, "pg_temp") == 0) return true;
-        uint32_t oid = schema_find_namespace(names, strcmp(name, "$user") == 0 ? names->user : name);
-        if (oid != 0 && (oid != OID_NAMESPACE_CAIRN || strcmp(name, "$user") != 0)) break;
-    }
-    return false;
-}
-
 static const struct relation *(*registered_relation_at)(size_t index);
 
 void system_relations_register(const struct relation *(*at)(size_t index)) { registered_relation_at = at; }
@@ -294,11 +239,9 @@ const struct relation *system_relation_at(size_t index)
     return registered_relation_at(index);
 }
 
-static bool is_system_namespace(uint32_t oid) { return oid < OID_FIRST_USER && oid != OID_NAMESPACE_PUBLIC; }
-
 static const struct relation *find_in(struct sql_names *names, uint32_t namespace_oid, const char *name)
 {
-    if (!is_system_namespace(namespace_oid)) return look_up(names, namespace_oid, name);
+    if (!namespace_is_system(namespace_oid)) return look_up(names, namespace_oid, name);
     if (namespace_oid == OID_NAMESPACE_CATALOG)
         return strncmp(name, "pg_", 3) == 0 ? catalog_of_version(name, announced_version(names->settings)) : NULL;
     const struct relation *relation;
@@ -309,17 +252,16 @@ static const struct relation *find_in(struct sql_names *names, uint32_t namespac
 
 static const struct relation *find(struct sql_names *names, const char *namespace_name, const char *name, bool type)
 {
-    uint32_t path[SEARCH_PATH_MAX + 2];
-    size_t count = 1;
-    if (namespace_name != NULL && *namespace_name != 0) path[0] = schema_find_namespace(names, namespace_name);
-    else count = schema_search_path(names, true, path, ARRAY_COUNT(path));
-    for (size_t i = 0; i < count && path[i] != 0; i++) {
-        const struct relation *object = find_in(names, path[i], name);
+    struct search_path path;
+    search_path_init(&path, names, namespace_name, NAME_OF_RELATION_OR_TYPE);
+    for (size_t i = 0; i < path.count; i++) {
+        const struct relation *object = find_in(names, path.schemas[i], name);
         if (object != NULL && object->kind == OBJECT_COLLATION) object = NULL;
         if (object != NULL &&
             (object->kind == OBJECT_ENUM || object->kind == OBJECT_DOMAIN || object->kind == OBJECT_RANGE) == type)
             return object;
-        if (!is_system_namespace(path[i]) && path[i] != names->temporary_namespace) names->shadowable = true;
+        if (!namespace_is_system(path.schemas[i]) && path.schemas[i] != names->temporary_namespace)
+            names->shadowable = true;
     }
     return NULL;
 }
@@ -355,15 +297,13 @@ static uint32_t look_up_routines(struct sql_names *names, uint32_t namespace_oid
 
 const struct relation *schema_find_configuration(struct sql_names *names, const char *namespace_name, const char *name)
 {
-    uint32_t path[SEARCH_PATH_MAX];
-    size_t count = 1;
-    if (namespace_name != NULL && *namespace_name != 0) path[0] = schema_find_namespace(names, namespace_name);
-    else count = schema_search_path(names, false, path, ARRAY_COUNT(path));
+    struct search_path path;
+    search_path_init(&path, names, namespace_name, NAME_OF_OTHER_OBJECT);
     names->shadowable = true; /* no guard covers it */
-    for (size_t i = 0; i < count; i++) {
-        uint32_t link = look_up_routines(names, path[i], name), after = 0;
+    for (size_t i = 0; i < path.count; i++) {
+        uint32_t link = look_up_routines(names, path.schemas[i], name), after = 0;
         for (const struct relation *object; (object = next_linked(names->view, link, &after)) != NULL;)
-            if (object->kind == OBJECT_SEARCH_CONFIGURATION && object->namespace_oid == path[i] &&
+            if (object->kind == OBJECT_SEARCH_CONFIGURATION && object->namespace_oid == path.schemas[i] &&
                 strcmp(object->name, name) == 0)
                 return object;
     }
@@ -389,18 +329,16 @@ const struct relation *schema_find_extension(struct sql_names *names, const char
 const struct relation *const *schema_find_routines(struct sql_names *names, struct arena *arena,
                                                    const char *namespace_name, const char *name, size_t *out_count)
 {
-    uint32_t path[SEARCH_PATH_MAX];
-    size_t count = 1;
-    if (namespace_name != NULL && *namespace_name != 0) path[0] = schema_find_namespace(names, namespace_name);
-    else count = schema_search_path(names, false, path, ARRAY_COUNT(path));
+    struct search_path path;
+    search_path_init(&path, names, namespace_name, NAME_OF_OTHER_OBJECT);
     object_pointer *found = NULL;
     *out_count = 0;
-    for (size_t i = 0; i < count; i++) {
-        bool is_named = namespace_name != NULL && *namespace_name != 0;
-        if (is_system_namespace(path[i]) || (!is_named && path[i] == names->temporary_namespace)) continue;
-        uint32_t link = look_up_routines(names, path[i], name), after = 0;
+    for (size_t i = 0; i < path.count; i++) {
+        if (namespace_is_system(path.schemas[i])) continue;
+        uint32_t link = look_up_routines(names, path.schemas[i], name), after = 0;
         for (const struct relation *object; (object = next_linked(names->view, link, &after)) != NULL;) {
-            if (object->kind != OBJECT_ROUTINE || object->namespace_oid != path[i] || strcmp(object->name, name) != 0)
+            if (object->kind != OBJECT_ROUTINE || object->namespace_oid != path.schemas[i] ||
+                strcmp(object->name, name) != 0)
                 continue;
             found = arena_grow(arena, found, *out_count, sizeof(object_pointer));
             found[(*out_count)++] = object;

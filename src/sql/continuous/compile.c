@@ -8,6 +8,7 @@
 #include "router/gate/gate.h"
 #include "scalar/func/time_windows.h"
 #include "sql/bind/bind.h"
+#include "sql/bind/stored_query.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/regional.h"
@@ -1177,7 +1178,8 @@ bool flow_compile(struct dataflow *flow)
     struct bound_statement statement = {0};
     PgQuery__ParseResult *tree;
     bool bound = sql_parse(bytes_str(view->view_sql), c.arena, &tree, flow->state.err) &&
-                 bind_statement(c.builder, tree->stmts[0]->stmt, &(struct query_options){.no_parameters = true},
+                 bind_statement(c.builder, tree->stmts[0]->stmt,
+                                &(struct query_options){.no_parameters = true, .variables = stored_query_source()},
                                 &statement);
     flow->state.err->position = 0; /* it would be one in the stored text */
     if (!bound) return false;

@@ -9,6 +9,7 @@
 
 #include "base/hash.h"
 #include "sql/bind/tokens.h"
+#include "sql/catalog/announced_version.h"
 #include "sql/catalog/model_readers.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/txn.h"
@@ -193,6 +194,7 @@ bool view_routines_enter(struct routine_scope *scope, struct sql_txn *txn, const
                                                {"IntervalStyle", "postgres"},
                                                {"bytea_output", "hex"},
                                                {"extra_float_digits", "1"},
+                                               {ANNOUNCED_VERSION_SETTING, "15"},
                                                {"default_text_search_config", "pg_catalog.english"}};
     bool ok = true;
     for (size_t i = 0; ok && i < ARRAY_COUNT(settings); i++)

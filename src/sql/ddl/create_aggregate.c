@@ -108,7 +108,8 @@ static bool set_function(struct ddl *ddl, struct relation *object, const PgQuery
     bool built_in = (out->function->flags & FUNCTION_ROUTINE) == 0;
     *out_oid = built_in ? OID_BUILT_IN : (uint32_t)out->function->variant;
     *out_name = built_in ? object_text(object, name.relname) : NULL;
-    return built_in || privileges_check_schema_of(ddl->txn, ddl_object(ddl, *out_oid), ddl->err);
+    return built_in || (privileges_check_schema_of(ddl->txn, ddl_object(ddl, *out_oid), ddl->err) &&
+                        privileges_check_execute(ddl->txn, ddl_object(ddl, *out_oid), ddl->err));
 }
 
 static bool set_functions(struct ddl *ddl, struct relation *object, const struct aggregate_options *options)

@@ -8,6 +8,7 @@
 #include "scalar/value/scalar.h"
 #include "sql/bind/routine_body.h"
 #include "sql/catalog/links.h"
+#include "sql/catalog/overloads.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/ddl/extension.h"
 #include "sql/ddl/grants.h"
@@ -355,7 +356,7 @@ bool routine_define(struct ddl *ddl, struct relation *object, bool replace)
     size_t count = routine_input_types(object->routine, types);
     const struct relation *old = schema_find_routine(
         names, ddl->arena, schema_namespace_name(names, object->namespace_oid), object->name, types, count);
-    if (old != NULL && !replace)
+    if (old != NULL ? !replace : overload_repeats_built_in(names, ddl->arena, object))
         return sql_fail(ddl->err, "42723", "function \"%s\" already exists with same argument types", object->name);
     if (old != NULL) object->extension_oid = old->extension_oid;
     if (old == NULL || (extension_may_reuse(ddl, old) && take_place_of(ddl, object, old)))

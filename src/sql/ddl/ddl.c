@@ -232,8 +232,11 @@ bool ddl_find_enum(struct ddl *ddl, PgQuery__RangeVar name, bool missing_ok, con
     *out = declared >= TYPE_FIRST_USER && declared % 2 == 0 ? ddl_object(ddl, type_object(declared)) : NULL;
     if (*out != NULL && object_has_row_type(*out) && (*out)->kind != OBJECT_COMPOSITE)
         return sql_fail(ddl->err, "42809", "%s is a table's row type", name.relname);
-    if (*out == NULL)
-        *out = schema_find_enum(&ddl->txn->names, name.schemaname, name.relname); /* behind a built-in type */
+    if (*out == NULL && found.type != TYPE_NONE &&
+        schema_find_enum(&ddl->txn->names, name.schemaname, name.relname) != NULL) {
+        sql_error_set(ddl->err, "42501", "permission denied: the built-in type %s can't be changed", name.relname);
+        return sql_hint(ddl->err, "It comes first in the search path. Give your own type its schema.");
+    }
     if (*out == NULL && missing_ok)
         sql_txn_notice(ddl->txn, "NOTICE", "00000", "type \"%s\" does not exist, skipping", name.relname);
     if (*out != NULL) return ddl_check_owner(ddl, *out);

@@ -4,7 +4,7 @@
  * Dependencies are not stored apart; the view finds them by links (catalog/links.h). Whoever makes an object depend on
  * another locks that one, so a view that is refreshed after the dropped object was locked shows all its dependents. */
 #include "sql/bind/routine_body.h"
-#include "sql/bind/stored_catalogs.h"
+#include "sql/bind/stored_query.h"
 #include "sql/catalog/extensions.h"
 #include "sql/catalog/grant_changes.h"
 #include "sql/catalog/locks/relation_locks.h"
@@ -124,9 +124,8 @@ static bool query_uses_column(struct ddl *ddl, const struct relation *view, cons
 {
     PgQuery__ParseResult *tree;
     struct query *query;
-    if (!sql_parse(bytes_str(stored_catalogs_pin(ddl->txn, ddl->arena, view->view_sql)), ddl->arena, &tree, ddl->err) ||
-        !query_prepare(ddl->txn, tree->stmts[0]->stmt,
-                       &(struct query_options){.no_parameters = true, .describe_only = true}, &query, ddl->err))
+    if (!sql_parse(bytes_str(view->view_sql), ddl->arena, &tree, ddl->err) ||
+        !query_prepare(ddl->txn, tree->stmts[0]->stmt, &STORED_QUERY_DESCRIBED, &query, ddl->err))
         return false;
     *out = names_column(query_describe(query), table, column);
     query_unref(query);

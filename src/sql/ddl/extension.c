@@ -5,6 +5,7 @@
 #include "scalar/func/extension.h"
 #include "scalar/value/type_io.h"
 #include "sql/catalog/extensions.h"
+#include "sql/catalog/overloads.h"
 #include "sql/ddl/owners.h"
 
 /* Every database has it, and dumps of old servers create it. */
@@ -18,7 +19,24 @@ static bool check_version(struct ddl *ddl, const struct extension *extension, co
     return sql_hint(ddl->err, "The version that is built in is \"%s\".", extension->version);
 }
 
-/* Its types must not hide those that the schema has, nor be hidden by them. */
+static bool check_functions_are_new(struct ddl *ddl, const struct extension *extension, const char *schema)
+{
+    const struct function *f;
+    for (size_t number = 0; extension != NULL && (f = function_at(number)) != NULL; number++) {
+        if (function_extension(f) != extension) continue;
+        bool is_operator = f->kind == FUNCTION_OPERATOR;
+        const struct overload *same = overload_taking(
+            overloads_named(&ddl->txn->names, ddl->arena, schema, f->name,
+                            is_operator ? OVERLOAD_OPERATOR : OVERLOAD_FUNCTION),
+            f->parameters, function_parameter_count(f));
+        if (same != NULL && same->object != NULL)
+            return sql_fail(ddl->err, "42723", "%s \"%s\" already exists with same argument types",
+                            is_operator ? "operator" : "function", f->name);
+    }
+    return true;
+}
+
+/* Its members must not hide those that the schema has, nor be hidden by them. */
 bool extension_store_in(struct ddl *ddl, struct relation *object, const char *schema)
 {
     uint32_t oid = OID_NAMESPACE_CATALOG;
@@ -34,6 +52,8 @@ bool extension_store_in(struct ddl *ddl, struct relation *object, const char *sc
         if (type->extension != NULL && strcmp(type->extension, object->name) == 0 &&
             schema_view_find(ddl->txn->names.view, oid, type->name) != NULL)
             return sql_fail(ddl->err, "42710", "type \"%s\" already exists", type->name);
+    if (!check_functions_are_new(ddl, extension_named(object->name), schema_namespace_name(&ddl->txn->names, oid)))
+        return false;
     if (object->depends_on_count == 0)
         object->depends_on = object_grow(object, NULL, object->depends_on_count++, sizeof oid);
     object->depends_on[0] = oid;

@@ -154,6 +154,7 @@ static bool add_key(struct ddl *ddl, struct relation *table, struct index *index
     key->descending = element->ordering == PG_QUERY__SORT_BY_DIR__SORTBY_DESC;
     key->nulls_first = element->nulls_ordering == PG_QUERY__SORT_BY_NULLS__SORTBY_NULLS_FIRST ||
                        (key->descending && element->nulls_ordering != PG_QUERY__SORT_BY_NULLS__SORTBY_NULLS_LAST);
+    if (!index_check_class_name(ddl, index->method, element)) return false;
     if (index->method != INDEX_BTREE) return index_set_class(ddl, table, index, key, element);
     if (element->n_opclassopts != 0) return sql_fail(ddl->err, "22023", "the operator class has no options");
     if (element->n_opclass == 0) return true;

@@ -8,6 +8,7 @@
 #include "sql/catalog/extensions.h"
 #include "sql/catalog/key_forms.h"
 #include "sql/catalog/operator_classes.h"
+#include "sql/catalog/search_path.h"
 #include "sql/catalog/vector_index.h"
 #include "sql/ddl/extension.h"
 #include "sql/ddl/owners.h"
@@ -53,6 +54,25 @@ static bool is_option_of_class(enum index_method method, const char *name)
     if (method == INDEX_GIST) return strcmp(name, "siglen") == 0;
     return method == INDEX_BRIN && (strcmp(name, "n_distinct_per_range") == 0 ||
                                     strcmp(name, "false_positive_rate") == 0 || strcmp(name, "values_per_range") == 0);
+}
+
+bool index_check_class_name(struct ddl *ddl, enum index_method method, const PgQuery__IndexElem *element)
+{
+    if (element->n_opclass == 0) return true;
+    PgQuery__RangeVar name = ddl_name_of(element->opclass, element->n_opclass);
+    uint32_t namespace_oid = OID_NAMESPACE_CATALOG;
+    struct index_class class;
+    for (size_t position = 0; index_class_next(ddl->arena, &position, &class);) {
+        if (class.method != method || class.extension == NULL || strcmp(class.name, name.relname) != 0) continue;
+        const struct relation *extension = schema_find_extension(&ddl->txn->names, class.extension);
+        namespace_oid = extension != NULL ? extension_schema_oid(extension) : 0;
+        if (extension != NULL) break;
+    }
+    /* pg_opclass lists the classes of extensions in pg_catalog, so that pg_dump does not try to create them. */
+    return strcmp(name.schemaname, "pg_catalog") == 0 ||
+           search_path_reaches(&ddl->txn->names, name.schemaname, namespace_oid) ||
+           sql_fail(ddl->err, "42704", "operator class \"%s%s%s\" does not exist for access method \"%s\"",
+                    name.schemaname, *name.schemaname != 0 ? "." : "", name.relname, index_methods[method].name);
 }
 
 bool index_set_class(struct ddl *ddl, struct relation *table, const struct index *index, struct index_key *key,

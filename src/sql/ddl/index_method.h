@@ -21,5 +21,7 @@ bool index_needs_extension(struct ddl *ddl, const struct index *index, const cha
 bool index_keep_option(struct ddl *ddl, struct relation *table, struct index *index, PgQuery__Node *const *option,
                        bool resets);
 bool alter_index(struct ddl *ddl, const PgQuery__AlterTableStmt *node); /* SET and RESET */
+/* Fails if the element names an operator class, and its schema or the search path does not find that. */
+bool index_check_class_name(struct ddl *ddl, enum index_method method, const PgQuery__IndexElem *element);
 
 #endif

@@ -7,7 +7,6 @@
 #include <stdio.h>
 
 #include "sql/bind/file_views.h"
-#include "sql/bind/stored_catalogs.h"
 #include "sql/catalog/effective_role.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/ddl_internal.h"
@@ -22,8 +21,7 @@ bool materialized_view_fill(struct ddl *ddl, const struct relation *view, uint64
     const char *text;
     builder_init(&builder, &ddl->txn->context, ddl->arena, ddl->err);
     bool ok = bind_view_text_with_types(&builder, view, &text) &&
-              callbacks->inner_open(ddl->txn, NULL, stored_catalogs_pin(ddl->txn, ddl->arena, text), &query,
-                                    &description, ddl->err);
+              callbacks->inner_open(ddl->txn, NULL, text, &query, &description, ddl->err);
     for (size_t i = 0; ok && i < view->column_count; i++) {
         uint32_t type = i < description->column_count ? description->columns[i].type : TYPE_NONE;
         if (type != view->columns[i].type && type != TYPE_UNKNOWN)

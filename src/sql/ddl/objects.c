@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <strings.h>
 
-#include "sql/bind/stored_catalogs.h"
+#include "sql/bind/stored_query.h"
 #include "sql/branch/branch.h"
 #include "sql/catalog/database_comment.h"
 #include "sql/catalog/privileges.h"
@@ -151,9 +151,8 @@ static bool renew_domains(struct ddl *ddl, struct relation *view, const struct q
     PgQuery__ParseResult *tree;
     struct query *query;
     if (!differs) return true;
-    if (!sql_parse(bytes_str(stored_catalogs_pin(ddl->txn, ddl->arena, view->view_sql)), ddl->arena, &tree, ddl->err) ||
-        !query_prepare(ddl->txn, tree->stmts[0]->stmt,
-                       &(struct query_options){.no_parameters = true, .describe_only = true}, &query, ddl->err))
+    if (!sql_parse(bytes_str(view->view_sql), ddl->arena, &tree, ddl->err) ||
+        !query_prepare(ddl->txn, tree->stmts[0]->stmt, &STORED_QUERY_DESCRIBED, &query, ddl->err))
         return false;
     const struct query_description *today = query_describe(query);
     for (size_t i = 0; i < MIN(view->column_count, today->column_count); i++)

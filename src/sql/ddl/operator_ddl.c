@@ -6,7 +6,7 @@
 #include "scalar/derived/derived.h"
 #include "scalar/func/extension.h"
 #include "scalar/value/added_types.h"
-#include "sql/catalog/extensions.h"
+#include "sql/catalog/overloads.h"
 #include "sql/catalog/user_operators.h"
 #include "sql/ddl/extension.h"
 #include "sql/ddl/owners.h"
@@ -31,11 +31,14 @@ static bool lock_type(struct ddl *ddl, uint32_t type)
            (info == NULL || info->extension == NULL || ddl_lock_extension(ddl, info->extension));
 }
 
-static bool set_built_in(struct ddl *ddl, struct relation *object, const char *name, const uint32_t *types,
-                         size_t count, uint32_t *out_result)
+static bool set_built_in(struct ddl *ddl, struct relation *object, const char *schema, const char *name,
+                         const uint32_t *types, size_t count, uint32_t *out_result)
 {
     struct resolved_call call;
-    if (!function_resolve(&ddl->txn->context, name, types, count, &call)) return false;
+    struct user_choices choices = {.order = overload_order(&ddl->txn->names, ddl->arena, schema, false),
+                                   .schema = schema,
+                                   .hides_type = schema != NULL && strcmp(schema, "pg_catalog") != 0};
+    if (!function_resolve_with(&ddl->txn->context, name, choices, types, count, &call)) return false;
     if (memcmp(call.argument_types, types, count * sizeof *types) != 0)
         return sql_fail(ddl->err, "42883", "function %s does not exist with these arguments", name);
     if (call.function->kind == FUNCTION_SET || call.function->scalar == NULL ||
@@ -50,15 +53,10 @@ static bool set_built_in(struct ddl *ddl, struct relation *object, const char *n
 static bool set_function(struct ddl *ddl, struct relation *object, PgQuery__RangeVar name, const uint32_t *types,
                          size_t count, uint32_t *out_result)
 {
-    const struct relation *function = schema_find_routine(
-        &ddl->txn->names, ddl->arena, *name.schemaname != 0 ? name.schemaname : NULL, name.relname, types, count);
-    if (function == NULL) {
-        if (*name.schemaname == 0 || strcmp(name.schemaname, "pg_catalog") == 0 ||
-            extensions_have_function(&ddl->txn->names, name.schemaname, name.relname))
-            return set_built_in(ddl, object, name.relname, types, count, out_result);
-        return sql_fail(ddl->err, "42883", "function %s.%s does not exist with these arguments", name.schemaname,
-                        name.relname);
-    }
+    const char *schema = *name.schemaname != 0 ? name.schemaname : NULL;
+    const struct relation *function = schema_find_routine(&ddl->txn->names, ddl->arena, schema, name.relname, types,
+                                                          count);
+    if (function == NULL) return set_built_in(ddl, object, schema, name.relname, types, count, out_result);
     const struct routine *routine = function->routine;
     if (routine->is_procedure || routine->step_oid != 0)
         return sql_fail(ddl->err, "42P17", "%s is not a normal function", function->name);
@@ -68,7 +66,9 @@ static bool set_function(struct ddl *ddl, struct relation *object, PgQuery__Rang
                                "an operator or a cast whose function is temporary, returns a set or is a trigger's");
     object->operation->routine_oid = function->oid;
     *out_result = routine->result;
+    /* As in PostgreSQL, EXECUTE on the function of a cast is needed only by those who use the cast. */
     return privileges_check_schema_of(ddl->txn, function, ddl->err) &&
+           (object->kind == OBJECT_CAST || privileges_check_execute(ddl->txn, function, ddl->err)) &&
            catalog_lock(ddl->txn, function, DATA_SHARE, ddl->err);
 }
 
@@ -131,7 +131,8 @@ static bool create_operator(struct ddl *ddl, const PgQuery__DefineStmt *node)
     size_t count = operator_operands(&operation, types);
     if (object == NULL || !set_function(ddl, object, function, types, count, &object->operation->result)) return false;
     if (schema_find_operator(&ddl->txn->names, ddl->arena, schema_namespace_name(&ddl->txn->names, namespace_oid),
-                             name.relname, operation.left, operation.right) != NULL)
+                             name.relname, operation.left, operation.right) != NULL ||
+        overload_repeats_built_in(&ddl->txn->names, ddl->arena, object))
         return sql_fail(ddl->err, "42723", "operator %s already exists", name.relname);
     return store_operation(ddl, object);
 }

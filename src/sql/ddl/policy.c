@@ -4,12 +4,13 @@
 
 #include <strings.h>
 
-#include "sql/bind/stored_catalogs.h"
+#include "sql/bind/stored_query.h"
 #include "sql/bind/updatable.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/predefined_roles.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/project_scope.h"
+#include "sql/ddl/routine.h"
 
 enum { POLICIES_MAX = 256, POLICY_ROLES_MAX = 256 };
 
@@ -79,12 +80,11 @@ static bool set_roles(struct ddl *ddl, struct relation *object, PgQuery__Node *c
     return true;
 }
 
-static bool describe_query(struct ddl *ddl, const PgQuery__Node *node, struct relation *object)
+static bool describe_query(struct ddl *ddl, const PgQuery__Node *node, const struct query_options *options,
+                           struct relation *object)
 {
     struct query *query;
-    if (!query_prepare(ddl->txn, node, &(struct query_options){.no_parameters = true, .describe_only = true}, &query,
-                       ddl->err))
-        return false;
+    if (!query_prepare(ddl->txn, node, options, &query, ddl->err)) return false;
     const struct query_description *description = query_describe(query);
     bool ok = (!description->writes || sql_unsupported(ddl->err, "a policy that changes or locks rows")) &&
               view_set_dependencies(ddl, object, description);
@@ -95,34 +95,54 @@ static bool describe_query(struct ddl *ddl, const PgQuery__Node *node, struct re
     return ok;
 }
 
-/* A part that is NULL stays as it is. Each is first bound as a WHERE clause, which allows what a policy may have. */
+static PgQuery__Node **part_of(const PgQuery__Node *query, size_t part)
+{
+    return &query->select_stmt->target_list[part]->res_target->val->boolean_test->arg;
+}
+
+static bool parse_query(struct ddl *ddl, const char *text, PgQuery__Node **out)
+{
+    PgQuery__ParseResult *parsed;
+    if (!sql_parse(bytes_str(text), ddl->arena, &parsed, ddl->err)) return false;
+    *out = parsed->stmts[0]->stmt;
+    return true;
+}
+
+/* A part that is NULL stays as it is: it is stored text, and so is not resolved together with the client's. Each new part is first
+ * bound as a WHERE clause, which allows what a policy may have. */
 static bool set_conditions(struct ddl *ddl, struct relation *object, PgQuery__Node *const parts[2])
 {
     struct row_policy *policy = object->policy;
     const struct relation *table = ddl_object(ddl, object->namespace_oid);
-    PgQuery__ParseResult *parsed;
     if (parts[POLICY_CHECK] != NULL && (policy->command == POLICY_SELECT || policy->command == POLICY_DELETE))
         return sql_fail(ddl->err, "42601", "WITH CHECK cannot be applied to SELECT or DELETE");
     if (parts[POLICY_USING] != NULL && policy->command == POLICY_INSERT)
         return sql_fail(ddl->err, "42601", "only WITH CHECK expression allowed for INSERT");
-    const char *text = object->view_sql != NULL
-                           ? object->view_sql
-                           : arena_printf(ddl->arena, "SELECT false IS TRUE, false IS TRUE FROM %s",
-                                          ddl_qualified(ddl,
-                                                        schema_namespace_name(&ddl->txn->names, table->namespace_oid),
-                                                        table->name));
-    if (!sql_parse(bytes_str(stored_catalogs_pin(ddl->txn, ddl->arena, text)), ddl->arena, &parsed, ddl->err))
+    const char *text = arena_printf(
+        ddl->arena, "SELECT false IS TRUE, false IS TRUE FROM %s",
+        ddl_qualified(ddl, schema_namespace_name(&ddl->txn->names, table->namespace_oid), table->name));
+    const char *old_text = object->view_sql != NULL ? object->view_sql : text;
+    PgQuery__Node *empty, *old, *query;
+    if (!parse_query(ddl, text, &empty) || !parse_query(ddl, old_text, &old) || !parse_query(ddl, old_text, &query))
         return false;
-    PgQuery__Node *query = parsed->stmts[0]->stmt;
+    for (size_t i = 0; i < 2; i++) *part_of(query, i) = *part_of(empty, i);
     for (size_t i = 0; i < 2; i++) {
         if (parts[i] == NULL) continue;
         query->select_stmt->where_clause = parts[i];
-        if (!describe_query(ddl, query, object)) return false;
-        query->select_stmt->target_list[i]->res_target->val->boolean_test->arg = parts[i];
+        if (!describe_query(ddl, query, &(struct query_options){.no_parameters = true, .describe_only = true}, object))
+            return false;
+        *part_of(query, i) = parts[i];
         policy->has_part[i] = true;
     }
     query->select_stmt->where_clause = NULL;
-    if (!describe_query(ddl, query, object) || !view_resolve(ddl, query, (struct resolve_options){0}, &text))
+    if (!view_resolve(ddl, query, (struct resolve_options){0}, &text) || !parse_query(ddl, text, &query)) return false;
+    for (size_t i = 0; i < 2; i++)
+        if (parts[i] == NULL) *part_of(query, i) = *part_of(old, i);
+    struct builder builder;
+    builder_init(&builder, &ddl->txn->context, ddl->arena, ddl->err);
+    if (!describe_query(ddl, query, &STORED_QUERY_DESCRIBED, object) ||
+        !bind_resolve_stored_query(&builder, query, &(struct resolve_options){0}, &text) ||
+        !statements_lock_named(ddl, text))
         return false;
     object->view_sql = object_text(object, text);
     return ddl_store(ddl, object);

@@ -4,12 +4,16 @@
  * As in PostgreSQL, the statement also makes a multirange type, and functions that construct values of both. */
 #include "scalar/value/range.h"
 #include "scalar/value/scalar.h"
+#include "sql/catalog/overloads.h"
+#include "sql/catalog/privileges.h"
+#include "sql/ddl/operator_ddl.h"
 #include "sql/ddl/routine.h"
 #include "sql/ddl/types.h"
 
 struct definition {
     uint32_t element;
     PgQuery__RangeVar multirange;
+    const PgQuery__DefElem *difference; /* subtype_diff, or NULL */
 };
 
 static bool read_option(struct ddl *ddl, const PgQuery__DefElem *option, struct definition *out)
@@ -17,7 +21,10 @@ static bool read_option(struct ddl *ddl, const PgQuery__DefElem *option, struct 
     const char *name = option->defname;
     if (strcmp(name, "canonical") == 0 || strcmp(name, "subtype_opclass") == 0 || strcmp(name, "collation") == 0)
         return sql_fail(ddl->err, "0A000", "the option %s of a range type is not supported", name);
-    if (strcmp(name, "subtype_diff") == 0) return true; /* it only tunes PostgreSQL's indexes */
+    if (strcmp(name, "subtype_diff") == 0) {
+        out->difference = option;
+        return true;
+    }
     if (strcmp(name, "subtype") != 0 && strcmp(name, "multirange_type_name") != 0)
         return sql_fail(ddl->err, "42601", "type attribute \"%s\" not recognized", name);
     if (!NODE_IS(option->arg, TYPE_NAME))
@@ -35,6 +42,20 @@ static bool read_option(struct ddl *ddl, const PgQuery__DefElem *option, struct 
     sql_error_set(ddl->err, "0A000", "a range of type %s is not supported",
                   type_format(&context, out->element, modifier));
     return sql_hint(ddl->err, "Ranges can be of numbers, dates, times, UUIDs and network addresses.");
+}
+
+/* The function only tunes PostgreSQL's indexes, so it is not stored. */
+static bool check_difference(struct ddl *ddl, const struct definition *definition)
+{
+    PgQuery__RangeVar name;
+    if (definition->difference == NULL) return true;
+    if (!option_name(ddl, definition->difference, &name)) return false;
+    const struct overload *found = overload_taking(
+        overloads_named(&ddl->txn->names, ddl->arena, name.schemaname, name.relname, OVERLOAD_FUNCTION),
+        (uint32_t[]){definition->element, definition->element}, 2);
+    return found == NULL || found->object == NULL ||
+           (privileges_check_schema_of(ddl->txn, found->object, ddl->err) &&
+            privileges_check_execute(ddl->txn, found->object, ddl->err));
 }
 
 static char *multirange_name(struct ddl *ddl, const char *name)
@@ -100,6 +121,7 @@ bool create_range_type(struct ddl *ddl, const PgQuery__CreateRangeStmt *node)
     for (size_t i = 0; i < node->n_params; i++)
         if (!read_option(ddl, node->params[i]->def_elem, &definition)) return false;
     if (definition.element == TYPE_NONE) return sql_fail(ddl->err, "42601", "type attribute \"subtype\" is required");
+    if (!check_difference(ddl, &definition)) return false;
     struct relation *range = new_type(ddl, &name),
                     *multirange = range != NULL ? new_type(ddl, &definition.multirange) : NULL;
     if (multirange == NULL) return false;

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/ddl/routine.h"
 
+#include "sql/catalog/overloads.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/user_operators.h"
 #include "sql/ddl/extension.h"
@@ -90,6 +91,11 @@ bool ddl_find_routine(struct ddl *ddl, PgQuery__ObjectType type, const PgQuery__
     if (*out == NULL)
         return missing_ok ||
                sql_fail(ddl->err, "42883", "%s %s does not exist with these arguments", kind, name.relname);
+    if (*name.schemaname == 0 && !overload_is_visible(&ddl->txn->names, ddl->arena, *out)) {
+        sql_error_set(ddl->err, "42501", "permission denied: the built-in function %s can't be changed",
+                      routine_signature(&ddl->txn->context, *out));
+        return sql_hint(ddl->err, "It comes first in the search path. Give your own %s its schema.", kind);
+    }
     const struct routine *routine = (*out)->routine;
     if (type == OBJECT_TYPE(ROUTINE) || (routine->is_procedure == (type == OBJECT_TYPE(PROCEDURE)) &&
                                          (routine->step_oid != 0 || type != OBJECT_TYPE(AGGREGATE))))
@@ -181,7 +187,8 @@ bool move_routine(struct ddl *ddl, struct relation *object, const char *schema, 
     if (name == NULL && namespace->oid == object->namespace_oid) return true;
     if (name == NULL) name = object->name;
     size_t count = routine_input_types(object->routine, types);
-    if (schema_find_routine(names, ddl->arena, namespace->name, name, types, count) != NULL)
+    if (overload_taking(overloads_named(names, ddl->arena, namespace->name, name, OVERLOAD_FUNCTION), types, count) !=
+        NULL)
         return sql_fail(ddl->err, "42723", "function %s already exists in schema \"%s\"", name, namespace->name);
     if (!texts_rename_routine(ddl, ddl_object(ddl, object->oid), namespace->name, name)) return false;
     object->namespace_oid = namespace->oid;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "sql/catalog/partition_columns.h"
+#include "sql/catalog/search_path.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/partition_ddl.h"
 #include "sql/ddl/routine.h"
@@ -199,7 +200,11 @@ static bool set_function(struct ddl *ddl, struct relation *table, struct trigger
     for (size_t i = 0; i < node->n_args; i++)
         *OBJECT_APPEND(table, trigger->arguments, trigger->argument_count) = object_text(table,
                                                                                          string_of(node->args[i]));
-    if (function == NULL && (trigger->routine_oid = routine_runner()->built_in_trigger_named(name.relname)) != 0)
+    struct search_path path;
+    search_path_init(&path, &ddl->txn->names, name.schemaname, NAME_OF_OTHER_OBJECT);
+    trigger->routine_oid = routine_runner()->built_in_trigger_named(name.relname);
+    if (trigger->routine_oid != 0 && search_path_place(&path, OID_NAMESPACE_CATALOG) <
+                                         search_path_place(&path, function != NULL ? function->namespace_oid : 0))
         return true;
     if (function == NULL) return sql_fail(ddl->err, "42883", "function %s() does not exist", name.relname);
     if (function->routine->result != TYPE_TRIGGER)

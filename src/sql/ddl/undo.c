@@ -9,7 +9,7 @@
 #include "sql/ddl/undo.h"
 
 #include "sql/bind/routine_body.h"
-#include "sql/bind/stored_catalogs.h"
+#include "sql/bind/stored_query.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/past_grants.h"
 #include "sql/catalog/routine.h"
@@ -244,9 +244,8 @@ static bool put_meaning(struct ddl *ddl, struct sql_txn *txn, uint32_t oid, stru
     }
     PgQuery__ParseResult *tree;
     struct query *query;
-    if (!sql_parse(bytes_str(stored_catalogs_pin(txn, ddl->arena, object->view_sql)), ddl->arena, &tree, ddl->err) ||
-        !query_prepare(txn, tree->stmts[0]->stmt, &(struct query_options){.no_parameters = true, .describe_only = true},
-                       &query, ddl->err))
+    if (!sql_parse(bytes_str(object->view_sql), ddl->arena, &tree, ddl->err) ||
+        !query_prepare(txn, tree->stmts[0]->stmt, &STORED_QUERY_DESCRIBED, &query, ddl->err))
         return false;
     put_dependencies(query_describe(query), out);
     query_unref(query);

@@ -1,6 +1,7 @@
 /* callbacks.c - what the lower folders of sql/ call in the higher ones.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
+#include "sql/bind/stored_query.h"
 #include "sql/bind/user_types.h"
 #include "sql/continuous/stream_rows.h"
 #include "sql/continuous/topic_rows.h"
@@ -80,13 +81,14 @@ static void inner_close(struct inner_query *query)
     mem_free(query);
 }
 
-static bool plan_text(struct inner_query *query, const char *text, struct sql_error *err)
+static bool plan_stored_text(struct inner_query *query, const char *text, struct sql_error *err)
 {
     struct source *source;
     if (!source_parse(query->session, bytes_str(text), &source, err)) return false;
     struct statement *statement = statement_new(source, source->tree->stmts[0]->stmt, NULL, 0, true);
-    bool ok = portal_new(query->session, NULL, statement, &query->portal, err) &&
-              portal_plan(query->session, query->portal, true, err);
+    bool ok = portal_new(query->session, NULL, statement, &query->portal, err);
+    if (ok) query->portal->variables = stored_query_source();
+    ok = ok && portal_plan(query->session, query->portal, true, err);
     statement_unref(statement);
     source_unref(source);
     return ok;
@@ -107,7 +109,7 @@ static bool inner_open(struct sql_txn *txn, PgQuery__Node *part, const char *tex
     query->blamed = session->error_source;
     if (query->blamed != NULL) query->blamed->references++;
     if (!(part != NULL ? utility_inner_portal(session, outer, part, NULL, &query->portal, err)
-                       : plan_text(query, text, err))) {
+                       : plan_stored_text(query, text, err))) {
         inner_close(query);
         return false;
     }

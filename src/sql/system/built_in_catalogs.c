@@ -5,6 +5,7 @@
 #include "scalar/derived/derived.h"
 #include "scalar/value/added_types.h"
 #include "scalar/value/range.h"
+#include "sql/catalog/overloads.h"
 #include "sql/catalog/txn.h"
 #include "sql/catalog/user_operators.h"
 #include "sql/system/lookup.h"
@@ -131,11 +132,8 @@ bool pg_type_rows(struct system_scan *scan)
 static uint32_t function_namespace(struct system_scan *scan, const struct function *function)
 {
     if ((function->flags & FUNCTION_HIDDEN) != 0 || function->name[0] == '\0') return 0;
-    if (strncmp(function->name, "cairn.", strlen("cairn.")) == 0)
-        return shows_own_schema(scan) ? OID_NAMESPACE_CAIRN : 0;
-    if (strncmp(function->name, "_pg_", strlen("_pg_")) == 0) return OID_NAMESPACE_INFORMATION;
-    const struct extension *extension = function_extension(function);
-    return member_namespace(scan->txn, extension != NULL ? extension->name : NULL);
+    uint32_t oid = built_in_namespace(&scan->txn->names, function);
+    return oid != OID_NAMESPACE_CAIRN || shows_own_schema(scan) ? oid : 0;
 }
 
 static void row_parameters(struct system_scan *scan, const struct function *function)

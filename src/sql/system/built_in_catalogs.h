@@ -11,9 +11,9 @@ const struct function *built_in_by_oid(uint32_t oid);   /* or NULL */
 /* Reads the name of a type with its modifier (names.c). */
 bool parse_type_use(struct sql_context *context, struct bytes name, struct type_use *out);
 
+bool configuration_is_visible(struct sql_context *context, uint32_t oid); /* of text search; in names.c */
+
 /* How PostgreSQL lays values out, for pg_type and pg_attribute. Tools estimate the size of a row by these. */
-/* Whether search_path finds this operator or text search configuration (names.c). */
-bool user_object_is_visible(struct sql_context *context, const struct relation *object);
 bool type_is_by_value(uint32_t type);
 int type_alignment(uint32_t type);
 int type_storage(uint32_t type);

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/system/call_by_oid.h"
 
+#include "sql/catalog/overloads.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/built_in_catalogs.h"
@@ -19,7 +20,9 @@ static bool find_signature(struct sql_context *context, uint32_t oid, struct cal
         for (out->count = 0; out->count < FUNCTION_PARAMETERS_MAX && function->parameters[out->count] != TYPE_NONE;
              out->count++)
             out->types[out->count] = function->parameters[out->count];
-        *out_name = qualified_name(context, OID_NAMESPACE_CATALOG, function->name);
+        uint32_t namespace_oid = built_in_namespace(&context->txn->names, function);
+        *out_name = namespace_oid == OID_NAMESPACE_CAIRN ? function->name
+                                                         : qualified_name(context, namespace_oid, function->name);
         return function->kind == FUNCTION_SCALAR || fail_kind(function->name, context->error);
     }
     if (!catalog_refresh(context->txn, context->error)) return false;

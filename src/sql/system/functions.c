@@ -7,8 +7,11 @@
 #include "scalar/func/support.h"
 #include "sql/bind/print.h"
 #include "sql/bind/qualified.h"
+#include "sql/bind/user_types.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/database_comment.h"
+#include "sql/catalog/operator_classes.h"
+#include "sql/catalog/overloads.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/statistics_objects.h"
 #include "sql/catalog/txn.h"
@@ -50,9 +53,10 @@ static bool format_type(struct call *call, const struct value *args, struct valu
     if (type == TYPE_BPCHAR && !args[1].null && args[1].i < 0)
         return give_text(out, "bpchar"); /* `character` means character(1) */
     if (type == TYPE_BIT && !args[1].null && args[1].i < 0) return give_text(out, "\"bit\"");
-    return give_text(out, type == TYPE_NONE ? "-"
-                                            : type_format(call->context, type,
-                                                          args[1].null ? -1 : modifier_declared((int32_t)args[1].i)));
+    return give_text(
+        out, type == TYPE_NONE
+                 ? "-"
+                 : type_for_reader(call->context, type, args[1].null ? -1 : modifier_declared((int32_t)args[1].i)));
 }
 
 static bool is_partition_bound(struct bytes text)
@@ -226,23 +230,26 @@ static bool table_is_visible(struct call *call, const struct value *args, struct
     return give(out, value_bool(find_class(call->context->txn, NULL, name) == oid_of(args[0])));
 }
 
+/* `variant` is the kind of a user's object. */
 static bool function_is_visible(struct call *call, const struct value *args, struct value *out)
 {
-    const struct relation *object = routine_by_oid(call->context, oid_of(args[0]));
-    if (object != NULL)
-        return give(out, value_bool(strcmp(routine_name(call->context, object),
-                                           quoted_name(call->context, object->name)) == 0));
+    struct sql_names *names = &call->context->txn->names;
+    const struct relation *object = oid_of(args[0]) >= OID_FIRST_USER ? schema_object(names, oid_of(args[0])) : NULL;
+    if (object != NULL && (int)object->kind == call->function->variant)
+        return give(out, value_bool(overload_is_visible(names, call->context->arena, object)));
     const struct function *function = function_of(args[0]);
-    return give(out, function != NULL ? value_bool(strchr(function->name, '.') == NULL) : value_null());
+    return give(out, function != NULL ? value_bool(built_in_is_visible(names, call->context->arena, function))
+                                      : value_null());
 }
 
 static bool type_is_visible(struct call *call, const struct value *args, struct value *out)
 {
     uint32_t type = oid_of(args[0]);
     if (type_name(call->context, type) == NULL) return give(out, value_null());
-    if (type < TYPE_CITEXT) return give(out, value_bool(true));
-    struct type_use found = schema_find_type(&call->context->txn->names, NULL, type_name(call->context, type & ~1u));
-    return give(out, value_bool(type_declared(found.type, found.modifier) == (type & ~1u)));
+    if (type >= TYPE_CITEXT) type &= ~1u;
+    else if (type_info(type) == NULL) type = type_element(type);
+    struct type_use found = schema_find_type(&call->context->txn->names, NULL, type_name(call->context, type));
+    return give(out, value_bool(type_declared(found.type, found.modifier) == type));
 }
 
 static bool failed_for_other_database(const struct call *call)
@@ -419,24 +426,28 @@ static const struct function_column expanded_columns[] = {{"x", TYPE_ANYELEMENT}
 
 static bool collation_is_visible(struct call *call, const struct value *args, struct value *out)
 {
-    struct sql_names *names = &call->context->txn->names;
-    const struct relation *object = schema_object(names, oid_of(args[0]));
-    return give(out, value_bool(object == NULL || object->kind != OBJECT_COLLATION ||
-                                collation_find(names, NULL, object->name) == object->oid));
+    struct sql_txn *txn = call->context->txn;
+    struct collation collation;
+    if (!collation_describe(txn, call->context->arena, oid_of(args[0]), &collation)) return give(out, value_null());
+    return give(out, value_bool(collation_find(&txn->names, NULL, collation.name) == oid_of(args[0])));
 }
 
-/* `variant` is the kind of object. */
-static bool own_is_visible(struct call *call, const struct value *args, struct value *out)
+static bool search_configuration_is_visible(struct call *call, const struct value *args, struct value *out)
 {
-    const struct relation *object = schema_object(&call->context->txn->names, oid_of(args[0]));
-    return give(out, value_bool(object == NULL || (int)object->kind != call->function->variant ||
-                                user_object_is_visible(call->context, object)));
+    bool exists = system_object_name(call->context, TYPE_REGCONFIG, oid_of(args[0])) != NULL;
+    return give(out, exists ? value_bool(configuration_is_visible(call->context, oid_of(args[0]))) : value_null());
 }
 
-/* For the kinds of object that are all in pg_catalog. */
-static bool built_in_is_visible(struct call *call, const struct value *args, struct value *out)
+/* A family has the oid of its class. */
+static bool class_is_visible(struct call *call, const struct value *args, struct value *out)
 {
-    return give(out, args[0].i != 0 && args[0].i < OID_FIRST_USER ? value_bool(true) : value_null());
+    struct sql_txn *txn = call->context->txn;
+    struct index_class class;
+    for (size_t position = 0; index_class_next(call->context->arena, &position, &class);)
+        if (class.oid == oid_of(args[0]))
+            return give(out,
+                        value_bool(search_path_reaches(&txn->names, NULL, member_namespace(txn, class.extension))));
+    return give(out, value_null());
 }
 
 static bool sequence_last_value(struct call *call, const struct value *args, struct value *out)
@@ -490,11 +501,14 @@ const struct function system_functions[] = {
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_type_is_visible", type_is_visible, TYPE_BOOL, (TYPE_OID),
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),
-    SQL_FUNCTION("pg_function_is_visible", function_is_visible, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
-    SQL_FUNCTION("pg_operator_is_visible", own_is_visible, TYPE_BOOL, (TYPE_OID),
+    SQL_FUNCTION("pg_function_is_visible", function_is_visible, TYPE_BOOL, (TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION, .variant = OBJECT_ROUTINE),
+    SQL_FUNCTION("pg_operator_is_visible", function_is_visible, TYPE_BOOL, (TYPE_OID),
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION, .variant = OBJECT_OPERATOR),
-    SQL_FUNCTION("pg_opclass_is_visible", built_in_is_visible, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
-    SQL_FUNCTION("pg_opfamily_is_visible", built_in_is_visible, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_opclass_is_visible", class_is_visible, TYPE_BOOL, (TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_opfamily_is_visible", class_is_visible, TYPE_BOOL, (TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_conversion_is_visible", no_such_object, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_statistics_obj_is_visible", statistics_are_visible, TYPE_BOOL, (TYPE_OID),
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),
@@ -556,7 +570,7 @@ const struct function system_functions[] = {
     SQL_FUNCTION("pg_is_other_temp_schema", is_other_temporary_schema, TYPE_BOOL, (TYPE_OID),
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_get_function_sqlbody", get_function_body, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
-    SQL_FUNCTION("pg_ts_config_is_visible", own_is_visible, TYPE_BOOL, (TYPE_OID),
+    SQL_FUNCTION("pg_ts_config_is_visible", search_configuration_is_visible, TYPE_BOOL, (TYPE_OID),
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION, .variant = OBJECT_SEARCH_CONFIGURATION),
     SQL_SET("cairn.documents", documents_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT),
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = document_columns),

@@ -1,11 +1,13 @@
 /* names.c - between the oids of objects and their names: regclass, regtype and their kin.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "scalar/func/extension.h"
 #include "sql/bind/qualified.h"
+#include "sql/bind/user_types.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/extensions.h"
 #include "sql/catalog/newer_sql.h"
+#include "sql/catalog/overloads.h"
 #include "sql/catalog/project_scope.h"
+#include "sql/catalog/routine.h"
 #include "sql/catalog/txn.h"
 #include "sql/catalog/user_operators.h"
 #include "sql/exec/query.h"
@@ -119,7 +121,7 @@ bool parse_type_use(struct sql_context *context, struct bytes name, struct type_
     PgQuery__Node *syntax;
     if (!sql_parse_expression(cast, context->arena, &syntax, context->error) ||
         !sql_check_qualified_names(syntax, sql_txn_database(context->txn), context->error) ||
-        !row_expression_parse(context->txn, cast, &options, context->arena, &expression, context->error)) {
+        !row_expression_bind(context->txn, syntax, &options, context->arena, &expression, context->error)) {
         context->error->position = 0;
         return false;
     }
@@ -135,26 +137,58 @@ static bool parse_type(struct sql_context *context, struct bytes name, uint32_t 
     return true;
 }
 
-static bool find_function(struct sql_context *context, const char *name, uint32_t *out)
-{
-    *out = built_in_oid(function_named(name));
-    return *out != 0 || sql_fail(context->error, "42883", "function \"%s\" does not exist", name);
-}
-
 static bool check_namespace(struct sql_context *context, const char *name)
 {
     return name == NULL || schema_find_namespace(&context->txn->names, name) != 0 ||
            sql_fail(context->error, "3F000", "schema \"%s\" does not exist", name);
 }
 
-static bool has_parameters(const struct function *function, const uint32_t *types, size_t count)
+/* ---- functions and operators ---- */
+
+static uint32_t overload_oid(const struct overload *overload)
 {
-    return function_parameter_count(function) == count &&
-           memcmp(function->parameters, types, count * sizeof *types) == 0;
+    return overload == NULL ? 0 : overload->object != NULL ? overload->object->oid : built_in_oid(overload->built_in);
+}
+
+static bool fail_no_overload(struct sql_context *context, enum overload_kind kind, struct bytes text)
+{
+    return kind == OVERLOAD_OPERATOR
+               ? sql_fail(context->error, "42883", "operator does not exist: %.*s", SHOWN(text))
+               : sql_fail(context->error, "42883", "function \"%.*s\" does not exist", SHOWN(text));
+}
+
+/* What a name without types means, or NULL. Built-in functions have further overloads in the place of PostgreSQL's default
+ * arguments, so the first of them stands for all. */
+static const struct overload *only_overload(struct overloads all, bool *out_is_ambiguous)
+{
+    const struct overload *found = NULL;
+    *out_is_ambiguous = false;
+    for (const struct overload *next = all.items; next < all.items + all.count; next++) {
+        if (found == NULL || (found->place == PLACE_LAST && next->place != PLACE_LAST)) {
+            found = next;
+            *out_is_ambiguous = false;
+        } else if (next->place != PLACE_LAST || found->place == PLACE_LAST) {
+            *out_is_ambiguous |= found->object != NULL || next->object != NULL ||
+                                 next->built_in->kind == FUNCTION_OPERATOR;
+        }
+    }
+    return found;
+}
+
+static bool find_by_name(struct sql_context *context, enum overload_kind kind, const char *schema, const char *name,
+                         struct bytes text, uint32_t *out)
+{
+    bool is_ambiguous;
+    *out = overload_oid(
+        only_overload(overloads_named(&context->txn->names, context->arena, schema, name, kind), &is_ambiguous));
+    if (*out == 0) return fail_no_overload(context, kind, text);
+    return !is_ambiguous ||
+           (kind == OVERLOAD_OPERATOR ? sql_fail(context->error, "42725", "more than one operator named %s", name)
+                                      : sql_fail(context->error, "42725", "more than one function named \"%s\"", name));
 }
 
 /* Reads `name(type, type)`. */
-static bool find_procedure(struct sql_context *context, struct bytes text, uint32_t *out)
+static bool find_by_signature(struct sql_context *context, enum overload_kind kind, struct bytes text, uint32_t *out)
 {
     const char *namespace_name, *name;
     uint32_t types[FUNCTION_ARGUMENTS_MAX];
@@ -172,24 +206,11 @@ static bool find_procedure(struct sql_context *context, struct bytes text, uint3
     if (start == 0 || depth > 0)
         return sql_fail(context->error, "22P02", "expected a %s parenthesis", start == 0 ? "left" : "right");
     if (!split_name(context, bytes_of(text.p, open), &namespace_name, &name) ||
-        !check_namespace(context, namespace_name) || !routine_oid_of(context, namespace_name, name, types, count, out))
+        !check_namespace(context, namespace_name))
         return false;
-    const struct relation *own = count == 1 || count == 2
-                                     ? schema_find_operator(&context->txn->names, context->arena, namespace_name, name,
-                                                            count == 2 ? types[0] : TYPE_NONE, types[count - 1])
-                                     : NULL;
-    if (*out == 0 && own != NULL) *out = own->oid;
-    const struct function *f;
-    for (size_t number = 0; *out == 0 && (f = function_at(number)) != NULL; number++)
-        if (strcmp(f->name, name) == 0 && has_parameters(f, types, count) && function_exists(context, f))
-            *out = built_in_oid(f);
-    return *out != 0 || sql_fail(context->error, "42883", "function \"%.*s\" does not exist", SHOWN(text));
-}
-
-static bool check_operator(struct sql_context *context, struct bytes text, const struct function *found)
-{
-    return (found != NULL && found->kind == FUNCTION_OPERATOR) ||
-           sql_fail(context->error, "42883", "operator does not exist: %.*s", SHOWN(text));
+    *out = overload_oid(overload_taking(
+        overloads_named(&context->txn->names, context->arena, namespace_name, name, kind), types, count));
+    return *out != 0 || fail_no_overload(context, kind, text);
 }
 
 static const struct relation *user_object(struct sql_context *context, uint32_t oid, enum object_kind kind)
@@ -198,26 +219,89 @@ static const struct relation *user_object(struct sql_context *context, uint32_t 
     return object != NULL && object->kind == kind ? object : NULL;
 }
 
-bool user_object_is_visible(struct sql_context *context, const struct relation *object)
+static const char *type_list(struct sql_context *context, const struct overload *overload, bool is_operator)
 {
-    struct sql_names *names = &context->txn->names;
-    struct sql_error ignored;
-    struct sql_context quiet = *context;
-    struct value oid;
-    quiet.error = &ignored;
-    if (object->kind == OBJECT_OPERATOR)
-        return schema_find_operator(names, context->arena, NULL, object->name, object->operation->left,
-                                    object->operation->right) == object;
-    return value_from_text(&quiet, TYPE_REGCONFIG, -1, bytes_str(quoted_name(context, object->name)), &oid) &&
-           oid.i == object->oid;
+    const char *list = is_operator && overload->type_count == 1 ? "NONE," : "";
+    for (size_t i = 0; i < overload->type_count; i++)
+        list = arena_printf(context->arena, "%s%s%s", list, i > 0 ? "," : "",
+                            type_for_reader(context, overload->types[i], -1));
+    return list;
 }
 
-static const char *user_operator_name(struct sql_context *context, const struct relation *object, bool with_types)
+/* The name has a schema unless it finds the function or the operator without. */
+static const char *overload_name(struct sql_context *context, uint32_t oid, bool with_types)
 {
-    const char *name = with_types ? operator_signature(context, object) : object->name;
-    if (user_object_is_visible(context, object)) return name;
-    return arena_printf(context->arena, "%s.%s",
-                        quoted_name(context, schema_namespace_name(&context->txn->names, object->namespace_oid)), name);
+    struct sql_names *names = &context->txn->names;
+    const struct relation *object = user_object(context, oid, OBJECT_OPERATOR);
+    if (object == NULL) object = routine_by_oid(context, oid);
+    const struct function *function = object == NULL ? built_in_by_oid(oid) : NULL;
+    if (object == NULL && function == NULL) return NULL;
+    struct overload own = object != NULL ? overload_of_object(context->arena, object)
+                                         : overload_of_built_in(names, function);
+    bool is_operator = object != NULL ? object->kind == OBJECT_OPERATOR : function->kind == FUNCTION_OPERATOR;
+    const char *name = object != NULL ? object->name : function->name;
+    bool is_found = object != NULL ? overload_is_visible(names, context->arena, object)
+                                   : built_in_is_visible(names, context->arena, function);
+    if (is_found && !with_types) {
+        bool is_ambiguous;
+        only_overload(
+            overloads_named(names, context->arena, NULL, name, is_operator ? OVERLOAD_OPERATOR : OVERLOAD_FUNCTION),
+            &is_ambiguous);
+        is_found = !is_ambiguous;
+    }
+    if (object != NULL && !is_operator) name = quoted_name(context, name);
+    if (!is_found && own.namespace_oid != 0 && own.namespace_oid != OID_NAMESPACE_CAIRN)
+        name = arena_printf(context->arena, "%s.%s",
+                            quoted_name(context, schema_namespace_name(names, own.namespace_oid)), name);
+    return with_types ? arena_printf(context->arena, "%s(%s)", name, type_list(context, &own, is_operator)) : name;
+}
+
+/* ---- text search ---- */
+
+/* Without hooks, regconfig knows just the built-in configurations. */
+static uint32_t built_in_configuration(struct sql_context *context, const char *name)
+{
+    struct sql_context bare = {context->arena, ARENA_NEW(context->arena, struct sql_error)};
+    struct value oid;
+    return value_from_text(&bare, TYPE_REGCONFIG, -1, bytes_str(quoted_name(context, name)), &oid) ? (uint32_t)oid.i
+                                                                                                   : 0;
+}
+
+static uint32_t find_configuration(struct sql_context *context, const char *schema, const char *name)
+{
+    struct sql_names *names = &context->txn->names;
+    struct search_path path;
+    search_path_init(&path, names, schema, NAME_OF_OTHER_OBJECT);
+    bool was_shadowable = names->shadowable;
+    for (size_t i = 0; i < path.count; i++) {
+        uint32_t built_in = path.schemas[i] == OID_NAMESPACE_CATALOG ? built_in_configuration(context, name) : 0;
+        if (built_in != 0) {
+            names->shadowable = was_shadowable; /* as for a built-in type */
+            return built_in;
+        }
+        const struct relation *found = schema_find_configuration(names, schema_namespace_name(names, path.schemas[i]),
+                                                                 name);
+        if (found != NULL) return found->oid;
+    }
+    return 0;
+}
+
+/* NULL if there is none. */
+static const char *configuration_name(struct sql_context *context, uint32_t oid, uint32_t *out_namespace)
+{
+    const struct relation *object = user_object(context, oid, OBJECT_SEARCH_CONFIGURATION);
+    *out_namespace = object != NULL ? object->namespace_oid : OID_NAMESPACE_CATALOG;
+    if (object != NULL) return object->name;
+    const char *name = value_describe(&(struct sql_context){context->arena, context->error}, TYPE_REGCONFIG,
+                                      value_int(oid));
+    return ascii_is_digit(*name) ? NULL : name;
+}
+
+bool configuration_is_visible(struct sql_context *context, uint32_t oid)
+{
+    uint32_t namespace_oid;
+    const char *name = configuration_name(context, oid, &namespace_oid);
+    return name != NULL && find_configuration(context, NULL, name) == oid;
 }
 
 static const char *unaccent_name(struct sql_context *context)
@@ -229,37 +313,14 @@ static const char *unaccent_name(struct sql_context *context)
                : qualified_name(context, extension_schema_oid(extension), "unaccent");
 }
 
-static bool find_operator(struct sql_context *context, const char *namespace_name, const char *name, uint32_t *out)
-{
-    const struct function *f, *found = NULL;
-    size_t count;
-    const struct relation *const *own = schema_find_operators(&context->txn->names, context->arena, namespace_name,
-                                                              name, &count);
-    if (count > 1 || (count == 1 && namespace_name == NULL && function_named(name) != NULL))
-        return sql_fail(context->error, "42725", "more than one operator named %s", name);
-    if (count == 1) {
-        *out = own[0]->oid;
-        return true;
-    }
-    for (size_t number = 0; (f = function_at(number)) != NULL; number++) {
-        if (f->kind != FUNCTION_OPERATOR || (f->flags & FUNCTION_HIDDEN) != 0 || strcmp(f->name, name) != 0 ||
-            !function_exists(context, f))
-            continue;
-        if (found != NULL) return sql_fail(context->error, "42725", "more than one operator named %s", name);
-        found = f;
-    }
-    *out = built_in_oid(found);
-    return check_operator(context, bytes_str(name), found);
-}
+/* ---- any object ---- */
 
 bool system_object_oid(struct sql_context *context, uint32_t type, struct bytes text, uint32_t *out)
 {
     const char *namespace_name, *name;
     if (type == TYPE_REGTYPE) return parse_type(context, text, out);
-    if (type == TYPE_REGPROCEDURE) return find_procedure(context, text, out);
-    if (type == TYPE_REGOPERATOR)
-        return find_procedure(context, text, out) && (user_object(context, *out, OBJECT_OPERATOR) != NULL ||
-                                                      check_operator(context, text, built_in_by_oid(*out)));
+    if (type == TYPE_REGPROCEDURE) return find_by_signature(context, OVERLOAD_FUNCTION, text, out);
+    if (type == TYPE_REGOPERATOR) return find_by_signature(context, OVERLOAD_OPERATOR, text, out);
     if (!split_name(context, text, &namespace_name, &name)) return false;
     if (namespace_name != NULL && (type == TYPE_REGNAMESPACE || type == TYPE_REGROLE))
         return sql_fail(context->error, "42602", "invalid name syntax");
@@ -275,13 +336,11 @@ bool system_object_oid(struct sql_context *context, uint32_t type, struct bytes 
         *out = collation_find(&context->txn->names, namespace_name, name);
         return *out != 0 ||
                sql_fail(context->error, "42704", "collation \"%s\" for encoding \"UTF8\" does not exist", name);
-    case TYPE_REGCONFIG: {
+    case TYPE_REGCONFIG:
         if (!check_namespace(context, namespace_name)) return false;
-        const struct relation *found = schema_find_configuration(&context->txn->names, namespace_name, name);
-        *out = found != NULL ? found->oid : 0;
+        *out = find_configuration(context, namespace_name, name);
         return *out != 0 ||
                sql_fail(context->error, "42704", "text search configuration \"%.*s\" does not exist", SHOWN(text));
-    }
     case TYPE_REGNAMESPACE:
         *out = schema_find_namespace(&context->txn->names, name);
         return *out != 0 || sql_fail(context->error, "3F000", "schema \"%s\" does not exist", name);
@@ -289,11 +348,10 @@ bool system_object_oid(struct sql_context *context, uint32_t type, struct bytes 
         *out = role_oid(context, project_role_name(context->txn, name));
         return *out != 0 || sql_fail(context->error, "42704", "role \"%s\" does not exist", name);
     case TYPE_REGOPER:
-        return check_namespace(context, namespace_name) && find_operator(context, namespace_name, name, out);
     case TYPE_REGPROC:
         return check_namespace(context, namespace_name) &&
-               routine_oid_of(context, namespace_name, name, NULL, 0, out) &&
-               (*out != 0 || find_function(context, name, out));
+               find_by_name(context, type == TYPE_REGOPER ? OVERLOAD_OPERATOR : OVERLOAD_FUNCTION, namespace_name, name,
+                            text, out);
     default:
         return sql_fail(context->error, "0A000", "input of type %s is not supported", type_format(context, type, -1));
     }
@@ -308,7 +366,7 @@ const char *system_object_name(struct sql_context *context, uint32_t type, uint3
         if (!class_identity(context->txn, oid, &namespace_oid, &name)) return NULL;
         return find_class(context->txn, NULL, name) == oid ? quoted_name(context, name)
                                                            : qualified_name(context, namespace_oid, name);
-    case TYPE_REGTYPE: return type_name(context, oid) != NULL ? type_format(context, oid, -1) : NULL;
+    case TYPE_REGTYPE: return type_name(context, oid) != NULL ? type_for_reader(context, oid, -1) : NULL;
     case TYPE_REGNAMESPACE:
         name = schema_namespace_name(&context->txn->names, oid);
         return name != NULL ? quoted_name(context, name) : NULL;
@@ -324,28 +382,15 @@ const char *system_object_name(struct sql_context *context, uint32_t type, uint3
                    : qualified_name(context, collation.namespace_oid, collation.name);
     }
     case TYPE_REGDICTIONARY: return unaccent_name(context); /* the one that an extension brings */
-    case TYPE_REGCONFIG: {
-        const struct relation *object = user_object(context, oid, OBJECT_SEARCH_CONFIGURATION);
-        if (object == NULL) return NULL;
-        return user_object_is_visible(context, object) ? quoted_name(context, object->name)
-                                                       : qualified_name(context, object->namespace_oid, object->name);
-    }
+    case TYPE_REGCONFIG:
+        name = configuration_name(context, oid, &namespace_oid);
+        if (name == NULL) return NULL;
+        return configuration_is_visible(context, oid) ? quoted_name(context, name)
+                                                      : qualified_name(context, namespace_oid, name);
     case TYPE_REGROLE: {
         const char *role = role_name(context, oid);
         return role != NULL ? quoted_name(context, role) : NULL;
     }
-    default: break;
+    default: return overload_name(context, oid, type == TYPE_REGPROCEDURE || type == TYPE_REGOPERATOR);
     }
-    if (user_object(context, oid, OBJECT_OPERATOR) != NULL)
-        return user_operator_name(context, user_object(context, oid, OBJECT_OPERATOR), type == TYPE_REGOPERATOR);
-    if (routine_by_oid(context, oid) != NULL)
-        return routine_oid_name(context, routine_by_oid(context, oid), type == TYPE_REGPROCEDURE);
-    const struct function *function = built_in_by_oid(oid);
-    if (function == NULL || (type != TYPE_REGPROCEDURE && type != TYPE_REGOPERATOR))
-        return function != NULL ? function->name : NULL;
-    const char *list = type == TYPE_REGOPERATOR && function_parameter_count(function) == 1 ? "NONE," : "";
-    for (size_t i = 0; i < function_parameter_count(function); i++)
-        list = arena_printf(context->arena, "%s%s%s", list, i > 0 ? "," : "",
-                            type_format(context, function->parameters[i], -1));
-    return arena_printf(context->arena, "%s(%s)", function->name, list);
 }

@@ -17,10 +17,6 @@ const char *routine_atomic_body(struct sql_context *context,
 const char *routine_definition(struct sql_context *context, const struct relation *object);
 const char *trigger_action(struct sql_context *context, const struct trigger *trigger); /* "EXECUTE FUNCTION f()" */
 const char *trigger_definition(struct sql_context *context, uint32_t oid, bool pretty); /* NULL if there is none */
-/* Input and output of regproc and regprocedure. The oid is 0 if no user's routine has the name. */
-bool routine_oid_of(struct sql_context *context, const char *schema, const char *name, const uint32_t *types,
-                    size_t count, uint32_t *out); /* NULL types: any */
-const char *routine_oid_name(struct sql_context *context, const struct relation *object, bool with_types);
 
 void add_routine_rows(struct system_scan *scan); /* of pg_proc */
 void row_routine_grants(struct system_scan *scan, const struct relation *object);

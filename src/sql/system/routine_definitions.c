@@ -2,7 +2,9 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "scalar/value/scalar.h"
 #include "sql/bind/print.h"
+#include "sql/bind/user_types.h"
 #include "sql/catalog/links.h"
+#include "sql/catalog/overloads.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/routine_catalogs.h"
 
@@ -23,37 +25,23 @@ const struct relation *routine_by_oid(struct sql_context *context, uint32_t oid)
 
 const char *routine_name(struct sql_context *context, const struct relation *object)
 {
-    uint32_t types[FUNCTION_ARGUMENTS_MAX];
-    size_t count = routine_input_types(object->routine, types);
-    bool visible = schema_find_routine(&context->txn->names, context->arena, NULL, object->name, types, count) ==
-                   object;
-    return visible ? quoted_name(context, object->name) : qualified_name(context, object->namespace_oid, object->name);
-}
-
-bool routine_oid_of(struct sql_context *context, const char *schema, const char *name, const uint32_t *types,
-                    size_t count, uint32_t *out)
-{
     struct sql_names *names = &context->txn->names;
-    size_t found;
-    const struct relation *const *objects = schema_find_routines(names, context->arena, schema, name, &found);
-    if (types == NULL && found > 1)
-        return sql_fail(context->error, "42725", "more than one function named \"%s\"", name);
-    const struct relation *object = types != NULL
-                                        ? schema_find_routine(names, context->arena, schema, name, types, count)
-                                    : found > 0 ? objects[0]
-                                                : NULL;
-    *out = object != NULL ? object->oid : 0;
-    return true;
+    struct search_path path;
+    search_path_init(&path, names, NULL, NAME_OF_OTHER_OBJECT);
+    bool is_behind_trigger = routine_runner()->built_in_trigger_named(object->name) != 0 &&
+                             search_path_place(&path, OID_NAMESPACE_CATALOG) <
+                                 search_path_place(&path, object->namespace_oid);
+    return !is_behind_trigger && overload_is_visible(names, context->arena, object)
+               ? quoted_name(context, object->name)
+               : qualified_name(context, object->namespace_oid, object->name);
 }
 
-const char *routine_oid_name(struct sql_context *context, const struct relation *object, bool with_types)
+static const char *built_in_trigger_name(struct sql_context *context, uint32_t oid)
 {
-    size_t count;
-    if (with_types)
-        return arena_printf(context->arena, "%s%s", routine_name(context, object),
-                            routine_signature(context, object) + strlen(object->name));
-    schema_find_routines(&context->txn->names, context->arena, NULL, object->name, &count);
-    return count > 1 ? qualified_name(context, object->namespace_oid, object->name) : routine_name(context, object);
+    const char *name = routine_runner()->built_in_trigger_name(oid);
+    const struct relation *rival = schema_find_routine(&context->txn->names, context->arena, NULL, name, NULL, 0);
+    bool is_hidden = rival != NULL && strcmp(routine_name(context, rival), name) == 0;
+    return is_hidden ? qualified_name(context, OID_NAMESPACE_CATALOG, name) : name;
 }
 
 /* ---- routines ---- */
@@ -73,7 +61,7 @@ static const char *parameter_list(struct sql_context *context, const struct rout
                             : routine->is_procedure ? "IN "
                                                     : "");
         if (*parameter->name != 0) buf_printf(&text, "%s ", quoted_name(context, parameter->name));
-        buf_put_text(&text, type_format(context, parameter->type, parameter->domain));
+        buf_put_text(&text, type_for_reader(context, parameter->type, parameter->domain));
         if (with_defaults && parameter->default_sql != NULL)
             buf_printf(&text, " DEFAULT %s", expression_definition(context, parameter->default_sql));
     }
@@ -93,7 +81,7 @@ const char *routine_result(struct sql_context *context, const struct routine *ro
     return arena_printf(context->arena, "%s%s", routine->returns_set ? "SETOF " : "",
                         routine->result_relation != 0
                             ? system_object_name(context, TYPE_REGCLASS, routine->result_relation)
-                            : type_format(context, routine->result, routine->result_domain));
+                            : type_for_reader(context, routine->result, routine->result_domain));
 }
 
 static void put_setting(struct sql_context *context, const struct routine_setting *setting, struct buf *text)
@@ -116,7 +104,18 @@ static void put_setting(struct sql_context *context, const struct routine_settin
 const char *routine_atomic_body(struct sql_context *context, const struct routine *routine)
 {
     if (!routine->body_resolved) return NULL;
-    return arena_printf(context->arena, "BEGIN ATOMIC\n%s%sEND", routine->body, *routine->body != 0 ? ";\n" : "");
+    struct sql_context quiet = *context;
+    PgQuery__ParseResult *parsed;
+    quiet.error = ARENA_NEW(context->arena, struct sql_error);
+    struct buf shown = {0};
+    const char *statement;
+    bool ok = sql_parse(bytes_str(routine->body), context->arena, &parsed, quiet.error);
+    for (size_t i = 0; ok && i < parsed->n_stmts; i++) {
+        ok = sql_print(&quiet, parsed->stmts[i]->stmt, (struct sql_print_options){.for_reader = true}, &statement);
+        if (ok) buf_printf(&shown, "%s;\n", statement);
+    }
+    const char *body = finish(context, &shown);
+    return arena_printf(context->arena, "BEGIN ATOMIC\n%s%sEND", ok ? body : routine->body, ok ? "" : ";\n");
 }
 
 const char *routine_definition(struct sql_context *context, const struct relation *object)
@@ -169,7 +168,7 @@ const char *trigger_action(struct sql_context *context, const struct trigger *tr
     const struct relation *function = routine_by_oid(context, trigger->routine_oid);
     buf_printf(&text, "EXECUTE FUNCTION %s(",
                function != NULL ? routine_name(context, function)
-                                : routine_runner()->built_in_trigger_name(trigger->routine_oid));
+                                : built_in_trigger_name(context, trigger->routine_oid));
     for (size_t i = 0; i < trigger->argument_count; i++) {
         buf_put_text(&text, i > 0 ? ", '" : "'");
         for (const char *p = trigger->arguments[i]; *p != 0; p++)

@@ -53,11 +53,6 @@ CREATE VIEW own AS SELECT uuidv7(), array_sort(ARRAY[1]), random(1, 2), any_valu
 SELECT *, uuidv7(), random(1, 2) FROM own;
 -- accepted
 SELECT max(age(datfrozenxid)) FROM pg_database;
-CREATE TYPE money AS (amount int, currency text);
-CREATE DOMAIN path AS text;
-CREATE TABLE wallets (m money, p path);
-INSERT INTO wallets VALUES ('(1,EUR)', '/home');
-DO $$ BEGIN ASSERT (SELECT (m).currency || p FROM wallets) = 'EUR/home'; END $$;
 DROP SCHEMA added_types CASCADE;
 -- refused
 SELECT '<!DOCTYPE a [<!ENTITY b "c">]><a>&b;</a>'::xml;

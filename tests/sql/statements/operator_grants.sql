@@ -1,0 +1,61 @@
+CREATE ROLE og_maker;
+CREATE ROLE og_user;
+GRANT USAGE, CREATE ON SCHEMA operator_grants TO og_maker;
+GRANT USAGE ON SCHEMA operator_grants TO og_user;
+CREATE SCHEMA og_closed;
+CREATE TYPE og_closed.mood AS ENUM ('sad');
+CREATE FUNCTION og_closed.plus(int, int) RETURNS int LANGUAGE sql AS 'SELECT $1 + $2';
+CREATE OPERATOR og_closed.<+> (LEFTARG = int, RIGHTARG = int, FUNCTION = og_closed.plus);
+CREATE VIEW moods AS SELECT 'sad'::og_closed.mood::text AS mood, 'og_closed.mood'::regtype AS type, 1 OPERATOR(og_closed.<+>) 2 AS sum;
+GRANT SELECT ON moods TO og_user;
+CREATE TYPE size AS ENUM ('small');
+ALTER TYPE size OWNER TO og_maker;
+CREATE FUNCTION secret(int, int) RETURNS int LANGUAGE sql AS 'SELECT $1 + $2';
+CREATE FUNCTION finish(int) RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN -$1; END';
+CREATE FUNCTION measure(size) RETURNS int LANGUAGE sql AS 'SELECT 1';
+CREATE FUNCTION distance(float8, float8) RETURNS float8 IMMUTABLE LANGUAGE sql AS 'SELECT $1 - $2';
+CREATE FUNCTION fired() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END';
+REVOKE EXECUTE ON FUNCTION secret, finish, measure, distance, fired FROM PUBLIC;
+BEGIN;
+SET LOCAL ROLE og_maker;
+CREATE TABLE t (id int);
+CREATE CAST (size AS int) WITH FUNCTION measure(size);
+COMMIT;
+CREATE FUNCTION try(who text, statement text) RETURNS text LANGUAGE plpgsql AS $$
+DECLARE
+    result text := 'done';
+BEGIN
+    EXECUTE 'SET LOCAL ROLE ' || who;
+    IF statement LIKE 'SELECT%' THEN EXECUTE statement INTO result; ELSE EXECUTE statement; END IF;
+    RESET ROLE;
+    RETURN result;
+EXCEPTION WHEN insufficient_privilege THEN
+    RETURN SQLERRM;
+END $$;
+SELECT try('og_maker', 'CREATE OPERATOR <+> (LEFTARG = int, RIGHTARG = int, FUNCTION = secret)');
+SELECT try('og_maker', 'CREATE AGGREGATE total(int) (sfunc = secret, stype = int)');
+SELECT try('og_maker', 'CREATE AGGREGATE total(int) (sfunc = int4pl, stype = int, finalfunc = finish)');
+SELECT try('og_maker', 'CREATE TYPE span AS RANGE (subtype = float8, subtype_diff = distance)');
+SELECT try('og_maker', 'CREATE TRIGGER fire BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION fired()');
+SELECT try('og_maker', 'CREATE EVENT TRIGGER fire ON sql_drop EXECUTE FUNCTION fired()') LIKE '%denied%';
+SELECT try('og_maker', $$SELECT 'small'::size::int$$);
+SELECT try('og_maker', 'CREATE OPERATOR <+> (LEFTARG = int, RIGHTARG = int, FUNCTION = og_closed.plus)');
+SELECT try('og_maker', 'CREATE AGGREGATE total(int) (sfunc = og_closed.plus, stype = int)');
+SELECT try('og_maker', 'CREATE TABLE u (m og_closed.mood)');
+SELECT try('og_user', $$SELECT 'sad'::og_closed.mood$$);
+SELECT try('og_user', 'SELECT 1 OPERATOR(og_closed.<+>) 2');
+SELECT try('og_user', 'SELECT moods::text FROM moods');
+GRANT EXECUTE ON FUNCTION secret, finish, distance TO og_maker;
+SELECT try('og_maker', 'CREATE OPERATOR <+> (LEFTARG = int, RIGHTARG = int, FUNCTION = secret)');
+SELECT try('og_maker', 'CREATE AGGREGATE total(int) (sfunc = secret, stype = int, finalfunc = finish, initcond = 0)');
+SELECT try('og_maker', 'CREATE TYPE span AS RANGE (subtype = float8, subtype_diff = distance)');
+-- An operator needs its user's EXECUTE on the function, and an aggregate its owner's.
+SELECT try('og_maker', 'SELECT 1 <+> 2'), try('og_user', 'SELECT 1 <+> 2');
+SELECT try('og_user', 'SELECT total(n) FROM generate_series(1, 3) n');
+REVOKE EXECUTE ON FUNCTION total FROM PUBLIC;
+SELECT try('og_user', 'SELECT total(n) FROM generate_series(1, 3) n') LIKE 'permission denied%';
+GRANT EXECUTE ON FUNCTION total, finish TO og_user;
+REVOKE EXECUTE ON FUNCTION finish FROM og_maker;
+SELECT try('og_user', 'SELECT total(n) FROM generate_series(1, 3) n');
+DROP SCHEMA og_closed, operator_grants CASCADE;
+DROP ROLE og_maker, og_user;
