@@ -99,10 +99,10 @@ def other_nodes(cluster):
                "CREATE TEXT SEARCH CONFIGURATION s.english (COPY = simple);"
                "CREATE VIEW plain AS SELECT lower(name), id + 1 AS next, to_tsvector('english', 'cats' || name) FROM t")
     reader.expect("EXECUTE one", "own", 4)
-    reader.rows("CREATE VIEW public.hidden AS SELECT lower(name), id + 1 AS next, to_tsvector('english', 'cats' || name) "
-                "FROM public.t; SET cairn.distribute = always")
-    reader.expect("SELECT max(lower(name)), sum(id + 1), max(to_tsvector('english', name || ' cats')::text) FROM public.t",
-                  "own", 4950, "'a':1 'cats':2")
+    reader.rows("CREATE VIEW public.hidden AS SELECT lower(name), id + 1 AS next, "
+                "to_tsvector('english', 'cats' || name) FROM public.t; SET cairn.distribute = always")
+    reader.expect("SELECT max(lower(name)), sum(id + 1), max(to_tsvector('english', name || ' cats')::text) "
+                  "FROM public.t", "own", 4950, "'a':1 'cats':2")
     reader.expect("SELECT max(lower), sum(next) FROM public.plain", "a", 5150)
     reader.expect("SELECT max(lower), sum(next) FROM public.hidden", "own", 4950)
     reader.rows("CREATE MATERIALIZED VIEW public.running WITH (continuous) AS "

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Each built-in function gets a twin in `public`. A call finds the twin just where it does in the announced PostgreSQL."""
+"""Each built-in function gets a twin in `public`. A call finds it just where the announced PostgreSQL does."""
 # SPDX-License-Identifier: Apache-2.0
 # test-rotation: no, it installs programs from conda-forge
 import sys
