@@ -25,7 +25,6 @@ struct outer_rows {
 };
 
 struct evaluator {
-    struct sql_txn *txn;
     struct sql_context context;
     const struct value *parameters;
     struct value *outer; /* by column id: the values of EXPR_COLUMN */

@@ -15,7 +15,7 @@ static struct expr *constant_like(struct builder *builder, const struct expr *ex
 
 __attribute__((noinline)) static struct expr *fold(struct builder *builder, struct expr *expr)
 {
-    struct evaluator evaluator = {.txn = builder->txn, .context = builder->context};
+    struct evaluator evaluator = {.context = builder->context};
     struct value value;
     if (builder->failed) return expr;
     if (expr_eval_once(&evaluator, expr, builder->arena, &value)) return constant_like(builder, expr, value);

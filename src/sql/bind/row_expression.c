@@ -155,7 +155,7 @@ bool row_expression_holds_if_not_null(struct sql_txn *txn, const struct row_expr
 static bool evaluate(struct sql_txn *txn, const struct row_expression *expression, const struct value *row,
                      struct arena *scratch, struct value *out, struct sql_error *err)
 {
-    struct evaluator evaluator = {.txn = txn, .context = *sql_txn_context(txn)};
+    struct evaluator evaluator = {.context = *sql_txn_context(txn)};
     evaluator.context.error = err;
     /* The cast of bytea to text counts as immutable, so an index entry must not depend on the writer's bytea_output. */
     if (expression->has_default_style) evaluator.context.style = (struct text_style){0};

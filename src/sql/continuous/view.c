@@ -67,7 +67,7 @@ bool flow_init(struct dataflow *flow, struct sql_txn *txn, const struct relation
     context->extra_float_digits = 1;
     context->edition = options->edition; /* a row must be taken back as it was once added */
     context->style = (struct text_style){0};
-    flow->evaluator = (struct evaluator){.txn = txn, .context = *context, .site_arena = &flow->arena};
+    flow->evaluator = (struct evaluator){.context = *context, .site_arena = &flow->arena};
     return true;
 }
 

@@ -105,7 +105,7 @@ static void divide_as(struct share *share, const struct relation *table, const s
 
 bool assignment_align(struct exec_operator *gather, struct arena *arena, struct assignment *assignment)
 {
-    struct classes classes = {exec_evaluator(gather)->txn, arena};
+    struct classes classes = {exec_txn(gather), arena};
     if (!find_classes(&classes, gather->plan, exec_error(gather))) return false;
     if (classes.count == 0) return true;
     const struct share *found = assignment_share(assignment, false, SHARE_OF_DATABASE);

@@ -216,7 +216,7 @@ static bool list_below(struct listing *listing, const struct plan *plan)
 
 bool assignment_list(struct exec_operator *gather, struct arena *arena, struct assignment *out)
 {
-    return list_below(&(struct listing){exec_evaluator(gather)->txn, exec_error(gather), arena, out}, gather->plan);
+    return list_below(&(struct listing){exec_txn(gather), exec_error(gather), arena, out}, gather->plan);
 }
 
 /* ---- dealing ---- */

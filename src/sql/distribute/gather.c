@@ -235,7 +235,7 @@ static bool watch_tables(struct exec_operator *op, const struct plan *plan)
 static bool watch_statement(struct exec_operator *op)
 {
     const struct finished_plan *plan = op->execution->plan;
-    if (txn_snapshot_time(exec_evaluator(op)->txn->data) != 0) return true;
+    if (txn_snapshot_time(exec_txn(op)->data) != 0) return true;
     bool ok = watch_tables(op, plan->root);
     for (size_t i = 0; ok && i < plan->subquery_count; i++) ok = watch_tables(op, plan->subqueries[i]->finished);
     for (size_t i = 0; ok && i < plan->cte_count; i++) ok = watch_tables(op, plan->ctes[i]->finished);
@@ -245,7 +245,7 @@ static bool watch_statement(struct exec_operator *op)
 /* Leaves no workers if this session alone is to do the work. */
 static bool start(struct gather *gather)
 {
-    struct sql_txn *txn = exec_evaluator(gather->op)->txn;
+    struct sql_txn *txn = exec_txn(gather->op);
     if (txn->bottom.lost_worker) return true;
     struct assignment *assignment = &gather->assignment;
     struct session_setup setup;
@@ -272,7 +272,7 @@ bool gather_start(struct exec_operator *op, struct gather **out)
 {
     struct gather *gather = mem_zalloc(sizeof *gather);
     gather->op = op;
-    gather->service = sql_txn_service(exec_evaluator(op)->txn);
+    gather->service = sql_txn_service(exec_txn(op));
     struct env_loop *loop = data_loop(gather->service->data);
     gather->listener = (struct listener){env_random_u64(env_loop_env(loop)), NO_EXCHANGE, on_answer};
     env_timer_init(loop, &gather->alive, on_alive);
@@ -295,7 +295,7 @@ bool gather_report(struct gather *gather)
     struct execution *execution = gather->op->execution;
     for (size_t i = 0; i < gather->assignment.worker_count; i++)
         if (gather->lost_node[i] != 0)
-            sql_txn_notice(execution->evaluator.txn, "NOTICE", "00000",
+            sql_txn_notice(execution_txn(execution), "NOTICE", "00000",
                            "node %" PRIu64 " was lost, and node %" PRIu64 " took over its part of the query",
                            gather->lost_node[i], gather->assignment.workers[i].node_id);
     if (execution->counts == NULL && !gather->assignment.has_sources) return true;
@@ -306,7 +306,7 @@ bool gather_report(struct gather *gather)
     if (!(gather->assignment.is_repeatable ? run_trip(gather, CALL_ROUNDS) : call_workers(gather))) return false;
     for (size_t i = 0; i < gather->trip.count; i++) {
         struct reader in = reader_of(gather->trip.answers[i]);
-        sql_txn_pass_notices(execution->evaluator.txn, reader_lp(&in));
+        sql_txn_pass_notices(execution_txn(execution), reader_lp(&in));
         for (size_t number = 0; execution->counts != NULL && number < execution->plan->operator_count; number++) {
             struct operator_counts *counts = &execution->counts[number];
             counts->rows += reader_varint(&in);

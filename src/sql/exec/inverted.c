@@ -48,7 +48,7 @@ static bool take_condition(struct exec_operator *op, const struct term_condition
     struct evaluator *evaluator = exec_evaluator(op);
     struct leaf leaf = {term_test_of(condition), condition->kind == TERMS_OF_ANY};
     if (strchr(condition->function->name, '%') != NULL)
-        leaf.test.threshold = strtod(sql_settings_get(sql_txn_settings(evaluator->txn),
+        leaf.test.threshold = strtod(sql_settings_get(sql_txn_settings(evaluator->context.txn),
                                                       trigram_threshold_name(condition->function->variant), NULL),
                                      NULL);
     struct sql_context context = evaluator->context;

@@ -41,7 +41,7 @@ static void keep_locked(struct exec_operator *op, struct locked_rows *locked, si
 
 bool lock_check_read_below(struct exec_operator *op, const struct plan_target *target, const struct table_row *row)
 {
-    struct sql_txn *txn = exec_evaluator(op)->txn;
+    struct sql_txn *txn = exec_txn(op);
     bool outdated = false;
     if (target->read_below != NULL &&
         !table_row_differs(txn, target->relation, row, target->read_below, &op->scratch, &outdated, exec_error(op)))
@@ -53,7 +53,7 @@ bool lock_check_read_below(struct exec_operator *op, const struct plan_target *t
 static bool judge_row(struct exec_operator *op, const struct plan_target *target, const struct table_row *row,
                       enum row_lock_outcome outcome, bool *out_kept)
 {
-    struct sql_txn *txn = exec_evaluator(op)->txn;
+    struct sql_txn *txn = exec_txn(op);
     *out_kept = row->values != NULL;
     switch (outcome) {
     case ROW_UNCHANGED:
@@ -83,7 +83,7 @@ static void take_view_rows(struct exec_operator *op, size_t width, struct table_
 bool lock_and_follow(struct exec_operator *op, const struct plan_target *target, enum row_lock_mode mode,
                      struct table_row *rows, size_t count, enum row_lock_outcome *outcomes)
 {
-    struct sql_txn *txn = exec_evaluator(op)->txn;
+    struct sql_txn *txn = exec_txn(op);
     const struct plan *input = op->plan->inputs[0];
     if (target->relation->kind == OBJECT_VIEW) {
         take_view_rows(op, target_width(target), rows, count, outcomes);
@@ -99,7 +99,7 @@ bool lock_and_follow(struct exec_operator *op, const struct plan_target *target,
 
 static bool is_newer_than_ctids(struct exec_operator *op, const struct table_row *row)
 {
-    hlc_t read_at = exec_evaluator(op)->txn->run->ctids_read_at;
+    hlc_t read_at = exec_txn(op)->run->ctids_read_at;
     return read_at != 0 && row->version > read_at && row->version != DATA_OWN_VERSION;
 }
 
@@ -107,7 +107,7 @@ static bool is_newer_than_ctids(struct exec_operator *op, const struct table_row
 static bool lock_rows(struct exec_operator *op, const struct plan_target *target, struct locked_rows *locked,
                       enum row_lock_outcome *outcomes)
 {
-    struct sql_txn *txn = exec_evaluator(op)->txn;
+    struct sql_txn *txn = exec_txn(op);
     size_t count = locked->batch->count;
     if (locked->choice == NULL) return lock_and_follow(op, target, target->mode, locked->rows, count, outcomes);
     if (!table_lock_free_rows(txn, target->relation, locked->rows, count, target->mode, locked->choice, &op->scratch,
@@ -133,9 +133,8 @@ static bool lock_target(struct exec_operator *op, size_t target_index, struct lo
     for (size_t r = 0; r < count; r++) keys[r] = value_bytes(locked->rows[r].key);
     for (uint32_t r = 0; r < batch->count; r++) {
         bool is_kept;
-        if (target->mode == ROW_LOCK_KEY_SHARE &&
-            !key_share_settle(exec_evaluator(op)->txn, target->relation, &locked->rows[r], &op->scratch, &outcomes[r],
-                              exec_error(op)))
+        if (target->mode == ROW_LOCK_KEY_SHARE && !key_share_settle(exec_txn(op), target->relation, &locked->rows[r],
+                                                                    &op->scratch, &outcomes[r], exec_error(op)))
             return false;
         if (!judge_row(op, target, &locked->rows[r], outcomes[r], &is_kept)) return false;
         if (is_kept) kept[kept_count++] = r;
@@ -146,8 +145,7 @@ static bool lock_target(struct exec_operator *op, size_t target_index, struct lo
     struct value *values = batch_allocate(&op->scratch, batch->columns + target->first_slot, column_count, kept_count);
     for (size_t r = 0; r < kept_count; r++) {
         struct value *row;
-        if (!row_as_seen_in(exec_evaluator(op)->txn, target->relation, &locked->rows[r], &op->scratch, &row,
-                            exec_error(op)))
+        if (!row_as_seen_in(exec_txn(op), target->relation, &locked->rows[r], &op->scratch, &row, exec_error(op)))
             return false;
         for (size_t c = 0; c < column_count; c++) values[c * kept_count + r] = row[c];
     }
@@ -213,7 +211,7 @@ static bool drop_repeated_rows(struct exec_operator *op, struct locked_rows *loc
 static uint16_t *rows_passed_lately(struct exec_operator *op)
 {
     const struct plan_target *target = op->plan->targets;
-    struct sql_engine *engine = exec_evaluator(op)->txn->engine;
+    struct sql_engine *engine = exec_txn(op)->engine;
     if (op->plan->target_count != 1 || target->wait != ROW_SKIP_LOCKED || target->relation->kind != OBJECT_TABLE)
         return NULL;
     return &engine->rows_passed[target->relation->oid % ARRAY_COUNT(engine->rows_passed)];
@@ -233,7 +231,7 @@ bool lock_next_rows(struct exec_operator *op, size_t wanted, struct batch *out, 
     size_t passed = 0;
     /* If the snapshot is taken by this very call, nothing that a client can see or delay lies between it and the lock. */
     bool skips_changed = passed_lately != NULL && !plan->inputs[0]->is_volatile &&
-                         txn_snapshot_time(exec_evaluator(op)->txn->data) == 0;
+                         txn_snapshot_time(exec_txn(op)->data) == 0;
     for (;; arena_reset(&op->scratch)) {
         struct data_choice choice = {wanted, skips_changed};
         struct batch in;

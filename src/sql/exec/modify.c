@@ -76,7 +76,7 @@ static bool modify_start(struct exec_operator *op)
 {
     struct modify_state *state = (struct modify_state *)op;
     ASSERT(state->writer == NULL); /* a change runs once */
-    struct sql_txn *txn = exec_evaluator(op)->txn;
+    struct sql_txn *txn = exec_txn(op);
     const struct plan *plan = op->plan;
     const struct plan_target *target = &plan->targets[0];
     unsigned events = target->of_merge ? target->merge_events
@@ -126,7 +126,7 @@ static bool show_locked_row(struct exec_operator *op, struct merged_rows *merged
     const struct table_row *row = &merged->rows[r];
     const struct relation *table = op->plan->targets[0].relation;
     struct value *values;
-    if (!row_as_seen_in(exec_evaluator(op)->txn, table, row, &op->scratch, &values, exec_error(op))) return false;
+    if (!row_as_seen_in(exec_txn(op), table, row, &op->scratch, &values, exec_error(op))) return false;
     merged->keys[r] = row->values != NULL ? value_bytes(row->key) : value_null();
     for (size_t c = 0; c < target_width(op->plan->targets); c++)
         merged->own[c * merged->batch.count + r] = values != NULL ? values[c] : value_null();
@@ -179,13 +179,13 @@ static bool choose_again(struct exec_operator *op, struct merged_rows *merged, s
     merged->chosen[r] = *result;
     if (!expr_eval(exec_evaluator(op), merge_expr(plan, MERGE_EVENT), &one, &op->scratch, &result)) return false;
     return event_in(*result) != TRIGGER_DELETE ||
-           table_lock_rows(exec_evaluator(op)->txn, plan->targets[0].relation, row, 1, ROW_LOCK_EXCLUSIVE, ROW_WAIT,
-                           &op->scratch, &merged->outcomes[r], exec_error(op));
+           table_lock_rows(exec_txn(op), plan->targets[0].relation, row, 1, ROW_LOCK_EXCLUSIVE, ROW_WAIT, &op->scratch,
+                           &merged->outcomes[r], exec_error(op));
 }
 
 static bool fail_merged_twice(struct exec_operator *op, struct bytes key)
 {
-    if (!table_refuse_triggered_change(exec_evaluator(op)->txn, key, exec_error(op))) return false;
+    if (!table_refuse_triggered_change(exec_txn(op), key, exec_error(op))) return false;
     sql_error_set(exec_error(op), "21000", "MERGE command cannot affect row a second time");
     return sql_hint(exec_error(op), "Ensure that not more than one source row matches any one target row.");
 }
@@ -197,7 +197,7 @@ static bool settle_merged_row(struct exec_operator *op, struct merged_rows *merg
     case ROW_UPDATED:
         return lock_check_read_below(op, op->plan->targets, &merged->rows[r]) && choose_again(op, merged, r);
     case ROW_DELETED: return choose_again(op, merged, r);
-    case ROW_LOST: return locking_start_again(exec_evaluator(op)->txn, exec_error(op));
+    case ROW_LOST: return locking_start_again(exec_txn(op), exec_error(op));
     case ROW_CHANGED_HERE: return fail_merged_twice(op, merged->rows[r].key);
     case ROW_NOT_LOCKED: ASSERT(!"a MERGE waits for its rows");
     }
@@ -233,7 +233,7 @@ static bool check_merged_once(struct exec_operator *op, const struct table_row *
 {
     bool was_changed;
     if (op->plan->targets[0].relation->kind == OBJECT_VIEW) return true; /* equal rows of a view are different rows */
-    return table_row_was_changed(exec_evaluator(op)->txn, old->key, &was_changed, exec_error(op)) &&
+    return table_row_was_changed(exec_txn(op), old->key, &was_changed, exec_error(op)) &&
            (!was_changed || fail_merged_twice(op, old->key));
 }
 

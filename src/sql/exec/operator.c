@@ -32,8 +32,7 @@ void execution_init(struct execution *execution, struct sql_runtime *runtime, co
                     size_t column_count, struct arena *arena)
 {
     *execution = (struct execution){
-        .evaluator = {.txn = runtime_txn(runtime),
-                      .outer = arena_alloc(arena, column_count * sizeof(struct value)),
+        .evaluator = {.outer = arena_alloc(arena, column_count * sizeof(struct value)),
                       .sites = ARENA_ARRAY(arena, void *, plan->site_count),
                       .site_arena = arena,
                       .run_subquery = exec_run_subquery},

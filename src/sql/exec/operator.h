@@ -24,7 +24,7 @@ struct table_scan_options;
 struct task;
 
 struct execution {
-    struct evaluator evaluator; /* on a worker its `txn` is NULL */
+    struct evaluator evaluator;
     struct sql_runtime *runtime;
     struct arena *arena; /* lives as long as the execution */
     const struct finished_plan *plan;
@@ -93,6 +93,13 @@ static inline bool exec_input(struct exec_operator *op, size_t input, size_t wan
 }
 static inline struct evaluator *exec_evaluator(struct exec_operator *op) { return &op->execution->evaluator; }
 static inline struct sql_runtime *exec_runtime(struct exec_operator *op) { return op->execution->runtime; }
+/* Only for the operators that a worker refuses to run (distribute/plan_bytes.c), and for the gather. */
+static inline struct sql_txn *execution_txn(const struct execution *execution)
+{
+    ASSERT(!execution->runtime->is_worker);
+    return runtime_txn(execution->runtime);
+}
+static inline struct sql_txn *exec_txn(struct exec_operator *op) { return execution_txn(op->execution); }
 static inline struct sql_error *exec_error(struct exec_operator *op) { return op->execution->evaluator.context.error; }
 /* The statement's context, allocating from this arena. */
 static inline struct sql_context exec_context(struct exec_operator *op, struct arena *arena)

@@ -339,7 +339,7 @@ static bool run_to_end(struct query_cursor *cursor, struct row_table *results)
 static bool explain(struct query_cursor *cursor, struct sql_error *err)
 {
     struct execution *execution = &cursor->execution;
-    struct sql_txn *txn = execution->evaluator.txn;
+    struct sql_txn *txn = execution_txn(execution);
     const struct query *query = cursor->query;
     uint64_t began_ns = sql_txn_clock_ns(txn);
     struct fiber_times times = {0};
@@ -406,10 +406,10 @@ bool query_next(struct query_cursor *cursor, struct query_batch *out, struct sql
     struct execution *execution = &cursor->execution;
     const struct query *query = cursor->query;
     const struct query_description *description = &query->description;
-    execution->evaluator.context = *sql_txn_context(execution->evaluator.txn);
+    execution->evaluator.context = *sql_txn_context(execution_txn(execution));
     execution->evaluator.context.arena = NULL;
     execution->evaluator.context.error = err;
-    if (!cursor->has_begun && !inlining_check_execute(execution->evaluator.txn, &query->inlining, err)) return false;
+    if (!cursor->has_begun && !inlining_check_execute(execution_txn(execution), &query->inlining, err)) return false;
     cursor->has_begun = true;
     if (cursor->results == NULL && (description->kind != QUERY_SELECT || query->statement.modifying_cte_count != 0)) {
         cursor->results = row_table_new(execution, description->column_count, 0);

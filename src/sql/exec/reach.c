@@ -69,7 +69,7 @@ static bool has_column(const struct expr *expr, unsigned depth)
 static bool compute_early(struct walk *walk, const struct expr *expr, struct value *out)
 {
     struct sql_error ignored; /* the run reports it */
-    struct evaluator evaluator = {.txn = walk->txn, .context = walk->txn->context, .parameters = walk->run.parameters};
+    struct evaluator evaluator = {.context = walk->txn->context, .parameters = walk->run.parameters};
     evaluator.context.error = &ignored;
     if ((expr->flags & (EXPR_VOLATILE | EXPR_HAS_SUBQUERY)) != 0 || has_column(expr, 8)) return false;
     if ((expr->flags & EXPR_LATE) != 0 && walk->run.parameters == NULL) return false; /* EXPLAIN (GENERIC_PLAN) */

@@ -47,8 +47,8 @@ static bool source_start(struct exec_operator *op)
     if (op->execution->task != NULL)
         state->splits =
             exec_distribution(op->execution)->splits(op->execution->task, op->plan, &state->arena, &state->split_count);
-    return op->execution->task != NULL || source_scan_list(exec_evaluator(op)->txn, source, &state->arena,
-                                                           &state->splits, &state->split_count, exec_error(op));
+    return op->execution->task != NULL ||
+           source_scan_list(exec_txn(op), source, &state->arena, &state->splits, &state->split_count, exec_error(op));
 }
 
 static bool read_from_split(struct source_state *state)

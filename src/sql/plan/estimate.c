@@ -223,7 +223,7 @@ static const struct expr *value_for_estimate(struct builder *builder, const stru
     if (expr->flags != EXPR_STABLE || expr->columns.count != 0 || (!is_label && !expr_is_shippable(builder, expr)))
         return NULL;
     struct sql_error ignored;
-    struct evaluator evaluator = {.txn = builder->txn, .context = builder->context};
+    struct evaluator evaluator = {.context = builder->context};
     struct value value;
     evaluator.context.error = &ignored;
     return expr_eval_once(&evaluator, expr, builder->arena, &value) ? expr_constant(builder, expr->type, value) : NULL;

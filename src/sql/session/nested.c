@@ -158,7 +158,7 @@ bool nested_evaluate(struct sql_txn *txn, struct statement *statement, struct va
     bool ok = true;
     /* With a function of a view that may be out of date, it takes the long way, which refreshes that. */
     if (!description->calls_routines || txn->run->fresh) {
-        struct evaluator evaluator = {.txn = txn, .context = txn->context, .parameters = parameters};
+        struct evaluator evaluator = {.context = txn->context, .parameters = parameters};
         evaluator.context.error = err;
         ok = !description->calls_routines || prepare(variables);
         bool may_mark = description->calls_routines && !txn->storage->marked;
