@@ -563,10 +563,11 @@ class Structure(Generator):
         """As `write`. Its transaction is not to commit."""
         table = self.random.choice([relation for relation in self.relations if relation.is_table])
         root, name = table.family, table.name
+        detach = [f"ALTER TABLE {root} DETACH PARTITION {root}_1"] * (not table.is_hashed)
         return self.pick(
             f"ALTER TABLE {root} ADD {self.alias()} int DEFAULT 3", f"TRUNCATE {self.pick('', 'ONLY ')}{name}",
             f"CREATE INDEX ON {name} ({self.pick(*STORED)})", f"ALTER TABLE {root} ALTER b SET DEFAULT 4",
-            f"ALTER TABLE {root} DETACH PARTITION {root}_1", f"ALTER TABLE {root}_0 NO INHERIT {root}",
+            *detach, f"ALTER TABLE {root}_0 NO INHERIT {root}",
             f"CREATE TABLE {root}_9 () INHERITS ({name}); INSERT INTO {root}_9 (id, a, c) VALUES (30, 1, 'a')",
             f"ALTER TABLE {name} {self.pick('ENABLE', 'DISABLE')} ROW LEVEL SECURITY"), [root]
 

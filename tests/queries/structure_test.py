@@ -12,7 +12,6 @@ can be given as FILE. Once the fault is mended, add it to structure_cases.sql, w
 """
 # SPDX-License-Identifier: Apache-2.0
 # test-seed: SEED 2
-# test-postgres: live, it compares some results in lower case, and tries shorter forms of a statement that differs
 import re
 import sys
 from collections import Counter
