@@ -329,7 +329,7 @@ static bool build_misses_nothing(uint64_t seed)
     return end(good && gives(&other, BUILD_HOLDS, ""));
 }
 
-/* The build waits for this writer's lock, so only its last round can see the change. */
+/* The build waits for the first writer before it catches up, and for the last only at its lock. So only its last round sees that change. */
 static bool build_sees_last_writer(uint64_t seed)
 {
     begin(seed, FULL);
@@ -337,8 +337,11 @@ static bool build_sees_last_writer(uint64_t seed)
     world_run(rig.w, 2 * NS_PER_S);
     assert_true(gives(&other, "BEGIN; UPDATE t SET name = 5 WHERE id = 5", ""));
     world_run(rig.w, 10 * NS_PER_S);
+    struct client last = {.node = other.node};
+    assert_true(gives(&last, "BEGIN; UPDATE t SET name = 6 WHERE id = 6", "") && gives(&other, "COMMIT", ""));
+    world_run(rig.w, 10 * NS_PER_S);
     assert_false(worker.actor.done);
-    return end(gives(&other, "COMMIT", "") && answers(&worker, "") && gives(&other, AUDIT, "1200;"));
+    return end(gives(&last, "COMMIT", "") && answers(&worker, "") && gives(&other, AUDIT, "1200;"));
 }
 
 /* The writer is not refused, since the index that it keeps up lacks the older row. */
