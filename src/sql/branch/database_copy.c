@@ -109,7 +109,7 @@ static bool is_space_left_out(const struct database_copy *copy, uint32_t space)
 {
     if (space >= OID_FIRST_USER) return map_get(&copy->storage_ids, space) == NULL;
     return space == PREFIX_KEY_CHANGED || space == PREFIX_SCHEMA_LOG || space == PREFIX_PROGRESS ||
-           space == PREFIX_NOTIFICATION || space == PREFIX_DROPPED_DATABASE ||
+           space == PREFIX_NOTIFICATION || space == PREFIX_DROPPED_DATABASE || space == PREFIX_FENCES ||
            (space == PREFIX_STATISTICS && is_masked(copy));
 }
 

@@ -35,6 +35,7 @@ enum key_prefix {
     PREFIX_DROPPED_DATABASE, /* + oid: see dropped_databases.c; in the table of the default database alone */
     PREFIX_LARGE_OBJECT,     /* + oid: see storage/large_objects.c */
     PREFIX_LARGE_PAGE,       /* + oid, page number: likewise */
+    PREFIX_FENCES, /* one key, from cluster version 7: see data/txn/fences.c. A table with a home has its own */
 };
 
 struct catalog_key {

@@ -31,8 +31,7 @@ bool find_fence_target(struct sql_txn *txn, const struct relation *relation, uin
     *out = (struct fence_target){0};
     if (relation->kind != OBJECT_TABLE) return true;
     if (!placement_table(txn, relation, &rows_table, err)) return false;
-    *out = (struct fence_target){relation->oid,
-                                 short_key_of(place, catalog_key(&list, (enum key_prefix)PREFIX_FENCES, 0)),
+    *out = (struct fence_target){relation->oid, short_key_of(place, catalog_key(&list, PREFIX_FENCES, 0)),
                                  short_key_of(rows_table, placement_guarded_key(relation, anchor))};
     return true;
 }

@@ -8,8 +8,6 @@
 #include "data/txn/table_locks.h"
 #include "sql/catalog/locks/relation_locks.h"
 
-enum { PREFIX_FENCES = PREFIX_LARGE_PAGE + 1 };
-
 static inline bool mode_is_weak(enum lock_mode mode) { return mode <= TABLE_ROW_EXCLUSIVE; }
 static inline bool mode_is_strong(enum lock_mode mode) { return mode >= TABLE_SHARE; }
 
