@@ -144,6 +144,7 @@ static void abandon(struct data *d, struct call *c, enum status st, const char *
     c->group = NULL;
 }
 
+/* As in PostgreSQL, a timeout does not cut the wait for a commit short, which would turn its outcome into "unknown". */
 static void wait_or_abandon(struct data_session *s, struct call_group *group, struct call *calls, size_t count)
 {
     struct error why;
@@ -152,7 +153,7 @@ static void wait_or_abandon(struct data_session *s, struct call_group *group, st
     for (struct call *c = calls; st != ST_OK && c < calls + count; c++) {
         if (c->group == NULL) continue;
         if (may_abandon(s->data, c)) abandon(s->data, c, st, why.text);
-        else gate_end_patience(s->data->gate, &c->request);
+        else if (st != ST_TIMEOUT || c->request.opcode != TXN_OP_COMMIT) gate_end_patience(s->data->gate, &c->request);
     }
 }
 

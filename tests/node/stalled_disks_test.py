@@ -82,19 +82,27 @@ with cluster, ThreadPoolExecutor(20) as pool:
     holder.execute("BEGIN; SELECT pg_advisory_lock(1); UPDATE counts SET n = n + 1 WHERE id = 0")
     mongo, hasty = pymongo.MongoClient(cluster.nodes[0].address, retryWrites=False), session(cluster.nodes[0])
     mongo.test.apart.insert_one({"_id": 1})
-    hasty.execute("SET statement_timeout = 500")
+    committer = session(cluster.nodes[0])
+    for impatient in hasty, committer:
+        impatient.execute("SET statement_timeout = 500")
+    committer.execute("BEGIN; INSERT INTO counts VALUES (-1, 0)")
     running = [pool.submit(count_on, counter) for counter in clients]
     try:
         delay_syncs(faults, STALL_SECONDS)
         wait_until(lambda: all("store.stalled" in node.log.read_text() for node in cluster.nodes), "the disks stall")
         delay_syncs(faults, 0)  # the syncs that have begun go on waiting
         begun_in_stall = pool.submit(update_in_transaction, mongo)  # it may wait one second for a lock
-        timed_out = pool.submit(hasty.execute, "SELECT txid_current()")  # it writes a counter, and commits nothing
+        timed_out = pool.submit(hasty.execute, "CREATE TABLE late ()")
+        committed = pool.submit(committer.execute, "COMMIT")
         holder.execute("COMMIT")
     finally:
         stop.set()
     assert value(holder, "SELECT n FROM counts WHERE id = 0") == 1 and value(holder, "SELECT pg_advisory_unlock(1)")
     assert begun_in_stall.result() == 1
-    assert timed_out.exception().pgcode == "57014", (timed_out.exception().pgcode, timed_out.exception())
+    # A timeout never leaves the outcome unknown, whether or not the statement had got as far as its commit.
+    for statement, effect in ((timed_out, "pg_class WHERE relname = 'late'"), (committed, "counts WHERE id = -1")):
+        error = statement.exception()
+        assert error is None or error.pgcode == "57014", (error.pgcode, error)
+        assert value(holder, f"SELECT count(*) FROM {effect}") == (error is None)
     for client in running:
         client.result()
