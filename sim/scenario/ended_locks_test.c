@@ -92,6 +92,31 @@ static void test_an_ended_transaction_holds_nothing(void **state)
     assert_int_equal(count_misses(CLUSTER_VERSION_6), 0);
 }
 
+static void test_an_advisory_lock_becomes_shared_again(void **state)
+{
+    static const char *const texts[] = {
+        "SELECT pg_advisory_lock(1), pg_advisory_lock_shared(1), pg_advisory_unlock(1)",
+        "SELECT pg_advisory_lock(1), pg_advisory_unlock(1)",
+        "BEGIN; SELECT pg_advisory_xact_lock(1); COMMIT",
+        "BEGIN; SAVEPOINT s; SELECT pg_advisory_xact_lock(1); ROLLBACK TO s",
+    };
+    open_cluster(0);
+    slow_down_holder();
+    for (size_t i = 0; i < ARRAY_COUNT(texts); i++) {
+        run_sql(holder, texts[i], 0);
+        assert_true(is_free("SELECT pg_try_advisory_xact_lock_shared(1)::int"));
+        assert_false(is_free("SELECT pg_try_advisory_xact_lock(1)::int"));
+    }
+    world_pause(machine(database_leader()), NS_PER_S * 3 / 2); /* a new leader gets the shared lock */
+    world_run(stage.world, 6 * NS_PER_S);
+    assert_false(is_free("SELECT pg_try_advisory_xact_lock(1)::int"));
+    run_sql(holder, "SELECT pg_advisory_xact_lock(1); INSERT INTO near VALUES (1)", 0);
+    assert_false(is_free("SELECT pg_try_advisory_xact_lock_shared(1)::int"));
+    run_sql(holder, "COMMIT", 0);
+    assert_true(is_free("SELECT pg_try_advisory_xact_lock_shared(1)::int"));
+    stage_close();
+}
+
 static void test_a_commit_holds_nothing_although_its_node_dies(void **state)
 {
     for (size_t end = 0; end < 3; end++) {
@@ -174,6 +199,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_an_ended_transaction_holds_nothing),
+        cmocka_unit_test(test_an_advisory_lock_becomes_shared_again),
         cmocka_unit_test(test_a_commit_holds_nothing_although_its_node_dies),
         cmocka_unit_test(test_an_uncontended_commit_sends_no_further_message),
 #ifdef CAIRN_MUTATIONS

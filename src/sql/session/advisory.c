@@ -22,7 +22,8 @@ struct advisory_lock {
     bool for_transaction;
     uint64_t savepoint; /* under which it became that */
     bool asked_exclusive;
-    bool is_guard; /* see guard_lock.h */
+    uint64_t exclusive_savepoint; /* one more than that under which the transaction got it exclusively; 0: it has not */
+    bool is_guard;                /* see guard_lock.h */
 };
 
 static struct advisory_lock *find_lock(struct sql_session *session, struct advisory_request request)
@@ -31,6 +32,12 @@ static struct advisory_lock *find_lock(struct sql_session *session, struct advis
     for (size_t i = 0; i < BUF_COUNT(session->advisory_locks, struct advisory_lock); i++)
         if (locks[i].number == request.number && locks[i].pair == request.pair && !locks[i].is_guard) return &locks[i];
     return NULL;
+}
+
+static bool is_only_shared_now(const struct advisory_lock *lock)
+{
+    return lock->holder != NULL && lock->asked_exclusive && lock->exclusive_count + lock->exclusive_savepoint == 0 &&
+           (lock->shared_count != 0 || lock->for_transaction);
 }
 
 bool advisory_at(const struct sql_session *session, size_t index, struct advisory_request *out)
@@ -62,6 +69,10 @@ static void release_unused(struct sql_session *session)
     struct advisory_lock *locks = BUF_ITEMS(session->advisory_locks, struct advisory_lock);
     size_t kept = 0;
     for (size_t i = 0; i < BUF_COUNT(session->advisory_locks, struct advisory_lock); i++) {
+        if (is_only_shared_now(&locks[i])) {
+            txn_keep_shared_advisory(locks[i].holder);
+            locks[i].asked_exclusive = false;
+        }
         if (locks[i].for_transaction || locks[i].shared_count + locks[i].exclusive_count > 0) locks[kept++] = locks[i];
         else data_session_close(locks[i].holder);
     }
@@ -90,7 +101,7 @@ static enum status acquire(struct sql_session *session, struct advisory_lock *lo
     }
     lock->asked_exclusive |= !request.shared;
     session->txn->waiting = lock->holder;
-    enum status st = data_lock_advisory(
+    enum status st = (lock->holder != NULL ? data_lock_sole_advisory : data_lock_advisory)(
         lock->holder != NULL ? lock->holder : session->txn->data, session->txn->database->table, key,
         request.shared ? DATA_SHARE : DATA_EXCLUSIVE, request.wait ? 0u : DATA_NOWAIT, &session->txn->data_error);
     session->txn->waiting = NULL;
@@ -121,6 +132,8 @@ bool advisory_lock(struct sql_session *session, struct advisory_request request,
     enum status st = acquire(session, lock, request);
     *out_granted = st == ST_OK;
     if (request.for_transaction && !lock->for_transaction) lock->savepoint = txn_newest_lock_mark(session->txn->data);
+    if (st == ST_OK && request.for_transaction && !request.shared && lock->exclusive_savepoint == 0)
+        lock->exclusive_savepoint = txn_newest_lock_mark(session->txn->data) + 1;
     if (st != ST_OK) release_unused(session);
     else if (request.for_transaction) lock->for_transaction = true;
     else if (request.shared) lock->shared_count++;
@@ -185,7 +198,9 @@ void advisory_end_transaction(struct sql_session *session) { advisory_roll_back(
 void advisory_roll_back(struct sql_session *session, uint64_t savepoint)
 {
     struct advisory_lock *locks = BUF_ITEMS(session->advisory_locks, struct advisory_lock);
-    for (size_t i = 0; i < BUF_COUNT(session->advisory_locks, struct advisory_lock); i++)
+    for (size_t i = 0; i < BUF_COUNT(session->advisory_locks, struct advisory_lock); i++) {
         if (locks[i].savepoint >= savepoint) locks[i].for_transaction = false;
+        if (locks[i].exclusive_savepoint > savepoint) locks[i].exclusive_savepoint = 0;
+    }
     release_unused(session);
 }
