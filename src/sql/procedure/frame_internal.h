@@ -29,6 +29,7 @@ struct typed_value {
     uint32_t type;
     struct value value;
     struct bytes field_collations; /* of a record */
+    int32_t typmod;                /* of a computed expression, if it names a domain */
 };
 
 struct variable {

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "scalar/value/scalar.h"
+#include "sql/catalog/user_types.h"
 #include "sql/procedure/frame_internal.h"
 
 /* A routine that only computes never gets here, and so costs the statement that calls it nothing. */
@@ -67,7 +68,7 @@ static bool read_lone_value(struct routine_frame *frame, struct portal *portal, 
         return sql_fail(frame->err, "42601", "query returned %zu columns", count);
     if (!nested_step(frame->txn, portal, true, &row, frame->err)) return false;
     *out = (struct typed_value){columns[0].type, row != NULL ? value_copy(frame->scratch, row[0]) : value_null(),
-                                field_collations_copy(frame->scratch, columns[0].field_collations)};
+                                field_collations_copy(frame->scratch, columns[0].field_collations), columns[0].typmod};
     return nested_step(frame->txn, portal, true, &row, frame->err) &&
            (row == NULL || sql_fail(frame->err, "21000", "query returned more than one row"));
 }
@@ -83,6 +84,7 @@ static bool evaluate_by_plan(struct routine_frame *frame, const struct sql_text 
                          &out->value, frame->err))
         return frame->err->position != 0 && fail_in(frame, text->text, text->added_bytes);
     out->type = column.type;
+    out->typmod = column.typmod;
     out->field_collations = column.field_collations;
     if (type_is_integer(out->type) || out->type == TYPE_BOOL) formula_learn(frame, text);
     if (out->type != TYPE_NONE) return true;
@@ -154,6 +156,8 @@ static bool arguments_find(struct variable_source *source, const char *const *na
     if (number == 0 || number > arguments->count) return true;
     struct typed_value given = arguments->values[number - 1];
     *out = (struct variable_use){(int)number - 1, NULL, given.type, -1};
+    if (type_is_collatable(given.type) && arguments->frame->txn->context.edition >= EDITION_2)
+        out->collation = domain_collation(&arguments->frame->txn->names, given.typmod);
     if (type_is_row(given.type) && !given.value.null) out->shape = &layout_of_record(given.value, arena)->shape;
     return true;
 }

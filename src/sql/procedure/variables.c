@@ -369,7 +369,11 @@ bool variable_assign(struct routine_frame *frame, int number, struct typed_value
         return sql_fail(frame->err, "22004", "null value cannot be assigned to variable \"%s\" declared NOT NULL",
                         declaration->name);
     if (declaration->source == TYPE_FROM_VALUE)
-        variable->is = with_call_collation(frame, (struct full_type){value.type, -1});
+        variable->is = with_call_collation(
+            frame, (struct full_type){value.type, -1,
+                                      .collation = frame->txn->context.edition >= EDITION_2
+                                                       ? domain_collation(&frame->txn->names, value.typmod)
+                                                       : 0});
     buf_clear(&variable->field_collations);
     if (value.field_collations.n != 0)
         buf_put(&variable->field_collations, value.field_collations.p, value.field_collations.n);

@@ -179,6 +179,7 @@ bool nested_evaluate(struct sql_txn *txn, struct statement *statement, struct va
         /* A function that writes has left a mark, which would hide its writes from the next statement. */
         if (ok && may_mark && txn->storage->marked) ok = storage_finish_statement(txn, err);
         out_column->type = description->columns[0].type;
+        out_column->typmod = description->columns[0].typmod;
         out_column->field_collations = field_collations_copy(arena, description->columns[0].field_collations);
     }
     plan_unref(plan);
