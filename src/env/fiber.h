@@ -6,7 +6,7 @@
  * Ownership:  a pool keeps finished fibers for reuse. A fiber ends when its function returns; it cannot be killed.
  * Threading:  a pool and its fibers belong to one loop.
  * Bounds:     each stack has FIBER_STACK_BYTES, of which only the touched pages take memory. In a real process a guard page
- *             lies below it. Recursive code checks fiber_stack_left. */
+ *             lies below it. Recursive code checks fiber_stack_left, or asks fiber_stack.h for more. */
 #ifndef CAIRN_ENV_FIBER_H
 #define CAIRN_ENV_FIBER_H
 
