@@ -1,7 +1,5 @@
 /* added_types.h - the types that came with FEATURE_CATALOG_FUNCTIONS.
- * SPDX-License-Identifier: Apache-2.0
- *
- * A user's type or table may have had one of their names before, so the user's is found first. */
+ * SPDX-License-Identifier: Apache-2.0 */
 #ifndef CAIRN_SCALAR_VALUE_ADDED_TYPES_H
 #define CAIRN_SCALAR_VALUE_ADDED_TYPES_H
 
