@@ -6,7 +6,6 @@
 #include "sql/bind/bind_composite.h"
 #include "sql/bind/bind_xmin.h"
 #include "sql/bind/stored_calls.h"
-#include "sql/bind/stored_catalogs.h"
 #include "sql/bind/variables.h"
 
 void bind_error(struct binder *binder, int location, const char *sqlstate, const char *format, ...)
@@ -242,12 +241,13 @@ bool bind_groups_by_key(const struct sql_context *context, const struct relation
     struct sql_error ignored;
     struct builder builder;
     struct bound_statement statement = {0};
-    struct binder binder = {&builder, &arena, .statement = &statement, .no_parameters = true, .no_files = true};
+    struct binder binder = {&builder,         &arena,           .statement = &statement, .no_parameters = true,
+                            .no_files = true, .is_stored = true};
     struct bound_query query;
     PgQuery__ParseResult *parsed;
     builder_init(&builder, context, &arena, &ignored);
     /* What was noted before a failure still holds. */
-    if (sql_parse(bytes_str(stored_catalogs_pin(context->txn, &arena, view->view_sql)), &arena, &parsed, &ignored))
+    if (sql_parse(bytes_str(view->view_sql), &arena, &parsed, &ignored))
         (void)bind_query(&binder, parsed->stmts[0]->stmt, (struct select_options){0}, &query);
     bool found = false;
     for (size_t i = 0; i < statement.grouped_table_count; i++) found |= statement.grouped_tables[i] == table->oid;

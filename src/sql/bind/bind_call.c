@@ -10,6 +10,7 @@
 #include "sql/bind/bind_hypothetical.h"
 #include "sql/bind/bind_json.h"
 #include "sql/bind/bind_rows.h"
+#include "sql/bind/bind_schemas.h"
 #include "sql/bind/bind_user_operator.h"
 #include "sql/bind/lsn_as_text.h"
 #include "sql/bind/owned_calls.h"
@@ -20,7 +21,7 @@
 #include "sql/catalog/txn.h"
 
 static bool resolve_function(struct binder *binder, const char *name, struct expr **args, size_t count, int location,
-                             struct resolved_call *out)
+                             struct user_choices choices, struct resolved_call *out)
 {
     if (count > FUNCTION_ARGUMENTS_MAX)
         return bind_false(binder, location, "54023", "cannot pass more than %d arguments to a function",
@@ -33,7 +34,7 @@ static bool resolve_function(struct binder *binder, const char *name, struct exp
     if (binder->builder->failed) return false;
     if (count == 3 && (strcmp(name, "lag") == 0 || strcmp(name, "lead") == 0))
         take_lsns_for_text(types, 1, &args[2], 1);
-    if (!function_resolve_with(&binder->builder->context, name, bind_user_casts(binder), types, count, out)) {
+    if (!function_resolve_with(&binder->builder->context, name, choices, types, count, out)) {
         bind_failed_at(binder, location);
         return false;
     }
@@ -50,7 +51,7 @@ static bool resolve_function(struct binder *binder, const char *name, struct exp
 struct expr *bind_plain_call(struct binder *binder, const char *name, struct expr **args, size_t count, int location)
 {
     struct resolved_call call;
-    if (!resolve_function(binder, name, args, count, location, &call)) return NULL;
+    if (!resolve_function(binder, name, args, count, location, bind_user_casts(binder), &call)) return NULL;
     return expr_call(binder->builder, EXPR_CALL, &call, args, count);
 }
 
@@ -512,7 +513,8 @@ static struct expr *bind_built_in(struct binder *binder, const PgQuery__FuncCall
     for (size_t i = 0; syntax->agg_within_group && i < syntax->n_agg_order; i++)
         expr_list_add(binder->builder, &call->args, bind_expr(binder, syntax->agg_order[i]->sort_by->node));
     if (binder->builder->failed) return NULL;
-    uint32_t cast = cast_named(name, call->args);
+    struct user_choices choices = bind_call_choices(binder, syntax);
+    uint32_t cast = choices.hides_type ? TYPE_NONE : cast_named(name, call->args);
     if (cast != TYPE_NONE && names_field(binder, syntax, call->args.items[0])) /* bind_call_as_field goes on */
         return bind_fail(binder, syntax->location, "42883", "function %s(%s) does not exist", name,
                          bind_type_name(binder, call->args.items[0]->type));
@@ -527,7 +529,8 @@ static struct expr *bind_built_in(struct binder *binder, const PgQuery__FuncCall
         return expr_constant(binder->builder, TYPE_REGTYPE, value_int(TYPE_UNKNOWN));
 
     call->argument_count = call->args.count;
-    (void)resolve_function(binder, name, call->args.items, call->args.count, syntax->location, &call->resolved);
+    (void)resolve_function(binder, name, call->args.items, call->args.count, syntax->location, choices,
+                           &call->resolved);
     return NULL;
 }
 

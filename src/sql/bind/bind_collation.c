@@ -26,6 +26,7 @@
 #include "scalar/func/collator.h"
 #include "scalar/value/type_io.h"
 #include "sql/catalog/routine.h"
+#include "sql/bind/bind_schemas.h"
 #include "sql/catalog/txn.h"
 #include "sql/catalog/user_types.h"
 
@@ -96,7 +97,7 @@ struct expr *bind_collate(struct binder *binder, const PgQuery__CollateClause *s
         return bind_fail(binder, syntax->location, "42804", "collations are not supported by type %s",
                          bind_type_name(binder, arg->type));
     struct expr *result = arena_copy(binder->arena, arg, sizeof *arg);
-    result->collation = collation_find(&binder->builder->txn->names, schema, name);
+    result->collation = collation_in_text(&binder->builder->txn->names, schema, name, binds_stored_text(binder));
     result->collation_explicit = true;
     if (result->collation == 0)
         return bind_fail(binder, syntax->location, "42704", "collation \"%s\" for encoding \"UTF8\" does not exist",

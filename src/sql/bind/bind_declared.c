@@ -9,6 +9,7 @@
 #include "scalar/value/array.h"
 #include "scalar/value/jsonb.h"
 #include "scalar/value/row_types.h"
+#include "sql/bind/bind_schemas.h"
 
 enum { CASTS_FIELDS = 1 }; /* the variant for the result of a user's function */
 
@@ -63,15 +64,10 @@ static struct expr *bind_json_rows(struct binder *binder, const PgQuery__Node *n
         return NULL;
     for (size_t i = 0; i < ARRAY_COUNT(kin); i++) {
         if (strcmp(bind_result_name(node), kin[i].name) != 0) continue;
+        if (bind_routine_hides_syntax(binder, call)) return NULL;
         if (kin[i].elements == NULL)
             return bind_require(binder, bind_expr(binder, call->args[0]), kin[i].type, kin[i].name);
-        PgQuery__Node *name = arena_copy(binder->arena, call->funcname[0], sizeof *name);
-        PgQuery__FuncCall *elements = arena_copy(binder->arena, call, sizeof *call);
-        name->string = arena_copy(binder->arena, name->string, sizeof *name->string);
-        name->string->sval = arena_strdup(binder->arena, kin[i].elements);
-        elements->funcname = arena_copy(binder->arena, &name, sizeof(PgQuery__Node *));
-        elements->n_funcname = 1;
-        return bind_call(binder, elements);
+        return bind_call(binder, call_of_built_in(binder, call, kin[i].elements));
     }
     return NULL;
 }

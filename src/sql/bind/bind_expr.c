@@ -339,7 +339,7 @@ static struct expr *bind_element(struct binder *binder, struct expr *container, 
         if (slice || count != 1)
             return bind_fail(binder, container->location, "0A000", "hstore allows only one subscript");
         return bind_operator(
-            binder, "->", container,
+            binder, "pg_catalog.->", container,
             bind_require(binder, bind_expr(binder, indices[0]->a_indices->uidx), TYPE_TEXT, "a subscript"), -1);
     }
     if (container->type == TYPE_JSONB) {
@@ -353,13 +353,14 @@ static struct expr *bind_element(struct binder *binder, struct expr *container, 
                                  bind_type_name(binder, step->type));
             expr_list_add(binder->builder, &path, bind_cast(binder, step, TYPE_TEXT, -1, -1));
         }
-        return bind_operator(binder, "#>", container,
+        return bind_operator(binder, "pg_catalog.#>", container,
                              expr_node(binder->builder, EXPR_ARRAY, TYPE_TEXT_ARRAY, path.items, count), -1);
     }
     if (container->type == TYPE_NAME && count == 1 && !slice) { /* a name is an array of "char", counted from 0 */
         struct expr *one = expr_constant(binder->builder, TYPE_INT4, value_int(1));
         struct expr *args[] = {
-            container, bind_operator(binder, "+", bind_subscript(binder, indices[0]->a_indices->uidx, 0), one, -1),
+            container,
+            bind_operator(binder, "pg_catalog.+", bind_subscript(binder, indices[0]->a_indices->uidx, 0), one, -1),
             one};
         return bind_cast(binder, bind_plain_call(binder, "substr", args, 3, -1), TYPE_CHAR, -1, -1);
     }

@@ -7,6 +7,7 @@
 #include "sql/bind/bind_heirs.h"
 #include "sql/bind/bind_json.h"
 #include "sql/bind/bind_policy.h"
+#include "sql/bind/bind_schemas.h"
 #include "sql/bind/bind_xmin.h"
 #include "sql/bind/binder_internal.h"
 #include "sql/bind/owned_calls.h"
@@ -434,7 +435,8 @@ static struct plan *bind_function_item(struct binder *binder, const PgQuery__Ran
         struct plan *plan = bind_json_table(binder, json_table_of(syntax), item);
         return plan != NULL && add_item(binder, item, syntax->alias) ? plan : NULL;
     }
-    if (bind_reads_files(syntax) || bind_is_stream(syntax)) {
+    if ((bind_reads_files(syntax) || bind_is_stream(syntax)) &&
+        !bind_routine_hides_syntax(binder, syntax->functions[0]->list->items[0]->func_call)) {
         struct plan *plan = (bind_is_stream(syntax) ? bind_stream : bind_files)(binder, syntax, item);
         return plan != NULL && add_item(binder, item, syntax->alias) ? plan : NULL;
     }

@@ -32,7 +32,7 @@ static struct expr *number(struct binder *binder, size_t value)
 
 static struct expr *equals(struct binder *binder, struct expr *expr, size_t value)
 {
-    return bind_operator(binder, "=", expr, number(binder, value), -1);
+    return bind_operator(binder, "pg_catalog.=", expr, number(binder, value), -1);
 }
 
 static struct from_item *named_target(const struct merge *merge)

@@ -278,10 +278,11 @@ __attribute__((noinline)) static struct expr *bind_nullif(struct binder *binder,
 }
 
 static struct expr *between(struct binder *binder, struct operand value, struct operand low, struct operand high,
-                            int location)
+                            bool negated, int location)
 {
-    struct expr *above = compare_operands(binder, ">=", value, low, location);
-    return expr_both(binder->builder, EXPR_AND, above, compare_operands(binder, "<=", value, high, location));
+    struct expr *first = compare_operands(binder, negated ? "<" : ">=", value, low, location);
+    return expr_both(binder->builder, negated ? EXPR_OR : EXPR_AND, first,
+                     compare_operands(binder, negated ? ">" : "<=", value, high, location));
 }
 
 __attribute__((noinline)) static struct expr *bind_between(struct binder *binder, const PgQuery__AExpr *syntax)
@@ -300,10 +301,11 @@ __attribute__((noinline)) static struct expr *bind_between(struct binder *binder
         share_operand(binder, &shared, &first);
         share_operand(binder, &shared, &second);
     }
-    struct expr *test = between(binder, value, first, second, syntax->location);
+    struct expr *test = between(binder, value, first, second, negated, syntax->location);
     if (symmetric)
-        test = expr_both(binder->builder, EXPR_OR, test, between(binder, value, second, first, syntax->location));
-    return bind_shared_body(binder, shared, negated ? expr_test(binder->builder, EXPR_NOT, test) : test);
+        test = expr_both(binder->builder, negated ? EXPR_AND : EXPR_OR, test,
+                         between(binder, value, second, first, negated, syntax->location));
+    return bind_shared_body(binder, shared, test);
 }
 
 /* `list` is the note of an IN list, or NULL. It gets the array's type before a collation replaces the array by its keys. */

@@ -3,6 +3,7 @@
 #include "scalar/value/added_types.h"
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/bind_json.h"
+#include "sql/bind/bind_schemas.h"
 #include "sql/bind/bind_user_operator.h"
 #include "sql/bind/immutable.h"
 #include "sql/bind/owned_calls.h"
@@ -305,17 +306,8 @@ bool bind_routine_call(struct binder *binder, const PgQuery__FuncCall *syntax, b
     struct expr_list written = {0};
     uint32_t *types = ARENA_ARRAY(binder->arena, uint32_t, syntax->n_args);
     if (!bind_written_arguments(binder, syntax, &written, types)) return false;
-    bool plain = schema == NULL && !is_call && !syntax->func_variadic &&
-                 (syntax->n_args == 0 || !NODE_IS(syntax->args[syntax->n_args - 1], NAMED_ARG_EXPR));
-    const char *shown = schema != NULL ? arena_printf(binder->arena, "%s.%s", schema, name) : name;
-    struct user_choices choices = bind_user_casts(binder);
-    choices.routines = functions;
-    choices.routine_count = count;
-    choices.without_built_in = !plain;
-    if (!function_resolve_with(&binder->builder->context, shown, choices, types, written.count, &out->resolved)) {
-        bind_failed_at(binder, syntax->location);
-        return false;
-    }
+    if (!bind_choose_function(binder, syntax, is_call, functions, count, types, &out->resolved)) return false;
+    if (out->resolved.function == NULL) return true;
     for (size_t i = 0; i < written.count; i++)
         written.items[i] = bind_coerce(binder, written.items[i], out->resolved.argument_types[i], -1, CAST_IMPLICIT);
     if (binder->builder->failed) return false;

@@ -1,10 +1,10 @@
 /* bind_type.c - type names, casts, and the types of literals and parameters.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "scalar/expr/heavy.h"
 #include "scalar/value/added_types.h"
 #include "sql/bind/bind_additions.h"
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/bind_json.h"
+#include "sql/bind/bind_schemas.h"
 #include "sql/bind/bind_user_operator.h"
 #include "sql/bind/bind_xmin.h"
 #include "sql/bind/binder_internal.h"
@@ -51,10 +51,8 @@ bool bind_type(struct binder *binder, const PgQuery__TypeName *name, uint32_t *o
     const char *last = node_string(name->names[name->n_names - 1]);
     const char *schema = name->n_names > 1 ? node_string(name->names[name->n_names - 2]) : NULL;
     struct sql_names *names = &binder->builder->txn->names;
-    /* Stored text gives a user's type its schema. */
-    if (schema == NULL && (binder->is_stored || binder->view_depth > 0) && type_is_addition(type_by_name(last)))
-        schema = "pg_catalog";
-    struct type_use found = schema_find_type(names, schema, last);
+    struct type_use found;
+    if (!bind_find_type(binder, name, &found)) return false;
     if (found.type == TYPE_NONE && schema != NULL && strcmp(schema, "information_schema") == 0)
         found = standard_domain_base(last);
     uint32_t type = found.type;
@@ -156,7 +154,7 @@ static struct expr *type_literal(struct binder *binder, struct expr *literal, ui
     if (binder->builder->failed) return NULL;
     if (may_be_ctid(binder, type) && looks_like_tid(binder, text))
         return bind_unsupported(binder, literal->location, "a ctid as a page and an item");
-    if (!heavy_value_from(&binder->builder->context, type, model.typmod, false, text, &model.value))
+    if (!literal_in_text(&binder->builder->context, type, model.typmod, text, binds_stored_text(binder), &model.value))
         return bind_failed_at(binder, literal->location);
     if (!bind_check_json_paths(binder, type, model.value, literal->location)) return NULL;
     if (literal_is_late(binder, type, text)) return make_cast(binder, literal, type, -1, CAST_EXPLICIT);

@@ -4,11 +4,9 @@
  * With the binder's notes, literals get their types, implicit casts are written out, and IN, BETWEEN and LIKE become
  * the operators that they stand for. Writing out a cast that the binder made, or leaving it for the binder to make
  * again, never changes the meaning; which of the two is done only follows PostgreSQL's text. */
-#include "scalar/func/registry.h"
-#include "sql/bind/bind_extension.h"
 #include "sql/bind/bind_json.h"
 #include "sql/bind/bind_user_operator.h"
-#include "sql/catalog/collations.h"
+#include "sql/bind/print_schemas.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/txn.h"
 #include "sql/catalog/user_operators.h"
@@ -741,31 +739,9 @@ static bool print_call_form(struct printer *printer, const char *name, const PgQ
     return false;
 }
 
-/* Stored text gives a user's function its schema. A reader is spared it if the name alone finds the same ones. */
-static size_t print_call_schema(struct printer *printer, const PgQuery__FuncCall *call)
-{
-    const struct note *note = printer_note(printer, call);
-    if (note != NULL && note->routine != NULL) {
-        print_name(printer, schema_namespace_name(&printer->context->txn->names, note->routine->namespace_oid));
-        print_text(printer, ".");
-        return call->n_funcname - 1;
-    }
-    if (call->n_funcname != 2) return 0;
-    const char *schema = node_string(call->funcname[0]), *name = node_string(call->funcname[1]);
-    if (strcmp(schema, "pg_catalog") == 0) return strcmp(name, "system_user") != 0; /* which alone is a keyword in 17 */
-    if (!printer->options.for_reader || older_function_named(name) != NULL) return 0;
-    size_t on_path, in_schema;
-    struct sql_names *names = &printer->context->txn->names;
-    const struct relation *const *visible = schema_find_routines(names, printer->context->arena, NULL, name, &on_path);
-    const struct relation *const *own = schema_find_routines(names, printer->context->arena, schema, name, &in_schema);
-    return in_schema != 0 && on_path == in_schema && visible[0] == own[0];
-}
-
 static void print_plain_call(struct printer *printer, const PgQuery__FuncCall *call)
 {
-    size_t skipped = print_call_schema(printer, call);
-    if (!print_extension_call(printer, call))
-        print_names(printer, call->funcname + skipped, call->n_funcname - skipped, ".");
+    print_function_name(printer, call);
     print_text(printer, call->agg_star ? "(*" : call->agg_distinct ? "(DISTINCT " : "(");
     for (size_t i = 0; i < call->n_args; i++) {
         if (i > 0) print_text(printer, ", ");
@@ -832,6 +808,7 @@ static void print_sublink(struct printer *printer, const PgQuery__SubLink *link)
         if (NODE_IS(link->testexpr, ROW_EXPR) && link->testexpr->row_expr->n_args > 1)
             print_row(printer, link->testexpr->row_expr, "(");
         else print_operand(printer, link->testexpr, as_is ? USE_BARE : USE_COMMON, IN_OTHER);
+        name = printed_operator_of(printer, link->oper_name, link->n_oper_name, link->testexpr, NULL);
         if (is_any && strcmp(name, "=") == 0) print_text(printer, " IN (");
         else buf_printf(&printer->out, " %s %s (", name, is_any ? "ANY" : "ALL");
     }
@@ -857,24 +834,6 @@ static void print_list(struct printer *printer, const char *before, PgQuery__Nod
     print_text(printer, before);
     print_exprs(printer, nodes, count);
     print_text(printer, after);
-}
-
-/* A user's collation is stored with its schema, and is shown without it if the reader's search_path finds it. */
-static void print_collation(struct printer *printer, const PgQuery__CollateClause *syntax)
-{
-    struct sql_txn *txn = printer->context->txn;
-    const char *name = node_string(syntax->collname[syntax->n_collname - 1]);
-    const char *schema = syntax->n_collname > 1 ? node_string(syntax->collname[syntax->n_collname - 2]) : NULL;
-    if (txn != NULL && (printer->notes != NULL || printer->options.for_reader)) {
-        uint32_t oid = collation_find(&txn->names, schema, name);
-        const struct relation *object = oid >= OID_FIRST_USER ? schema_object(&txn->names, oid) : NULL;
-        if (printer->notes != NULL)
-            schema = object != NULL ? schema_namespace_name(&txn->names, object->namespace_oid) : NULL;
-        else if (oid != 0 && collation_find(&txn->names, NULL, name) == oid) schema = NULL;
-    }
-    if (schema != NULL) print_name(printer, schema);
-    print_text(printer, schema != NULL ? "." : "");
-    print_name(printer, name);
 }
 
 static void print_node(struct printer *printer, const PgQuery__Node *node)
@@ -927,7 +886,7 @@ static void print_node(struct printer *printer, const PgQuery__Node *node)
         print_open(printer);
         print_operand(printer, node->collate_clause->arg, USE_COMMON, IN_OTHER);
         print_text(printer, " COLLATE ");
-        print_collation(printer, node->collate_clause);
+        print_collation_name(printer, node->collate_clause);
         print_close(printer);
         break;
     default: print_unsupported(printer);

@@ -15,7 +15,7 @@
 #include "sql/bind/print.h"
 #include "sql/bind/routine_body.h"
 #include "sql/bind/stored_calls.h"
-#include "sql/bind/stored_catalogs.h"
+#include "sql/bind/stored_query.h"
 #include "sql/catalog/extensions.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/statistics_objects.h"
@@ -287,11 +287,12 @@ bool view_resolve(struct ddl *ddl, const PgQuery__Node *query, struct resolve_op
     PgQuery__ParseResult *parsed;
     const char *text, *again;
     builder_init(&builder, &ddl->txn->context, ddl->arena, ddl->err);
-    if (!bind_resolve_query(&builder, query, &options, &text)) return false;
+    bool is_stored = options.rename.name != NULL;
+    if (!(is_stored ? bind_resolve_stored_query : bind_resolve_query)(&builder, query, &options, &text)) return false;
     /* The text is nested more deeply than the query was. What could not be read later is refused now. */
     builder_init(&builder, &ddl->txn->context, ddl->arena, ddl->err);
-    if (!sql_parse(bytes_str(stored_catalogs_pin(ddl->txn, ddl->arena, text)), ddl->arena, &parsed, ddl->err) ||
-        (options.rename.name == NULL && !bind_resolve_query(&builder, parsed->stmts[0]->stmt, &options, &again))) {
+    if (!sql_parse(bytes_str(text), ddl->arena, &parsed, ddl->err) ||
+        (!is_stored && !bind_resolve_stored_query(&builder, parsed->stmts[0]->stmt, &options, &again))) {
         ddl->err->position = 0;
         if (strcmp(ddl->err->sqlstate, "42702") != 0) return false;
         return sql_unsupported(ddl->err, "a view with a column of USING whose name another item of FROM has too");
@@ -835,8 +836,8 @@ static bool view_follow_column(struct ddl *ddl, const struct relation *view, con
                             .table = table,
                             .position = position};
     PgQuery__ParseResult *parsed;
-    const char *pinned = stored_catalogs_pin(ddl->txn, ddl->arena, object_statements(view));
-    if (!sql_parse(bytes_str(pinned), ddl->arena, &parsed, ddl->err) || !walk(&joins, &parsed->base)) return false;
+    if (!sql_parse(bytes_str(object_statements(view)), ddl->arena, &parsed, ddl->err) || !walk(&joins, &parsed->base))
+        return false;
     if (joins.lists_join_columns && !renamed)
         return sql_fail(
             ddl->err, "0A000",

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "scalar/expr/stack.h"
+#include "scalar/func/registry.h"
 #include "sql/catalog/effective_role.h"
 #include "sql/catalog/newer_sql.h"
 #include "sql/catalog/privileges.h"
@@ -434,7 +435,8 @@ static struct routine_frame *begin_call(struct call *call)
 {
     struct sql_context *context = call->context;
     struct compiled *compiled = find_compiled(context->txn, (uint32_t)call->function->variant, NULL, context->error);
-    if (compiled == NULL || !privileges_check_execute(context->txn, compiled->object, context->error)) {
+    bool is_checked = (call->function->flags & FUNCTION_OF_AGGREGATE) != 0;
+    if (compiled == NULL || !(is_checked || privileges_check_execute(context->txn, compiled->object, context->error))) {
         compiled_unref(compiled);
         return NULL;
     }
