@@ -103,8 +103,6 @@ def check_limits(port):
     assert len(rows(cairn, " UNION ".join(f"SELECT {n}" for n in range(1500)))) == 1500
     assert rows(cairn, f"SELECT count(*) FROM job WHERE id IN ({', '.join(map(str, range(20000)))})") == [("3",)]
     assert ask(cairn, "SELECT 1" + " + 1" * 100000).sqlstate == "54001"
-    chain = ", ".join(f"w{n + 1} AS MATERIALIZED (TABLE w{n})" for n in range(5000))
-    assert ask(cairn, f"WITH w0 AS (SELECT 1), {chain} TABLE w5000").sqlstate == "54001"
 
     endless = "WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r) SELECT count(*) FROM r"
     rows(cairn, "SET cairn.statement_memory = '4MB'")

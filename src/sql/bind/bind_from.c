@@ -22,7 +22,7 @@
 #include "sql/catalog/user_types.h"
 #include "sql/catalog/zone_rules.h"
 
-#define FROM_ITEMS_MAX 1000
+#define FROM_ITEMS_MAX 8000
 
 static struct plan *bind_item(struct binder *binder, const PgQuery__Node *node, struct from_item **out);
 

@@ -14,7 +14,8 @@ enum { INDENT_MAX = 40 };
 /* Outside a fiber, sql_check_stack knows no bound. The printer then uses no more stack than a fiber would give it. */
 static bool check_own_stack(const struct printer *printer, struct sql_error *error)
 {
-    return printer->stack_start <= (uintptr_t)__builtin_frame_address(0) + FIBER_STACK_BYTES / 4 * 3 ||
+    return fiber_stack_left() != SIZE_MAX ||
+           printer->stack_start <= (uintptr_t)__builtin_frame_address(0) + FIBER_STACK_BYTES / 4 * 3 ||
            sql_fail(error, "54001", "stack depth limit exceeded");
 }
 

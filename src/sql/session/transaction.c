@@ -127,7 +127,10 @@ static bool commit_data(struct sql_session *session, struct sql_error *err)
     listen_end_transaction(session, ok);
     if (ok && changed_schema) {
         struct sql_error ignored; /* the guards of the next statement ask for the refresh again */
+        bool freed = sql_txn_set_frees_space(session->txn,
+                                             true); /* a node without memory must forget what was dropped */
         catalog_refresh(session->txn, &ignored);
+        sql_txn_set_frees_space(session->txn, freed);
         database_collect_garbage(session->txn->database);
     }
     return ok && has_granted;
