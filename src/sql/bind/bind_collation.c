@@ -25,8 +25,8 @@
 #include "scalar/func/collated_key.h"
 #include "scalar/func/collator.h"
 #include "scalar/value/type_io.h"
-#include "sql/catalog/routine.h"
 #include "sql/bind/bind_schemas.h"
+#include "sql/catalog/routine.h"
 #include "sql/catalog/txn.h"
 #include "sql/catalog/user_types.h"
 
