@@ -19,8 +19,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from cluster import Cluster, by_tier
-from oracle import ask, connect, report
-from postgres import Postgres
+from oracle import Answer, ask, connect, report
+from recording import RecordedPostgres, recorded
 from shrinking import plain, replace_leaves, shrink
 from structure import Structure
 from structure_schema import PRELUDE, ROLE, create_schema
@@ -54,7 +54,8 @@ def for_cairn(sql):
     return re.sub(r"/\*\+(.*?)\*/", r"\1", sql)
 
 
-def answer(connection, sql):
+@recorded
+def answer(connection, sql) -> Answer:
     """See structure.py for what is ordered, and what is in lower case."""
     got = ask(connection, sql)
     caseless = [name.startswith("c") for name, _ in got.columns]
@@ -205,7 +206,7 @@ class Comparison:
         if step.changes and expected.sqlstate not in BAD_NAME:
             self.compare_contents(step.changes)
         elif not expected.sqlstate and not re.search(LOCKS, sql):  # a view can't lock
-            self.compare_printed(plain(step.marked), expected, in_block)
+            self.compare_printed(plain(step.marked), got, in_block)
         return expected.sqlstate
 
     def difference_after(self, prefix, step):
@@ -321,7 +322,7 @@ class Comparison:
 
 def main():
     arguments = sys.argv[2:]
-    with Postgres(["fsync=off", "jit=off"]) as oracle, Cluster(sys.argv[1], 3) as cluster:
+    with RecordedPostgres(["fsync=off", "jit=off"]) as oracle, Cluster(sys.argv[1], 3) as cluster:
         comparison = Comparison(oracle.port, cluster.port)
         if len(arguments) < 2:
             comparison.compare_file(Path(arguments[0]) if arguments else CASES)

@@ -11,13 +11,12 @@ The quick tier gives each expression and each clause a few partners; the full ti
 import sys
 from pathlib import Path
 
-import psycopg2
-
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from cluster import by_tier  # noqa: E402
-from postgres import Postgres  # noqa: E402
+from recording import RecordedPostgres  # noqa: E402
 from scripts import answer, statements  # noqa: E402
 from shared_cluster import shared_cluster  # noqa: E402
+from statements import connect  # noqa: E402
 
 TYPES = ("text", "varchar", "char(1)", "name")
 SCHEMA = """
@@ -194,9 +193,9 @@ def differences(cairn, postgres, type_name, every):
     objects = statements(SCHEMA.format(type=type_name))
     for statement in [f"CREATE SCHEMA {schema}", f"SET search_path = {schema}", *objects]:
         for connection in cairn, postgres:
-            connection.cursor().execute(statement)
+            assert "sqlstate" not in answer(connection, statement, ["sqlstate"]), statement
     if type_name == "name":  # PostgreSQL hashes a name by its bytes, whatever its collation
-        postgres.cursor().execute("SET enable_hashagg = off; SET enable_hashjoin = off; SET enable_memoize = off")
+        answer(postgres, "SET enable_hashagg = off; SET enable_hashjoin = off; SET enable_memoize = off", [])
     for statement in cases(type_name, every):
         got, wanted = answer(cairn, statement, ["sqlstate"]), answer(postgres, statement, ["sqlstate"])
         is_conflict = {got.get("sqlstate"), wanted.get("sqlstate")} & {"42P21", "42P22"}
@@ -204,14 +203,8 @@ def differences(cairn, postgres, type_name, every):
             yield f"{type_name}: {statement}\n  Cairn:      {got}\n  PostgreSQL: {wanted}"
 
 
-def connect(port):
-    connection = psycopg2.connect(host="127.0.0.1", port=port, user="cairn", dbname="cairn")
-    connection.autocommit = True
-    return connection
-
-
 if __name__ == "__main__":
-    with shared_cluster(sys.argv[1]) as cluster, Postgres() as server:
+    with shared_cluster(sys.argv[1]) as cluster, RecordedPostgres() as server:
         both = connect(cluster.port), connect(server.port)
         found = [text for type_name in TYPES for text in differences(*both, type_name, by_tier(19, 2))]
         print(*found, sep="\n")

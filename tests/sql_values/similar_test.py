@@ -13,7 +13,7 @@ from pathlib import Path
 import psycopg2
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "lib"))
-from postgres import Postgres  # noqa: E402
+from recording import RecordedPostgres, opens_session, recorded  # noqa: E402
 from shared_cluster import shared_cluster  # noqa: E402
 
 # In these, # stands for the escape character.
@@ -39,20 +39,23 @@ def case(chance):
     return {"pattern": pattern.replace("#", escape), "escape": escape, "texts": texts}
 
 
+@recorded
 def answers(cursor, values):
+    """The rows or the SQLSTATE of two queries."""
     found = []
     for query in ("SELECT similar_to_escape(%(pattern)s, %(escape)s), similar_to_escape(%(pattern)s)",
                   "SELECT t, t SIMILAR TO %(pattern)s ESCAPE %(escape)s, "
                   "substring(t SIMILAR %(pattern)s ESCAPE %(escape)s) FROM unnest(%(texts)s) t"):
         try:
             cursor.execute(query, values)
-            found += cursor.fetchall()
+            found.append(cursor.fetchall())
         except psycopg2.Error as error:
             assert error.pgcode, error
             found.append(error.pgcode)
-    return found
+    return tuple(found)
 
 
+@opens_session
 def connect(port):
     connection = psycopg2.connect(host="127.0.0.1", port=port, dbname="cairn", user="cairn")
     connection.autocommit = True
@@ -68,12 +71,12 @@ def count_differences(cairn, oracle, count, seed):
             found, expected = found[:1], expected[:1]
         if found != expected:
             differences += 1
-            print(values["pattern"], values["escape"], next((a, b) for a, b in zip(found, expected) if a != b))
+            print(values["pattern"], values["escape"], found, expected)
     return differences
 
 
 def main(binary, count="1500", seed="1"):
-    with Postgres() as postgres, shared_cluster(binary) as cluster:
+    with RecordedPostgres() as postgres, shared_cluster(binary) as cluster:
         differences = count_differences(connect(cluster.port), connect(postgres.port), int(count), seed)
     assert differences == 0, f"{differences} of {count} patterns differ"
 
