@@ -361,7 +361,7 @@ class Structure(Generator):
         scope = columns_of(f"({alias}.r)", relation.columns) + [(f"num_nulls({alias}.r)", "int")]
         self.budget -= 1
         listed = ", ".join(f"{self.value(KINDS[name], scope, 1)} AS {name}" for name in names)
-        return part("query", f"SELECT {distinct}{listed} FROM ({query}) {alias}{self.where(scope, outer, depth)}")
+        return f"SELECT {distinct}{listed} FROM ({query}) {alias}{self.where(scope, outer, depth)}"
 
     def select_of(self, names: list[str], depth: int, outer: list[Column], distinct: str = "") -> str:
         if self.chance(0.05):
@@ -384,7 +384,7 @@ class Structure(Generator):
         if self.chance(0.03) and not distinct:
             results[0] = part(KINDS[names[0]], f"unnest(ARRAY[{results[0]}, {self.column(KINDS[names[0]], values)}])")
         listed = ", ".join(f"{result} AS {name}" for result, name in zip(results, names))
-        return part("query", f"SELECT {distinct or self.maybe(0.12, 'DISTINCT ')}{listed}{clauses}")
+        return f"SELECT {distinct or self.maybe(0.12, 'DISTINCT ')}{listed}{clauses}"
 
     def recursive(self, name: str, names: list[str], depth: int, outer: list[Column]) -> str:
         """The first column counts the rounds."""

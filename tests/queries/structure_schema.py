@@ -206,8 +206,10 @@ class Schema:
         maker = self.maker
         maker.begin(2)
         names = [column for column in maker.some_names() if column != "c"] or ["a"]
-        results = ", ".join(f"{column}::{KINDS[column]}" for column in names)
-        self.add(f"CREATE FUNCTION {name}(int) RETURNS TABLE ({results.replace('::', ' ')}) LANGUAGE sql STABLE "
+        declared = ", ".join(f"{column} {KINDS[column]}" for column in names)
+        # PostgreSQL sorts by the collation of the query's result if it inlines the call, and else by the default.
+        results = ", ".join(f"{column}::{KINDS[column]}" for column in names).replace("text", 'text COLLATE "default"')
+        self.add(f"CREATE FUNCTION {name}(int) RETURNS TABLE ({declared}) LANGUAGE sql STABLE "
                  f"{maker.pick('', 'STRICT ')}BEGIN ATOMIC "
                  f"SELECT {results} FROM ({maker.query(names, 1, [('$1', 'int')])}) q; END")
         maker.functions.append(Relation(name, names))
