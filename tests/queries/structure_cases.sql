@@ -95,3 +95,20 @@ CREATE VIEW hidden AS SELECT x.n, j.* FROM (SELECT 1 AS n) x, ((SELECT 2 AS m) x
 TABLE hidden;
 SELECT FROM (SELECT) j, ((SELECT) x CROSS JOIN (SELECT) y) j;
 SELECT FROM ((SELECT) x CROSS JOIN (SELECT) x) j;
+
+-- A partition's own bound is checked before a row is routed within it, and before its triggers.
+CREATE TABLE whole (a int, b int) PARTITION BY LIST (a);
+CREATE TABLE part PARTITION OF whole FOR VALUES IN (1) PARTITION BY LIST (b);
+CREATE TABLE leaf PARTITION OF part DEFAULT;
+CREATE FUNCTION raise_b() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.b = NEW.b + 1; RETURN NEW; END';
+CREATE TRIGGER raise_b BEFORE INSERT ON whole FOR EACH ROW EXECUTE FUNCTION raise_b();
+INSERT INTO part VALUES (2, 1);
+INSERT INTO part VALUES (1, 1) RETURNING b;
+
+-- A policy lies in no schema, so no stored text names it.
+CREATE TABLE guarded (n int);
+CREATE POLICY mine ON guarded USING (n > 0);
+CREATE TABLE other (n int);
+CREATE VIEW mine AS SELECT n AS mine FROM other;
+DROP TABLE guarded;
+TABLE mine;

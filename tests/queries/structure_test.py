@@ -40,6 +40,7 @@ REFUSED = [
     # The reference lists these.
     ("BEGIN ATOMIC .*MERGE", "in BEGIN ATOMIC is not supported"),
     ("DO UPDATE .* WHERE", r"row-level security policy \(USING expression\)"),
+    ("ALTER TABLE", "is not supported while function .* joins its table with USING"),
     ("CREATE VIEW", "a view with a column of USING whose name another item"),
 ]
 BEGINS = ["BEGIN", "BEGIN", "BEGIN ISOLATION LEVEL REPEATABLE READ", "BEGIN ISOLATION LEVEL SERIALIZABLE"]

@@ -604,6 +604,7 @@ bool text_names_object(struct ddl *ddl, const char *text, const struct relation 
         return true;
     const char *schema = schema_namespace_name(&ddl->txn->names,
                                                is_extension ? extension_schema_oid(object) : object->namespace_oid);
+    if (schema == NULL) return true; /* no text names what lies in no schema, such as a policy */
     struct rewrite rewrite = {ddl,         is_extension ? move_member : rename_reference, schema, object->name, schema,
                               object->name};
     rewrite.of_configuration = object->kind == OBJECT_SEARCH_CONFIGURATION;

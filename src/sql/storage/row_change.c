@@ -360,6 +360,8 @@ static bool find_holder(struct table_writer *writer, const struct row_change *ch
     bool in_heir = writer->table->heirs.count != 0 && change->old != NULL &&
                    get_be32(change->old->key.p) != writer->table->storage_id;
     if (!in_heir && !relation_is_partitioned(writer->table)) return true;
+    /* As in PostgreSQL, a partition's own bound is checked before a row is routed within it, and so before any trigger. */
+    if (change->old == NULL && !check_bound(writer, change, err)) return false;
     if (change->old != NULL) partition = table_of_key(writer->txn, change->old->key);
     else if (!partition_route(writer->txn, writer->table, change->values, &writer->row, &partition, err)) return false;
     return writer_of_partition(writer, partition, out, err);
