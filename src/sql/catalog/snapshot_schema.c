@@ -100,6 +100,11 @@ void snapshot_schema_forget(struct sql_txn *txn)
 
 /* ---- pinning it ---- */
 
+static bool is_materialized(const struct relation *object)
+{
+    return relation_shown_kind(object) == OBJECT_MATERIALIZED_VIEW;
+}
+
 static bool compare_with_newest(struct sql_txn *txn, struct snapshot_schema *schema, struct sql_error *err)
 {
     if (schema->compared_version == txn->catalog.version) return true;
@@ -109,7 +114,8 @@ static bool compare_with_newest(struct sql_txn *txn, struct snapshot_schema *sch
         const struct relation *now = schema_view_object(txn->catalog.base, then->oid);
         if (!sql_txn_poll(txn, err)) return false;
         if (then->temporary || (now != NULL && now->version == then->version)) continue;
-        schema->code_has_changed |= then->kind == OBJECT_ROUTINE || then->kind == OBJECT_VIEW;
+        schema->code_has_changed |= then->kind == OBJECT_ROUTINE || then->kind == OBJECT_VIEW ||
+                                    (now == NULL && is_materialized(then));
         schema->types_have_changed |= then->kind == OBJECT_ENUM || then->kind == OBJECT_COMPOSITE;
         if (now == NULL && later_grants_form(&schema->dropped, then->oid) == NULL)
             later_grants_want(&schema->dropped, then->oid);
@@ -183,8 +189,9 @@ bool definition_shows_more(const struct relation *then, const struct relation *n
 bool snapshot_may_run(const struct sql_txn *txn, const struct relation *object)
 {
     if (snapshot_may_run_all(txn) || object->oid < OID_FIRST_USER) return true;
-    if (object->kind != OBJECT_VIEW && object->kind != OBJECT_ROUTINE) return true;
     const struct relation *now = schema_view_object(txn->catalog.base, object->oid);
+    if (is_materialized(object)) return now != NULL; /* its query changes only by a drop; a refresh replaces data */
+    if (object->kind != OBJECT_VIEW && object->kind != OBJECT_ROUTINE) return true;
     return now != NULL && now->version == object->version;
 }
 
