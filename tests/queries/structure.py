@@ -312,13 +312,15 @@ class Structure(Generator):
 
     # ---- queries ----
 
-    def grouping(self, scope: list[Column]) -> tuple[str, list[Column], list[Column]]:
+    def grouping(self, scope: list[Column], of_subquery: bool) -> tuple[str, list[Column], list[Column]]:
         """The clause, the keys that a subquery may name, and all the values of a group."""
         keys = self.random.sample(scope, min(len(scope), self.random.choice([0, 1, 1, 2, 2, 3])))
         nameable = [key for key in keys if "(" not in key[0] and ":" not in key[0]]
         if keys and self.chance(0.2):
             keys.append((f"coalesce({keys[0][0]}, {self.constant(keys[0][1], 0)})", keys[0][1]))
-        has_sets = bool(keys) and self.chance(0.35)
+        # Two columns of a subquery may be one of its table, and before version 18 PostgreSQL's sets then confuse them.
+        may_be_same = of_subquery and len({kind for _, kind in set(keys)}) < len(set(keys))
+        has_sets = bool(keys) and self.chance(0.35) and not may_be_same
         # In grouping sets, PostgreSQL 15 may take this key for the column without COLLATE.
         if keys and keys[0][1] == "text" and not has_sets and self.chance(0.6):
             keys.insert(self.random.randint(0, 1), (f"({keys[0][0]} COLLATE ci)", "caseless"))
@@ -372,7 +374,7 @@ class Structure(Generator):
         bare = [(name, KINDS[name]) for name in source.merged if source.names.count(name) == 1]
         values = source.scope + bare * 3
         if self.chance(0.25):
-            clause, nameable, values = self.grouping(values)
+            clause, nameable, values = self.grouping(values, re.search(r"SELECT|\b(v|wx)\d", source.text) is not None)
             if self.chance(0.15):  # in a subquery, these aggregates still belong to this query
                 nameable = nameable + [(f"max({name})", kind) for name, kind in source.scope[:5] if "(" not in name]
             having = self.condition(values, 0) if self.chance(0.6) else self.condition(nameable, depth)

@@ -112,3 +112,10 @@ CREATE TABLE other (n int);
 CREATE VIEW mine AS SELECT n AS mine FROM other;
 DROP TABLE guarded;
 TABLE mine;
+
+-- A key of GROUP BY that is a cast can be compared by its collation.
+CREATE TABLE short (c varchar(8) COLLATE ci);
+CREATE TABLE long (c text COLLATE ci);
+INSERT INTO short VALUES ('a'), ('A'), ('b');
+SELECT CASE c::text WHEN 'A' THEN 1 END, count(*) FROM short GROUP BY c::text;
+SELECT c = 'A', count(*) FROM long RIGHT JOIN short USING (c) GROUP BY ROLLUP (c);

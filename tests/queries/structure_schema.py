@@ -176,7 +176,9 @@ class Schema:
         if maker.chance(0.3):
             self.add(f"ANALYZE {name}")
         if maker.chance(0.2):
-            self.add(f"CREATE TRIGGER adjust BEFORE {maker.pick('INSERT', 'UPDATE', 'INSERT OR UPDATE')} "
+            events = maker.pick("INSERT", "UPDATE", "INSERT OR UPDATE")
+            # The two hash rows differently, so an update would move, and insert, other rows.
+            self.add(f"CREATE TRIGGER adjust BEFORE {'UPDATE' if table.is_hashed else events} "
                      f"ON {maker.random.choice(family).name} FOR EACH ROW EXECUTE FUNCTION adjust()")
         for member in family[:2]:
             if maker.chance(0.35):

@@ -1,5 +1,7 @@
 /* bind_group.c - GROUP BY with its grouping sets, HAVING, and the rule that other columns must be aggregated.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "scalar/func/collated_key.h"
+#include "scalar/func/collator.h"
 #include "scalar/value/array.h"
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/binder_internal.h"
@@ -236,6 +238,22 @@ static int find_key(const struct grouper *grouper, const struct expr *expr)
     return alike >= 0 ? alike : equal;
 }
 
+/* The collated key of `c::text` is that of `c` (bind_collation.c). So a GROUP BY key gives it with its casts too. */
+static struct expr *collated_key_of_cast(const struct grouper *grouper, struct expr *expr)
+{
+    struct builder *builder = grouper->binder->builder;
+    if ((expr->function != &collated_functions[COLLATED_SORT_KEY] && expr->function != &keyed_functions[KEYED_KEY]) ||
+        find_key(grouper, expr->args[0]) >= 0)
+        return NULL;
+    for (size_t i = 0; i < grouper->keys.count; i++) {
+        if (!expr_equal(builder, expr_strip_casts(grouper->keys.items[i]), expr->args[0])) continue;
+        struct expr **args = arena_copy(builder->arena, expr->args, expr->arg_count * sizeof(struct expr *));
+        args[0] = grouper->key_values.items[i];
+        return expr_make(builder, expr, args, expr->arg_count);
+    }
+    return NULL;
+}
+
 static struct expr *replace_key(void *context, struct expr *expr)
 {
     struct grouper *grouper = context;
@@ -245,6 +263,7 @@ static struct expr *replace_key(void *context, struct expr *expr)
     for (size_t i = 0; key < 0 && i < grouper->keys.count; i++)
         if (grouper->keys.items[i] == expr) key = (int)i;
     if (key >= 0) return grouper->key_values.items[key];
+    if (expr->kind == EXPR_CALL) return collated_key_of_cast(grouper, expr);
     if (expr->kind != EXPR_COLUMN || !column_set_has(grouper->ungrouped, expr->number)) return NULL;
     if (column_list_find(grouper->implied, expr->number) >= 0) return expr;
     const struct column_info *info = &binder->builder->columns[expr->number];
