@@ -119,3 +119,9 @@ CREATE TABLE long (c text COLLATE ci);
 INSERT INTO short VALUES ('a'), ('A'), ('b');
 SELECT CASE c::text WHEN 'A' THEN 1 END, count(*) FROM short GROUP BY c::text;
 SELECT c = 'A', count(*) FROM long RIGHT JOIN short USING (c) GROUP BY ROLLUP (c);
+
+-- A view has no system columns.
+CREATE TABLE base (n int);
+CREATE VIEW shown AS TABLE base;
+SELECT x.tableoid FROM shown x;
+SELECT x.ctid FROM shown x;

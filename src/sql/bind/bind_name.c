@@ -243,7 +243,10 @@ static struct expr *system_column(struct binder *binder, const struct from_item 
                                   const char *name, int location)
 {
     static const char *const lacking[] = {"ctid", "xmax", "cmin", "cmax"};
-    if (item->relation != NULL) {
+    /* A view has none. Definitions that 0.5.0 has stored may name its tableoid, which is the view's own oid. */
+    bool is_stored = binder->view_depth != 0 || binder->is_stored;
+    if (item->relation != NULL &&
+        (item->relation->kind != OBJECT_VIEW || item->relation->oid < OID_FIRST_USER || is_stored)) {
         if (strcmp(name, "ctid") == 0 || strcmp(name, "tableoid") == 0 || strcmp(name, "xmax") == 0) {
             count_read(item);
             if (binder->view_depth == 0) bind_depend_on(binder, item->relation)->reads_system_column = true;
