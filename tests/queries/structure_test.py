@@ -9,6 +9,7 @@ Cairn prints it for a view. `1 220` compares over 100,000 statements.
 
 A difference is printed as a short script, in which the text between `/*+` and `*/` is for Cairn alone. Such a script
 can be given as FILE. Once the fault is mended, add it to structure_cases.sql, which runs if there are no arguments.
+PostgreSQL 15 itself is at times wrong about grouping sets, so try such a script on version 18 first.
 """
 # SPDX-License-Identifier: Apache-2.0
 # test-seed: SEED 2
