@@ -216,10 +216,12 @@ def other_value(setting: dict[str, Any]) -> str:
 
 
 def compare_settings(cairn: Server, postgres: Server) -> Iterator[Difference]:
+    facts = ("SELECT name, setting, unit, category, context, vartype, source, min_val, max_val, enumvals, boot_val, "
+             "reset_val, short_desc <> '' AS is_described FROM pg_settings")
     ours, theirs = ({row[0]: dict(zip((name for name, _ in answer.columns), row)) for row in answer.rows}
-                    for answer in (server.ask("SELECT * FROM pg_settings") for server in (cairn, postgres)))
+                    for answer in (server.ask(facts) for server in (cairn, postgres)))
     assert len(theirs) > 340
-    assert all(row["short_desc"] and row["category"] for row in ours.values())
+    assert all(row["is_described"] == "t" and row["category"] for row in ours.values())
     assert all(description for _, _, description in cairn.rows("SHOW ALL"))
     for name, setting in theirs.items():
         shown = cairn.ask(f"SHOW {name}")
