@@ -13,7 +13,8 @@ from server_surface import Server, compare_functions, compare_relations, compare
 
 HERE = Path(__file__).parent
 # The answers to these have counts, times, positions or places of one run of PostgreSQL.
-VARYING = (r"pg_stat(io)?_|pg_locks|pg_settings|SELECT name, setting, unit|SHOW (port|data_directory|\w+_file)$|inet_|_time\b|_size\b|_lsn\"\(\)"
+VARYING = (r"pg_stat(io)?_|pg_locks|pg_settings|SELECT name, setting, unit|"
+           r"SHOW (port|data_directory|\w+_file)$|inet_|_time\b|_size\b|_lsn\"\(\)"
            r"|pg_(backend_pid|control_system|cursor|lock_status|logical_emit|ls_|prepared_statement|show_all_"
            r"|get_\w+mem|timezone_|available_ext)")
 
