@@ -6,11 +6,12 @@
 #include "data/spill_file.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/grant_changes.h"
+#include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/spill_limit.h"
 #include "sql/catalog/txn.h"
 #include "sql/distribute/service.h"
-#include "sql/storage/storage_internal.h"
+#include "sql/storage/storage.h"
 
 struct query_service *sql_txn_service(struct sql_txn *txn) { return txn->engine->service; }
 
@@ -18,12 +19,14 @@ static bool share_table(struct sql_txn *txn, const struct relation *table, bool 
 {
     struct catalog_key key;
     uint32_t rows_table;
+    bool own_rows_only; /* false, as a shared table is older than the snapshot */
     if (schema_object(&txn->names, table->oid) != table) return sql_txn_stale(txn, err);
     *out_shared = schema_view_object(txn->catalog.base, table->oid) == table &&
                   table->version <= txn_snapshot_time(txn->data);
     struct data_range rows = range_without_marker(table, catalog_rows_range(&key, table));
     return !*out_shared ||
-           (scan_check_snapshot(txn, table, err) && table_attach_to_read(txn, table, &rows_table, err) &&
+           (snapshot_check_table(txn, table, &own_rows_only, err) &&
+            table_attach_to_read(txn, table, &rows_table, err) &&
             sql_txn_ok(txn, txn_share_range(txn->data, rows_table, rows, out_shared, &txn->data_error), err));
 }
 
