@@ -243,8 +243,8 @@ static const char *const storm_schema[] = {
     "CREATE TABLE far (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), e int) WITH (partitions = 4)",
     "CREATE TABLE gate (e int); CREATE TABLE far_gate (e int PRIMARY KEY) WITH (partitions = 2)",
     "CREATE TABLE near_beside (e int); CREATE TABLE far_beside (LIKE far INCLUDING ALL) WITH (partitions = 2)",
-    "CREATE VIEW logged AS TABLE near UNION ALL SELECT e FROM far UNION ALL TABLE near_beside"
-    "  UNION ALL SELECT e FROM far_beside",
+    ("CREATE VIEW logged AS TABLE near UNION ALL SELECT e FROM far UNION ALL TABLE near_beside"
+     "  UNION ALL SELECT e FROM far_beside"),
     "SELECT cairn.set_key('default', 'unused', '1')",
 };
 

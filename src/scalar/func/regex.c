@@ -161,7 +161,8 @@ static bool translate(struct sql_context *context, struct bytes pattern, unsigne
             brackets = (struct regex_brackets){out->n};
         }
         /* PCRE2 takes [:a:] or [.a.] for a class that lacks its outer brackets, and refuses it. */
-        if (i == brackets_start + 1 && i < brackets_end && memchr(":.=", pattern.p[i], 3) != NULL)
+        if (i == brackets_start + 1 && i < brackets_end &&
+            (pattern.p[i] == ':' || pattern.p[i] == '.' || pattern.p[i] == '='))
             buf_put_u8(out, '\\');
         if (pattern.p[i] == '(' && i >= brackets_end &&
             (looking_depth > 0 || begins_lookaround(text_from(pattern, i)))) {
