@@ -4,6 +4,7 @@
 Usage: rewrites_test.py CAIRN [FIRST_SEED SEEDS]. sql/statements/rewrites.sql has what must not be rewritten.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-distributed: no, it counts the rows that each plan reads
 # test-retry: no, it compares answers
 # test-seed: SEED 20
 import re
@@ -213,7 +214,7 @@ def compare_seed(cairn, seed, seen):
         method = generator.pick("enable_seqscan", "enable_hashjoin", "enable_sort")
         for disabled in (["cairn.rewrites", "enable_indexscan", "enable_nestloop"], [method]):
             run(cairn, f"BEGIN; SET LOCAL ROLE {role};" + "".join(f"SET LOCAL {name} = off;" for name in disabled))
-            answers.append(ask(cairn, sql, ordered=re.search(r"LIMIT \w+$", sql) is not None))
+            answers.append(ask(cairn, sql, re.search(r"LIMIT \w+$", sql) is not None))
             if disabled == [method] and answers[-1].sqlstate is None:
                 plan = "\n".join(line for line, in run(cairn, f"EXPLAIN {sql}"))
                 seen.update(name for name, sign in SIGNS.items() if re.search(sign, plan))
