@@ -390,6 +390,12 @@ static void write_with_deadline(struct actor *a)
     write_key(a);
 }
 
+static void count_with_deadline(struct actor *a)
+{
+    data_set_deadline(a->s, 7 * NS_PER_S);
+    count(a);
+}
+
 static void count_with_set_timeout(struct actor *a)
 {
     gate_set_timeout(data_gate(a->data), 5 * NS_PER_S);
@@ -401,7 +407,10 @@ static void test_every_wait_has_its_bound(void **state)
     static const struct {
         void (*act)(struct actor *a);
         uint64_t seconds;
-    } cases[] = {{write_key, GATE_PATIENCE_NS / NS_PER_S}, {write_with_deadline, 7}, {count_with_set_timeout, 5}};
+    } cases[] = {{write_key, GATE_PATIENCE_NS / NS_PER_S},
+                 {write_with_deadline, GATE_PATIENCE_NS / NS_PER_S}, /* its commit was sent before the deadline */
+                 {count_with_deadline, 7},
+                 {count_with_set_timeout, 5}};
     for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
         start(1, 3);
         stall_all(100);

@@ -325,14 +325,14 @@ def sql_reads(client, port):
 
 def members_by_name(client, port):
     session = connect(port)
-    run(session, "CREATE TYPE line AS (itemId int)")
+    run(session, "CREATE TYPE item AS (itemId int)")
     cases = [(' {"userId": 7} ', "userId int", "(7)"),
              ('{"userid": 7}', '"userId" int', "(7)"),
              ('{"N": "x", "n": 1, "N": 2}', "n int", "(1)"),
              ('{"E": 1}', 'e int, "E" int', "(,1)"),
              (r'{"n": 1, "\u006e": 2e1}', "n int", "(20)"),
              (r'{"a": "\u0000", "\u0000": 1, "b": ["\ud800"], "c": 1e999999, "n": 1}', "n int", "(1)"),
-             (r'{"L": {"itemId": 1, "a": "\u0000"}, "m": [{"ITEMID": 2}]}', "l line, m line[]", '("(1)","{(2)}")'),
+             (r'{"L": {"itemId": 1, "a": "\u0000"}, "m": [{"ITEMID": 2}]}', "l item, m item[]", '("(1)","{(2)}")'),
              (r'{"a": "\u0000"}', "a text", "22P05"),
              ('{"n": 1, "a": tru}', "n int", "22P02"),
              ("", "n int", "22P02")]

@@ -5,7 +5,7 @@
 import re
 import sys
 
-from cluster import Cluster, by_tier
+from cluster import Cluster, by_tier, is_distributed_test
 from oracle import ask, connect
 from reads import count_table_reads, run
 from shapes import SHAPES, schema
@@ -74,11 +74,13 @@ def count_failures(cairn, shape):
     literals = ["NULL" if value is None else f"'{value.decode()}'" for value in shape.parameters]
     sql = re.sub(r"\$(\d)", lambda match: literals[int(match[1]) - 1], shape.sql)
     plainly, expected = count_table_reads(cairn, sql)
+    # Workers read on until they hear that the LIMIT is reached, so their count is a race. The plain run checks it.
+    is_counted = not (is_distributed_test() and "LIMIT" in sql)
     failures = 0
     for name, statements in wrappings(cairn, shape, sql, literals):
         read, got = count_table_reads(cairn, "BEGIN", *statements, "ROLLBACK")
         assert comparable(got) == comparable(expected), (shape.name, name, got, expected)
-        if read > max(2 * plainly, ROWS_IGNORED):
+        if is_counted and read > max(2 * plainly, ROWS_IGNORED):
             print(f"{shape.name}, in {name}: read {read} rows, and plainly {plainly}")
             failures += 1
     return failures
