@@ -14,6 +14,28 @@ BINARY = Path(sys.argv[1]).resolve()
 EXAMPLE = Path(__file__).parents[2] / "examples/shop"
 # It leaves a daemon in a session of its own, and a child of that.
 LINGERING = "setsid sh -c 'sleep 1000 & sleep 1000' > /dev/null 2>&1 & echo $PPID; "
+# It names no endpoint. The handler runs before a request is sent, so a failure of this test sends nothing elsewhere.
+WITHOUT_ENDPOINT = """
+import os, boto3
+def check(request, **_):
+    assert request.url.startswith(os.environ["AWS_ENDPOINT_URL"] + "/"), request.url
+    if "Action=" in str(request.body):
+        raise StopIteration
+session = boto3.Session()
+session.events.register("before-send", check)
+for region in (None, "eu-west-1"):
+    files = session.client("s3", region_name=region)
+    if region is None:
+        files.create_bucket(Bucket="photos")
+    files.put_object(Bucket="photos", Key="a", Body=b"a")
+    assert files.get_object(Bucket="photos", Key="a")["Body"].read() == b"a"
+    assert session.client("dynamodb", region_name=region).list_tables()["TableNames"] == []
+for call in (session.client("sts").get_caller_identity, session.client("iam").list_users):
+    try:
+        call()
+    except StopIteration:
+        pass
+"""
 # It goes on until it has seen both kinds of faults. A repeated INSERT may find its first attempt.
 THROUGH_FAULTS = """
 import os, pathlib, subprocess, sys, psycopg2
@@ -147,6 +169,10 @@ def test_example():
     assert errors.count("Ran 3 tests") == 2
 
 
+def test_aws_clients_stay_here():
+    finish(start("--", sys.executable, "-c", WITHOUT_ENDPOINT), 0)
+
+
 def test_faults():
     with open(tools / "faults", "w") as log:
         finish(start("--nodes", "3", "--faults", "--seed", "1", "--setup",
@@ -168,6 +194,7 @@ with tempfile.TemporaryDirectory() as directory:
         test_kills()
         test_workers()
         test_example()
+        test_aws_clients_stay_here()
         test_faults()
     finally:
         if (tools / "faults").exists():

@@ -223,6 +223,7 @@ int run_keep(const struct run *run, int first)
     struct keeper k = {run, .first = first, .signals = signalfd(-1, &run->awaited, SFD_NONBLOCK | SFD_CLOEXEC)};
     bool ok = run_cluster_init(&k.cluster, run) && k.signals >= 0;
     for (size_t i = 0; i < ARRAY_COUNT(misleading_variables); i++) unsetenv(misleading_variables[i]);
+    ok = ok && run_confine_aws_clients(run, k.cluster.nodes[0].address);
     ok = ok && start_cluster(&k) && set_up(&k) && run_workers(&k);
     run_cluster_deinit(&k.cluster);
     if (k.status != 0 || (ok && !k.cluster.has_failed)) return k.status;

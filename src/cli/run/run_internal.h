@@ -47,6 +47,11 @@ void run_end_descendants(const struct buf *spared);
 bool run_make_directory(struct run *run);
 void run_remove_directory(const struct run *run);
 
+/* ---- aws.c ---- */
+
+/* Changes this process's environment, which the commands inherit. Returns false after an error. */
+bool run_confine_aws_clients(const struct run *run, const char *address);
+
 /* ---- nodes.c ---- */
 
 struct run_node {
