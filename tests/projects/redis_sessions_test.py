@@ -97,9 +97,6 @@ def check_control_of_clients():
     wait_until(lambda: "blocked_clients:1" in own.call("INFO clients"), "the client waits")
     for other in Redis(first, blog), Redis(first):
         assert other.pipeline(f"CLIENT UNBLOCK {number}", f"CLIENT KILL ID {number}") == [0, 0]
-        other.call("CLIENT PAUSE 3600000")
-        assert Redis(first, shop).call("SET k shop") == "OK"
-        other.call("CLIENT UNPAUSE")
     assert own.call(f"CLIENT UNBLOCK {number}") == 1 and waiter.receive() is None
 
     def is_killed():
@@ -145,6 +142,21 @@ def check_certificates(directory):
         assert codes(replies) == "None OK shop RESET -NOAUTH", replies
 
 
+def check_pause(node):
+    paused, other = create_project(node, "paused"), create_project(node, "other")
+    for pauser in Redis(node), Redis(node, paused):
+        assert pauser.call("CLIENT PAUSE 3600000 WRITE") == "OK"
+        assert Redis(node, other).call("SET k other") == "OK"
+    writer, publisher = Redis(node, paused), Redis(node, paused)
+    writer.send("SET k paused")
+    publisher.send("PUBLISH news 1")
+    wait_until(lambda: "blocked_clients:2" in pauser.call("INFO clients"), "both are held back")
+    pauser.call("CLIENT UNPAUSE")
+    assert (writer.receive(), publisher.receive()) == ("OK", 0)
+
+
+with Cluster(sys.argv[1]) as single:
+    check_pause(single.nodes[0])
 with Cluster(sys.argv[1], 2) as cluster:
     first, second = cluster.nodes
     shop, blog = new_project(), new_project()

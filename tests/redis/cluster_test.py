@@ -182,13 +182,11 @@ class ThreeNodes(unittest.TestCase):
             self.assertEqual(len(reply[0][1]), 4200)
         self.assertEqual(self.at[2].xpending("x", "g")["pending"], 4200)
 
-    def test_a_pause_of_writes_holds_messages_back(self):
-        self.at[0].client_pause(PATIENCE_SECONDS * 1000, all=False)
-        self.addCleanup(self.at[0].client_unpause)
-        held = [self.threads.submit(self.at[0].publish, "news", 1), self.threads.submit(self.at[0].set, "a", 1)]
-        wait_until(lambda: self.at[0].info("clients")["blocked_clients"] == 2, "both are held back")
-        self.at[0].client_unpause()
-        self.assertEqual([command.result() for command in held], [0, True])
+    def test_a_pause_that_other_nodes_would_ignore_is_refused(self):
+        for is_of_all in (False, True):
+            self.assertRaisesRegex(redis.ResponseError, "several nodes", self.at[0].client_pause, 1000, all=is_of_all)
+
+    def test_a_script_that_only_reads_publishes_nothing(self):
         self.assertRaisesRegex(redis.ResponseError, "read-only", self.at[0].execute_command, "EVAL_RO",
                                "redis.call('publish', 'news', 1)", 0)
 

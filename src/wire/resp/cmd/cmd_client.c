@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "model/catalog/catalog.h"
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/resp_block.h"
 #include "wire/resp/resp_conn.h"
@@ -399,6 +400,15 @@ static void pause_start(struct resp_conn *c, const char *name, uint64_t until_ns
     resp_door_go_round(c->door, &r->round);
 }
 
+static bool has_other_nodes(const struct resp_door *d)
+{
+    const struct catalog *catalog = gate_catalog(d->gate);
+    size_t members = 0;
+    for (size_t i = 0; catalog != NULL && i < catalog->node_count; i++)
+        members += catalog->nodes[i].state != NODE_REMOVED;
+    return members > 1;
+}
+
 #define PAUSE_MS_MAX (INT64_MAX / (int64_t)NS_PER_MS / 4)
 
 void cmd_client_pause(struct resp_conn *c, const struct bytes *argv, size_t argc)
@@ -413,6 +423,9 @@ void cmd_client_pause(struct resp_conn *c, const struct bytes *argv, size_t argc
         resp_put_errorf(out, "ERR CLIENT PAUSE mode must be WRITE or ALL");
     else if (!bytes_to_i64(argv[2], &ms)) resp_put_errorf(out, "ERR timeout is not an integer or out of range");
     else if (ms < 0) resp_put_errorf(out, "ERR timeout is negative");
+    else if (ms != 0 && has_other_nodes(c->door))
+        resp_put_errorf(out, "ERR CLIENT PAUSE is not supported in a cluster of several nodes, because the other nodes "
+                             "would go on writing the same keys");
     else
         pause_start(c, "client|pause", env_now_ns(c->door->env) + (uint64_t)MIN(ms, PAUSE_MS_MAX) * NS_PER_MS, !writes);
 }
