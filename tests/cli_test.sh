@@ -167,6 +167,7 @@ for command in serve local status hot node table checkpoint restore query load b
 done
 expect 2 'no passwords.*--insecure' serve --listen "0.0.0.0:$port"
 expect 2 'no passwords.*--insecure' serve --listen "127.0.0.1.example.org:$port"
+CAIRN_ENCRYPTION_KEYFILE=key expect 2 'mean CAIRN_ENCRYPTION_KEY_FILE' serve --listen "127.0.0.1:$port"
 expect 2 '--advertise' serve --listen "0.0.0.0:$port" --insecure
 expect 2 '--nodes: 0 is out of range.*1 to 64' local --nodes 0
 expect 2 'beyond 65535' local --nodes 3 --port 65534

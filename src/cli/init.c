@@ -1,4 +1,4 @@
-/* init.c - cairn init: founds the cluster of nodes that were all started with --join.
+/* init.c - cairn init: founds the cluster of empty nodes.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,7 +20,7 @@ static struct {
 } options = {DEFAULT_ADDRESS, 10 * NS_PER_S};
 static const struct cli_option option_table[] = {
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT",
-     "address of a node in the --join list [" DEFAULT_ADDRESS "]"},
+     "address of the first node, or of one in the --join list [" DEFAULT_ADDRESS "]"},
     {"wait", CLI_DURATION, &options.wait_ns, "TIME", "how long to wait for nodes that do not answer yet [10s]"},
     {"if-needed", CLI_FLAG, &options.if_needed, NULL, "also succeeds if the node serves in a cluster that exists"},
     {"found-only", CLI_FLAG, &options.found_only, NULL,

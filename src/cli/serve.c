@@ -6,6 +6,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <limits.h>
 #include <pwd.h>
 #include <signal.h>
@@ -31,6 +32,7 @@
 #include "env/real.h"
 #include "node/address_file.h"
 #include "node/certificates.h"
+#include "node/near_setting.h"
 #include "node/settings.h"
 
 #define STOP_NS            (20 * NS_PER_S)   /* an orderly stop takes no longer, after stop-grace */
@@ -62,9 +64,7 @@ void serve_help(void)
         char left[64], value[400];
         setting_show(row, &defaults, value, sizeof value);
         bool unset = value[0] == 0 || (row->type >= SETTING_NUMBER && setting_number(row, &defaults) < row->min);
-        if (row->offset == offsetof(struct settings, join)) snprintf(value, sizeof value, "none: found a cluster");
-        else if (row->offset == offsetof(struct settings, advertise))
-            snprintf(value, sizeof value, "the one it listens on");
+        if (row->offset == offsetof(struct settings, advertise)) snprintf(value, sizeof value, "the one it listens on");
         else if (row->offset == offsetof(struct settings, shards))
             snprintf(value, sizeof value, "the cores, %u here", cli_cores());
         else if (unset && row->unset != NULL) snprintf(value, sizeof value, "%s", row->unset);
@@ -187,6 +187,25 @@ static void close_credentials(struct settings *s)
     watched_file_close(s->logins.token_users);
 }
 
+/* An empty directory can't tell a first start from a lost disk, but a file on another disk can. If the node could not create that
+ * file, the next start could not tell either. */
+static bool may_have_started_before(const struct settings *s)
+{
+    char folder[sizeof s->first_start_file];
+    memcpy(folder, s->first_start_file, sizeof folder);
+    return folder[0] != 0 && (access(s->first_start_file, F_OK) == 0 || access(dirname(folder), W_OK) != 0);
+}
+
+static void note_first_start(const struct settings *s)
+{
+    const char *path = s->first_start_file;
+    if (path[0] == 0 || access(path, F_OK) == 0) return;
+    int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0 || fsync(fd) != 0)
+        diag(DIAG_WARN, "serve.first_start_not_noted file=\"%s\" why=\"%s\"", path, strerror(errno));
+    if (fd >= 0) close(fd);
+}
+
 /* File, environment, flags, the later winning; the first look is only for --config. */
 static enum status read_settings(struct env *env, int argc, char **argv, struct settings *s, struct error *err)
 {
@@ -203,9 +222,12 @@ static enum status read_settings(struct env *env, int argc, char **argv, struct 
         if (st == ST_OK) st = settings_environment(s, environ, err);
         if (st == ST_OK) st = settings_flags(s, argc - 1, argv + 1, err);
     }
+    if (st == ST_OK) st = settings_refuse_near_misses(s, environ, err);
     if (st == ST_OK) st = resolve_data_directory(s, err);
     if (st == ST_OK && s->cluster_key_file[0] != 0) st = read_cluster_key(s, err);
     if (st == ST_OK) st = settings_check(s, err);
+    if (st == ST_OK) st = expand_home(s->first_start_file, sizeof s->first_start_file, err);
+    if (st == ST_OK && may_have_started_before(s)) s->node.awaits_init = true;
     if (st == ST_OK) hide_cluster_key(argc, argv, s->cluster_key);
     if (st == ST_OK) st = expand_home(s->tls, sizeof s->tls, err);
     if (st == ST_OK && s->tls[0] != 0) st = tls_context_open(s->tls, TLS_NODE, &s->node.tls, err);
@@ -317,6 +339,7 @@ static void on_ready(void *ctx)
     struct serve *s = ctx;
     const char *listen = s->settings.listen;
     char address[300];
+    note_first_start(&s->settings);
     snprintf(address, sizeof address, "%.*s:%u", (int)(strrchr(listen, ':') - listen), listen, node_port(s->node));
     printf("cairn %s: node %llu is ready on %s after %llu ms; data in %s, %u shards. Connect: redis-cli -p %u, or "
            "cairn status "

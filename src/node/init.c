@@ -139,6 +139,32 @@ static void ask_round(struct init *init)
     }
 }
 
+/* Without a list there is nobody to ask. Only the members that call this address can show that a cluster exists. */
+static bool is_awaited_by_members(const struct node *n)
+{
+    return own_answer(n).state == FOUNDING_EXPECTED && !n->options.keep_new_cluster;
+}
+
+const char *init_why_awaited(const struct node *n)
+{
+    if (is_awaited_by_members(n))
+        return "this node's data directory is empty, but members of a cluster expect one of theirs at its address."
+               " If its disk is not mounted, mount it. If the disk was lost, start it with --join. To found a new "
+               "cluster, start it with --keep-new-cluster";
+    return "this node's data directory is empty. If the cluster is new, 'cairn init' founds it. If its disk is"
+           " not mounted, mount it. If the disk was lost, start it with --join and the address of another "
+           "member";
+}
+
+static void found_alone(struct node *n, init_done_fn done, void *ctx)
+{
+    struct error err = {0};
+    enum status st = is_awaited_by_members(n) ? error_set(&err, ST_DENIED, "%s", init_why_awaited(n))
+                                              : node_found_now(n, &err);
+    done(ctx, st, err.text, st == ST_OK ? 1 : 0);
+    node_leave(n);
+}
+
 void init_begin(struct node *n, init_done_fn done, void *ctx)
 {
     if (n->identity.node_id != 0) {
@@ -147,6 +173,8 @@ void init_begin(struct node *n, init_done_fn done, void *ctx)
         done(ctx, ST_UNAVAILABLE, "another cairn init is under way at this node", 0);
     } else if (!node_enter(n)) {
         done(ctx, ST_UNAVAILABLE, "the node is stopping", 0);
+    } else if (n->join[0] == 0) {
+        found_alone(n, done, ctx);
     } else {
         n->init = mem_copy(&(struct init){.node = n, .done = done, .ctx = ctx}, sizeof *n->init);
         n->join_void = true;

@@ -17,6 +17,9 @@ struct shard;
     "nothing. If its disk is not mounted, mount it. If the disk was lost, start it with an empty directory and --join. To keep " \
     "the new cluster, start it with --keep-new-cluster"
 
+/* What an empty node without --join says while it waits. */
+const char *init_why_awaited(const struct node *n);
+
 /* `done` runs once, perhaps before this returns. ST_OK: the cluster is founded. ST_UNAVAILABLE: not now, but perhaps in a moment.
  * ST_DENIED: not with these nodes. With ST_OK, `nodes` is how many the cluster has once those of --join have joined. */
 typedef void (*init_done_fn)(void *ctx, enum status st, const char *text, size_t nodes);

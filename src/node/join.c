@@ -212,7 +212,7 @@ static void ask(struct node *n)
     if (n->identity.node_id == 0 && is_own_address(n, n->join)) {
         node_fail(n, ST_INVALID,
                   "--join names this node itself: give the address of a member of the cluster, or leave it out "
-                  "to found one");
+                  "to found a new one");
         return;
     }
     address_list_at(n->join, n->joins++ % count, n->joining);
@@ -837,6 +837,10 @@ void node_found_or_join(struct node *n)
     }
     if (st == ST_NOT_FOUND && n->identity.node_id == 0 && joins) {
         if (save_start(n)) env_timer_start(&n->join_timer, 1);
+        return;
+    }
+    if (st == ST_NOT_FOUND && n->identity.node_id == 0 && n->options.awaits_init) {
+        if (save_start(n)) diag(DIAG_WARN, "node.awaits_init dir=\"%s\" why=\"%s\"", n->dir, init_why_awaited(n));
         return;
     }
     if (st == ST_NOT_FOUND && joins) { /* the catalog was moved away, because it was damaged */

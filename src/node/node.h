@@ -28,7 +28,8 @@ struct node_options {
     const char *dir;
     const char *listen;    /* "host:port"; port 0: any free one */
     const char *advertise; /* the address told to others; NULL: listen, with the port taken */
-    const char *join;      /* addresses of other nodes (address_list.h), or NULL: an empty node founds a cluster */
+    const char *join;      /* addresses of other nodes (address_list.h), or NULL */
+    bool awaits_init;      /* without `join` too, an empty node founds no cluster before `cairn init` */
     bool keep_new_cluster; /* it serves even if it seems to have founded its cluster by mistake */
     bool join_unencrypted; /* without a key, it joins even a cluster whose nodes all encrypt their disks */
     bool hold_upgrade;     /* the cluster version does not rise to this binary's before `cairn upgrade finish` */

@@ -23,9 +23,12 @@ static const struct setting rows[] = {
     {"listen", NULL, "HOST:PORT", NULL, "address for clients, other nodes and HTTP; port 0 picks a free port",
      SETTING_ADDRESS, false, OWN(listen)},
     {"data", NULL, "DIR", NULL, "data directory; created if it is missing", SETTING_TEXT, false, OWN(dir)},
-    {"join", NULL, "HOST:PORT,…", "none: found a cluster",
+    {"join", NULL, "HOST:PORT,…", "none",
      "addresses of nodes of the cluster, which may include this one; an empty node joins them, or waits for 'cairn init'",
      SETTING_ADDRESS, false, OWN(join)},
+    {"first-start-file", NULL, "FILE", "none",
+     "a file outside --data that the node creates; once it exists, an empty node on loopback waits for 'cairn init' too",
+     SETTING_TEXT, false, OWN(first_start_file)},
     {"keep-new-cluster", NULL, NULL, NULL,
      "serves a newly founded cluster even if another cluster expects one of its members at this address", SETTING_FLAG,
      false, NODE(keep_new_cluster), 0, 1},
@@ -665,6 +668,8 @@ enum status settings_check(struct settings *s, struct error *err)
     s->node.listen = s->listen;
     s->node.advertise = s->advertise[0] != 0 ? s->advertise : NULL;
     s->node.join = s->join[0] != 0 ? s->join : NULL;
+    /* An empty node that other machines can reach may be the first of a cluster, and have lost its disk. */
+    s->node.awaits_init = !is_loopback(s->listen) || (s->advertise[0] != 0 && !is_loopback(s->advertise));
     return ST_OK;
 }
 

@@ -29,7 +29,7 @@ struct settings {
     char dir_as_written[400]; /* with its quotes, if the file had it in quotes; else empty */
     char tls[360], cluster_key[64], cluster_key_file[360], audit_log[360], encryption_key_file[360];
     char token_keys[360], token_issuer[256], token_audience[256], token_user_claim[128];
-    char token_users[360], public_tls[360];
+    char token_users[360], public_tls[360], first_start_file[360];
     struct external_logins logins;
     char accept_loss[24];
     uint16_t shards; /* 0: as many as there are cores */
@@ -87,8 +87,8 @@ enum status settings_set(struct settings *s, const char *name, const char *value
 /* Lines "name = value"; '#' begins a comment where a line or a word begins; a value may be in quotes. Unknown
  * names and names that come twice are errors. */
 enum status settings_file(struct settings *s, struct bytes text, const char *path, struct error *err);
-/* Takes CAIRN_… of the rows; other variables are not looked at (a container platform sets CAIRN_PORT and the like for a
- * service of that name). environment ends with NULL. */
+/* Takes CAIRN_… of the rows; near_setting.h looks at the other variables.
+ * environment ends with NULL. */
 enum status settings_environment(struct settings *s, char *const *environment, struct error *err);
 /* argv without the command: "--name value", "--name=value", "--flag". */
 enum status settings_flags(struct settings *s, int argc, char *const *argv, struct error *err);

@@ -10,7 +10,7 @@
 
 #include "base/diag.h"
 #include "base/units.h"
-#include "node/settings.h"
+#include "node/near_setting.h"
 
 static void test_units(void **state)
 {
@@ -203,6 +203,56 @@ static void test_environment(void **state)
     assert_string_equal(err.text, "CAIRN_LOG_LEVEL: 'loud' is not a value for it: give debug, info, warn or error");
 }
 
+static void test_near_misses(void **state)
+{
+    static char *const refused[][2] = {
+        {"CAIRN_ENCRYPTION_KEYFILE=k", "CAIRN_ENCRYPTION_KEY_FILE"},
+        {"CAIRN_ENCRYPTION_KEY=k", "CAIRN_ENCRYPTION_KEY_FILE"},
+        {"CAIRN_ENCRIPTION_KEY_FILE=k", "CAIRN_ENCRYPTION_KEY_FILE"},
+        {"cairn_encryption_key_file=k", "CAIRN_ENCRYPTION_KEY_FILE"},
+        {"CAIRN_AUDIT_LOG_FILE=a", "CAIRN_AUDIT_LOG"},
+        {"CAIRN_CLUSTER_KEY_PATH=k", "CAIRN_CLUSTER_KEY_FILE"},
+        {"CAIRN_MAX_CLIENTS=7", "CAIRN_CLIENTS_MAX"},
+        {"CAIRN_DATA_DIR=d", "CAIRN_DATA"},
+        {"CAIRN_TSL=d", "CAIRN_TLS"},
+        {"CAIRN_JOINS=a:1", "CAIRN_JOIN"},
+    };
+    char *const unrelated[] = {"CAIRN_PORT=tcp://10.0.0.1:7000",
+                               "CAIRN_PORT_7000_TCP_ADDR=10.0.0.1",
+                               "CAIRN_SERVICE_HOST=10.0.0.1",
+                               "CAIRN_ENCRYPTED_SERVICE_PORT=1",
+                               "CAIRN_TEST_PORTS=1-2",
+                               "CAIRN_ADDRESS=a:1",
+                               "CAIRN_USER=u",
+                               "CAIRN_PASSWORD=p",
+                               "CAIRN_PASSWORD_FILE=p",
+                               "CAIRN_TOKEN=t",
+                               "CAIRN_NODES=a:1",
+                               "CAIRN_DATABASE=d",
+                               "CAIRN_HOST=h",
+                               "CAIRN_NAME=n",
+                               "CAIRN_VERSION=1",
+                               "CAIRN_PROJECT=p",
+                               "CAIRN_FOUND_ONLY=yes",
+                               "CAIRN_TLS=d",
+                               "CAIRN_",
+                               "CAIRN_=",
+                               "PATH=/bin",
+                               NULL};
+    struct settings s;
+    struct error err = {0};
+    char question[80];
+    settings_default(&s);
+    assert_int_equal(settings_refuse_near_misses(&s, unrelated, &err), ST_OK);
+    for (size_t i = 0; i < ARRAY_COUNT(refused); i++) {
+        assert_int_equal(settings_refuse_near_misses(&s, (char *[]){refused[i][0], NULL}, &err), ST_INVALID);
+        snprintf(question, sizeof question, "Did you mean %s?", refused[i][1]);
+        if (strstr(err.text, question) == NULL) fail_msg("%s", err.text);
+    }
+    assert_int_equal(settings_set(&s, "data", "d", "--data", &err), ST_OK);
+    assert_int_equal(settings_refuse_near_misses(&s, (char *[]){"CAIRN_DATA_DIR=d", NULL}, &err), ST_OK);
+}
+
 static void test_flags(void **state)
 {
     char *const argv[] = {"--clients-max", "7",      "--value-max=1MiB", "--insecure", "--redis-redirects=no",
@@ -219,6 +269,7 @@ static void test_flags(void **state)
     assert_string_equal(s.node.listen, "[::]:0");
     assert_string_equal(s.node.advertise, "a:1");
     assert_null(s.node.join);
+    assert_true(s.node.awaits_init);
     static const struct {
         char *argv[2];
         const char *text;
@@ -316,6 +367,7 @@ int main(void)
         cmocka_unit_test(test_file),
         cmocka_unit_test(test_file_bounds),
         cmocka_unit_test(test_environment),
+        cmocka_unit_test(test_near_misses),
         cmocka_unit_test(test_flags),
         cmocka_unit_test(test_redis_words),
         cmocka_unit_test(test_beyond_loopback),

@@ -173,6 +173,9 @@ cluster_start() { # COUNT
     local i
     for ((i = 0; i < $1; i++)); do
         node_start "$i"
+        if ((i == 0)) && [[ ${address[0]} != 127.* ]]; then
+            "$cairn" init --wait 60s --address "${address[0]}" >/dev/null || fail "no cluster was founded"
+        fi
         wait_until ${READY_S:-60} grep -qs "is ready on" "$work/node-$i.log" || fail "node $i did not become ready"
         id[i]=$(sed -nE 's/^cairn .*: node ([0-9]+) is ready on.*/\1/p' "$work/node-$i.log" | head -1)
     done

@@ -231,6 +231,12 @@ class Node:
                     sizes[facts.st_ino] = facts.st_size
         return sum(sizes.values()) / 2**20
 
+    def found_cluster(self) -> None:
+        """For a first node that does not found one by itself. Earlier releases have done so by now."""
+        wait_until(self.status, f"the node at {self.address} answers")
+        code, body = self.http("POST", "/api/init")
+        assert code == 200 or b"in a cluster already" in body, body
+
     def wait_ready(self) -> None:
         wait_until(lambda: self.status().get("health", {}).get("ready"), f"the node at {self.address} is ready")
 

@@ -121,8 +121,11 @@ class NodeOnHost(Node):
     machine: Host
 
     def start(self) -> None:
+        is_new = not self.directory.exists()
         with self.machine.entered():
             super().start()
+        if is_new and "--join" not in self.options:
+            self.found_cluster()
 
 
 class ClusterOnHosts(Cluster):

@@ -77,6 +77,31 @@ def a_node_without_its_list_serves_nothing(node):
     node.options = listed
 
 
+def a_reachable_node_without_its_list_founds_nothing(node):
+    """The node does not know this spelling of loopback, so it takes itself to be reachable from elsewhere."""
+    listed, node.options = node.options, node.options[:-2] + ["--advertise", f"[::ffff:127.0.0.1]:{node.port}"]
+    node.start()
+    wait_until(lambda: node.status().get("node") or "expect one of theirs" in health(node)[1], "the members call")
+    assert health(node)[0] == 503
+    init_is_refused(node.address, "expect one of theirs")
+    assert node.status()["node"] == 0
+    wipe(node)
+    node.options = listed
+
+
+def a_service_founds_only_at_its_first_start(cluster):
+    node = Node(cluster.binary, cluster.directory / "service", ["--tls", "certs/node", "--first-start-file", "started"])
+    cluster.nodes.append(node)
+    node.start()
+    wait_until(lambda: os.path.exists("started"), "the node has founded its cluster")
+    wipe(node)
+    node.start()
+    assert health(node)[0] == 503 and "data directory is empty" in health(node)[1]
+    command = init(node.address)
+    printed = command.communicate(timeout=PATIENCE_SECONDS)[0]
+    assert command.returncode == 0 and health(node)[0] == 200, printed
+
+
 def an_address_in_use_is_refused(cluster, addresses):
     expect("has the address", CAIRN, "serve", "--listen", "127.0.0.1:0", "--advertise", cluster.nodes[0].address,
            "--data", cluster.directory / "double", "--tls", "certs/node", "--join", addresses)
@@ -115,6 +140,7 @@ def main():
             wait_healthy(root)
             wipe(client.node)
             if turn == 1:
+                a_reachable_node_without_its_list_founds_nothing(client.node)
                 a_node_without_its_list_serves_nothing(client.node)
             client.node.start()
             wait_until(client.node.status, "the empty node answers")
@@ -126,6 +152,7 @@ def main():
         assert root.http("GET", "/files/a") == (200, CONTENT)
         if by_tier(False, True):
             the_operator_gives_up_what_only_the_disk_had(root)
+        a_service_founds_only_at_its_first_start(cluster)
 
 
 with tempfile.TemporaryDirectory() as scratch:

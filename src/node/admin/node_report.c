@@ -194,6 +194,7 @@ static void fill_health(struct shard *s, char *out, size_t max)
     struct node *n = s->node;
     if (n->draining || s->gate == NULL) snprintf(out, max, "the node is stopping");
     else if (n->identity.mistaken) snprintf(out, max, "%s", INIT_MISTAKEN_TEXT);
+    else if (n->identity.node_id == 0 && n->join[0] == 0) snprintf(out, max, "%s", init_why_awaited(n));
     else if (n->control == NULL)
         snprintf(out, max, "the node has not joined its cluster yet (it asks %.150s)%s%.200s%s", n->join,
                  n->join_text[0] != 0 ? ". Last: " : "", n->join_text,

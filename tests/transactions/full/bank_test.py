@@ -60,6 +60,8 @@ def make_nodes(cluster, cleanup):
             ip(f"-n {node.namespace} {step}")
         cluster.nodes.append(node)
         node.start()
+        if not join:
+            node.found_cluster()
         node.wait_ready()
     cluster.wait_healthy()
 
