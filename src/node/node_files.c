@@ -19,6 +19,8 @@
 #include "wire/s3/s3.h"
 #include "wire/timed_request.h"
 
+#define LOCAL_DOMAIN "localhost"
+
 static bool comes_from_s3_client(const struct http_head *head)
 {
     struct bytes headers = head->headers;
@@ -34,28 +36,42 @@ static bool is_for_console(const struct http_head *head)
     return console_is_route(head) && !comes_from_s3_client(head);
 }
 
-/* BUCKET for the host BUCKET.DOMAIN, unless that is a node's own name. */
-static struct bytes bucket_in_host(struct shard *s, struct bytes host)
+static struct bytes first_segment(const struct http_head *head)
 {
-    const char *domain = s->node->options.s3_domain;
+    return head->path[0] == '/' ? bytes_of(head->path + 1, strcspn(head->path + 1, "/")) : (struct bytes){0};
+}
+
+/* BUCKET for the host BUCKET.DOMAIN, unless that is a node's own name, or the one that `s3-domain` gives. */
+static struct bytes bucket_in_host(struct shard *s, struct bytes host, const char *domain)
+{
     size_t length = strlen(domain);
     if (length == 0 || host.n < length + 2 || host.p[host.n - length - 1] != '.' ||
-        strncasecmp((const char *)host.p + host.n - length, domain, length) != 0 || node_is_named(s, host))
+        strncasecmp((const char *)host.p + host.n - length, domain, length) != 0 || node_is_named(s, host) ||
+        bytes_equal_nocase(host, s->node->options.s3_domain))
         return (struct bytes){0};
     return bytes_of(host.p, host.n - length - 1);
 }
 
+/* Given the endpoint "localhost", SDKs put the bucket before it unasked. Their request would otherwise be taken for one to the bucket
+ * that the key begins with. Such a name may also just stand for the node, so other clients still reach the node's routes under it. */
 static struct bytes bucket_of_request(struct shard *s, const struct http_head *head)
 {
-    const char *host = pairs_get(head->headers, "host");
-    return host != NULL ? bucket_in_host(s, http_host_name(bytes_str(host))) : (struct bytes){0};
+    const char *authority = pairs_get(head->headers, "host");
+    struct bytes host = http_host_name(bytes_str(authority != NULL ? authority : ""));
+    struct bytes bucket = bucket_in_host(s, host, s->node->options.s3_domain);
+    if (bucket.n != 0) return bucket;
+    bucket = bucket_in_host(s, host, LOCAL_DOMAIN);
+    bool is_for_node = bucket.n != 0 && (dynamo_is_request(head) ||
+                                         (name_is_reserved(first_segment(head)) && !comes_from_s3_client(head)));
+    return is_for_node ? (struct bytes){0} : bucket;
 }
 
 static bool serves_files_as(void *shard, struct bytes host)
 {
     struct shard *s = shard;
     struct http_site site = node_site(s);
-    return site.knows_host(site.ctx, host) || bucket_in_host(s, host).n != 0;
+    return site.knows_host(site.ctx, host) || bucket_in_host(s, host, s->node->options.s3_domain).n != 0 ||
+           bucket_in_host(s, host, LOCAL_DOMAIN).n != 0;
 }
 
 /* A stray request for an unknown name must not create the table of files, and gets the node's own 404 while there is none. */
@@ -66,7 +82,7 @@ bool node_is_file_request(void *ctx, const struct http_head *head)
     if (bucket_of_request(s, head).n != 0) return true;
     if (node_is_backup_route(head->path) || is_for_console(head)) return true;
     if (hdfs_is_route(head->path) || node_is_job_route(head->path) || dynamo_is_request(head)) return true;
-    struct bytes first = bytes_of(head->path + 1, strcspn(head->path + 1, "/"));
+    struct bytes first = first_segment(head);
     if (name_is_reserved(first)) return comes_from_s3_client(head) && strcmp(head->method, "PUT") == 0;
     if (comes_from_s3_client(head)) return true;
     return first.n != 0 && (blob_service_in_use(s->blobs) || strcmp(head->method, "PUT") == 0);
