@@ -2,6 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <dirent.h>
 #include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -18,6 +20,7 @@ struct item {
     struct link link;
     char *from, *to;
     bool is_directory;
+    struct buf way; /* the real paths of the local directories that have led to it, each with its NUL */
 };
 
 struct copying {
@@ -117,12 +120,13 @@ static enum status copy_within(struct remote *r, const struct item *item)
 
 static void work(void *ctx);
 
-static void add_item(struct copying *c, char *from, char *to, bool is_directory)
+static void add_item(struct copying *c, char *from, char *to, bool is_directory, struct bytes way)
 {
     struct item *item = mem_zalloc(sizeof *item);
     item->from = from;
     item->to = to;
     item->is_directory = is_directory;
+    if (is_directory && way.n != 0) buf_put_bytes(&item->way, way);
     c->files_found += !is_directory;
     list_push_front(&c->items, &item->link);
     if (c->workers == c->options.parallel) return;
@@ -139,25 +143,55 @@ static void warn(const char *path, const char *text)
     fputc('\n', stderr);
 }
 
-/* Links to files are followed. Links to directories are not, since they may form a cycle. */
+/* Is the second path the first, or under it? Slashes count once, and at the ends not at all. */
+static bool lies_within(const char *outer, const char *inner)
+{
+    while (*(outer += strspn(outer, "/")) != 0) {
+        size_t n = strcspn(outer, "/");
+        inner += strspn(inner, "/");
+        if (strcspn(inner, "/") != n || strncmp(outer, inner, n) != 0) return false;
+        outer += n;
+        inner += n;
+    }
+    return true;
+}
+
+/* Adds a local directory to its own way. A link to a directory that holds one of those on the way would be followed for ever. */
+static enum status enter_local(struct remote *r, struct item *item)
+{
+    char real[PATH_MAX];
+    if (realpath(item->from, real) == NULL) return local_failure(&r->err, item->from);
+    for (size_t at = 0; at < item->way.n; at += strlen((const char *)item->way.p + at) + 1)
+        if (lies_within(real, (const char *)item->way.p + at))
+            return error_set(&r->err, ST_INVALID, "this link leads back to %s, which holds it", real);
+    buf_put(&item->way, real, strlen(real) + 1);
+    return ST_OK;
+}
+
+/* Links are followed. An entry that can't be copied counts as a failure, so that nobody takes the copy for whole. */
+static void add_local(struct copying *c, const struct item *directory, const char *name)
+{
+    struct stat status;
+    char *from = remote_join(directory->from, name);
+    bool exists = stat(from, &status) == 0;
+    if (exists && (S_ISDIR(status.st_mode) || S_ISREG(status.st_mode))) {
+        add_item(c, from, remote_join(directory->to, name), S_ISDIR(status.st_mode), buf_view(&directory->way));
+        return;
+    }
+    warn(from, exists ? "it is neither a file nor a directory" : strerror(errno));
+    c->failures++;
+    mem_free(from);
+}
+
 static enum status expand_local(struct copying *c, struct remote *r, const struct item *item)
 {
     DIR *directory = opendir(item->from);
     if (directory == NULL) return local_failure(&r->err, item->from);
-    for (struct dirent *entry; (entry = readdir(directory)) != NULL;) {
-        struct stat status;
-        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0) continue;
-        char *from = remote_join(item->from, entry->d_name);
-        bool is_directory = lstat(from, &status) == 0 && S_ISDIR(status.st_mode);
-        if (is_directory || (stat(from, &status) == 0 && S_ISREG(status.st_mode))) {
-            add_item(c, from, remote_join(item->to, entry->d_name), is_directory);
-        } else {
-            warn(from, "skipped: it is not a file, a link to a file, or a directory");
-            mem_free(from);
-        }
-    }
+    for (struct dirent *entry; errno = 0, (entry = readdir(directory)) != NULL;)
+        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0) add_local(c, item, entry->d_name);
+    enum status st = errno == 0 ? ST_OK : local_failure(&r->err, item->from);
     closedir(directory);
-    return ST_OK;
+    return st;
 }
 
 static enum status expand_remote(struct copying *c, struct remote *r, const struct item *item)
@@ -176,16 +210,17 @@ static enum status expand_remote(struct copying *c, struct remote *r, const stru
                            name);
         else
             add_item(c, remote_join(item->from, name), remote_join(item->to, name),
-                     strcmp(remote_text(entry, "type"), "DIRECTORY") == 0);
+                     strcmp(remote_text(entry, "type"), "DIRECTORY") == 0, (struct bytes){0});
     }
     json_decref(entries);
     return st;
 }
 
-static enum status copy_directory(struct copying *c, struct remote *r, const struct item *item)
+static enum status copy_directory(struct copying *c, struct remote *r, struct item *item)
 {
     json_t *made = NULL;
-    enum status st = ST_OK;
+    enum status st = is_remote(item->from) ? ST_OK : enter_local(r, item);
+    if (st != ST_OK) return st;
     if (is_remote(item->to)) st = remote_hdfs_json(r, "PUT", remote_path(item->to), "MKDIRS", "boolean", &made);
     else if (mkdir(item->to, 0777) != 0 && errno != EEXIST) st = local_failure(&r->err, item->to);
     json_decref(made);
@@ -208,6 +243,7 @@ static void work(void *ctx)
         c->files += st == ST_OK && !item->is_directory;
         mem_free(item->from);
         mem_free(item->to);
+        buf_deinit(&item->way);
         mem_free(item);
     }
     http_link_free(r.link);
@@ -238,19 +274,6 @@ static char *last_segment(const char *path)
     return name;
 }
 
-/* Is the second path the first, or under it? Slashes count once, and at the ends not at all. */
-static bool lies_within(const char *outer, const char *inner)
-{
-    while (*(outer += strspn(outer, "/")) != 0) {
-        size_t n = strcspn(outer, "/");
-        inner += strspn(inner, "/");
-        if (strcspn(inner, "/") != n || strncmp(outer, inner, n) != 0) return false;
-        outer += n;
-        inner += n;
-    }
-    return true;
-}
-
 static enum status add_source(struct copying *c, const char *source, const char *target, bool into)
 {
     struct remote *r = c->main;
@@ -270,7 +293,7 @@ static enum status add_source(struct copying *c, const char *source, const char 
         mem_free(to);
         return error_set(&r->err, ST_INVALID, "%s can't be copied into itself", source);
     }
-    add_item(c, mem_strdup(source), to, directory);
+    add_item(c, mem_strdup(source), to, directory, (struct bytes){0});
     return ST_OK;
 }
 
