@@ -250,6 +250,20 @@ class WebHdfs(Case):
         for flags in ("create,overwrite", "OVERWRITE"):
             self.assertEqual((outcome("/a", flags.encode(), createflag=flags), self.get("a")), (201, flags.encode()))
 
+    def test_a_permission_that_would_restrict_is_refused(self):
+        self.assertEqual(self.create("/d/a", permission="644")[0], 201)
+        for status, answer in (self.call("PUT", "/d/a", "SETPERMISSION", permission="600"),
+                               self.call("PUT", "/d/a", "SETPERMISSION", permission="444"),
+                               self.call("PUT", "/d", "SETPERMISSION", permission="744"),
+                               self.call("PUT", "", "SETPERMISSION", permission="700"),
+                               self.call("PUT", "/e", "MKDIRS", permission="750"), self.create("/b", permission="640")):
+            self.assertEqual(status, 400)
+            self.assertIn("would not be enforced", answer["RemoteException"]["message"])
+        self.assertEqual(self.names(""), ["d/"])
+        for path, mode in (("/d/a", "664"), ("/d", "1777")):
+            self.assertEqual(self.call("PUT", path, "SETPERMISSION", permission=mode)[0], 200)
+            self.assertEqual(self.call("GET", path, "GETFILESTATUS")[1]["FileStatus"]["permission"], mode)
+
     def test_appends(self):
         self.create("/log")
         whole = b""
@@ -328,6 +342,24 @@ class CommandLine(Case):
 
             wait_until(lambda: holders() == nodes, f"the file is on {nodes} nodes")
         cairn(self.node, "fs", "rm", "-r", source)
+
+    def test_links_are_copied_or_fail(self):
+        with tempfile.TemporaryDirectory() as directory:
+            tree, other = Path(directory, "tree"), Path(directory, "other")
+            tree.mkdir()
+            other.mkdir()
+            (other / "a").write_bytes(b"a")
+            for name in ("one", "two"):
+                (tree / name).symlink_to(other)
+            self.assertIn(b"copied 2 files", cairn(self.node, "fs", "cp", "-r", tree, f"cairn:/{self.bucket}"))
+            self.assertEqual([self.get("tree/one/a"), self.get("tree/two/a")], [b"a", b"a"])
+            for target, error in ((tree, b"leads back"), (directory, b"leads back"), ("absent", b"No such file"),
+                                  ("/dev/null", b"neither a file")):
+                (other / "odd").symlink_to(target)
+                said = cairn(self.node, "fs", "cp", "-r", tree, f"cairn:/{self.bucket}", code=1)
+                self.assertIn(error, said)
+                self.assertIn(b"2 could not be copied, and 2 were", said)
+                (other / "odd").unlink()
 
     def test_a_tree_goes_there_and_back(self):
         files = {"a": b"", "sub/b c%": content(70000), "sub/deep/\x1b[2J": b"x"}

@@ -60,7 +60,7 @@ def writes_are_denied():
     check("PutObject", [
         "PUT /vault/{d}/a.csv", "PUT /hdfs/vault/{d}/a.csv?op=CREATE&overwrite=true&data=true",
         "POST /hdfs/vault/{d}/a.csv?op=APPEND&data=true", "PUT /hdfs/vault/{d}/new?op=MKDIRS",
-        "PUT /hdfs/vault/{d}/a.csv?op=SETPERMISSION&permission=600", "SELECT cairn.put_file('/vault/{d}/a.csv', 'x')",
+        "PUT /hdfs/vault/{d}/a.csv?op=SETPERMISSION&permission=664", "SELECT cairn.put_file('/vault/{d}/a.csv', 'x')",
         "COPY (SELECT 1) TO '/vault/{d}/b.csv'", "COPY (SELECT 1) TO '/vault/{d}' (FORMAT csv, APPEND)"])
 
 

@@ -8,6 +8,10 @@
 #include "blob/service.h"
 #include "wire/hdfs/hdfs.h"
 
+/* Hadoop's defaults. */
+#define HDFS_FILE_MODE      0644u
+#define HDFS_DIRECTORY_MODE 0755u
+
 struct hdfs_request {
     struct http_transfer *transfer;
     const struct http_head *head;

@@ -71,8 +71,8 @@ static void put_status(struct hdfs_request *r, const char *key, struct bytes nam
     char permission[8];
     snprintf(permission, sizeof permission, "%o",
              file->mode != 0       ? file->mode & 07777u
-             : entry->is_directory ? 0755u
-                                   : 0644u);
+             : entry->is_directory ? HDFS_DIRECTORY_MODE
+                                   : HDFS_FILE_MODE);
     json_begin_object(j, key);
     json_put_bytes(j, "pathSuffix", name);
     json_put_text(j, "type", entry->is_directory ? "DIRECTORY" : "FILE");

@@ -13,13 +13,20 @@ static enum status refuse_root(struct hdfs_request *r)
                                   : error_set(&r->client.err, ST_INVALID, "the root directory can't be changed");
 }
 
-static enum status read_mode(struct hdfs_request *r, uint16_t *mode)
+/* Only grants and policies control access. A mode that is narrower than the default would promise a protection that the file lacks. */
+static enum status read_mode(struct hdfs_request *r, bool is_directory, uint16_t *mode)
 {
     const char *text = hdfs_param(r, "permission");
     if (text == NULL) return ST_OK;
-    if (text[0] == 0 || strlen(text) > 5 || text[strspn(text, "01234567")] != 0 || strtoul(text, NULL, 8) > 01777)
+    unsigned long bits = strtoul(text, NULL, 8), least = is_directory ? HDFS_DIRECTORY_MODE : HDFS_FILE_MODE;
+    if (text[0] == 0 || strlen(text) > 5 || text[strspn(text, "01234567")] != 0 || bits > 01777)
         return error_set(&r->client.err, ST_INVALID, "the parameter 'permission' must be an octal number up to 1777");
-    *mode = (uint16_t)(FILE_MODE_SET | strtoul(text, NULL, 8));
+    if ((bits & least) != least)
+        return error_set(&r->client.err, ST_UNSUPPORTED,
+                         "the permission %03lo would not be enforced, so a %s must have at least %lo: restrict access "
+                         "with grants on the bucket, or with its policy",
+                         bits, is_directory ? "directory" : "file", least);
+    *mode = (uint16_t)(FILE_MODE_SET | bits);
     return ST_OK;
 }
 
@@ -33,10 +40,10 @@ static enum status copy_name(struct hdfs_request *r, const char *name, char out[
     return ST_OK;
 }
 
-static enum status describe_new(struct hdfs_request *r, struct file *out)
+static enum status describe_new(struct hdfs_request *r, bool is_directory, struct file *out)
 {
     *out = (struct file){0};
-    enum status st = read_mode(r, &out->mode);
+    enum status st = read_mode(r, is_directory, &out->mode);
     return st == ST_OK ? copy_name(r, hdfs_user(r), out->owner) : st;
 }
 
@@ -120,7 +127,7 @@ enum status hdfs_create(struct hdfs_request *r)
     unsigned flags = 0;
     bool has_data = false;
     enum status st = refuse_root(r);
-    if (st == ST_OK) st = describe_new(r, &file);
+    if (st == ST_OK) st = describe_new(r, false, &file);
     if (st == ST_OK) st = read_create_flags(r, &flags);
     if (st == ST_OK) st = hdfs_flag_param(r, "data", &has_data);
     if (st == ST_OK) st = tree_prepare(&r->client, r->name, flags, &layout);
@@ -154,7 +161,7 @@ enum status hdfs_append(struct hdfs_request *r)
 enum status hdfs_mkdirs(struct hdfs_request *r)
 {
     struct file like;
-    enum status st = describe_new(r, &like);
+    enum status st = describe_new(r, true, &like);
     if (st == ST_OK && r->name.bucket[0] != 0) st = tree_make_directory(&r->client, r->name, &like);
     return st == ST_OK ? hdfs_answer_boolean(r, true) : st;
 }
@@ -231,8 +238,12 @@ static enum status set_labels(struct hdfs_request *r, struct file *labels)
 
 enum status hdfs_set_permission(struct hdfs_request *r)
 {
-    struct file labels = {.modified_ms = UINT64_MAX, .mode = FILE_MODE_SET | 0755};
-    enum status st = read_mode(r, &labels.mode);
+    struct file labels = {.modified_ms = UINT64_MAX, .mode = FILE_MODE_SET | HDFS_DIRECTORY_MODE};
+    struct tree_entry entry = {0};
+    enum status st = refuse_root(r);
+    if (st == ST_OK) st = tree_get(&r->client, r->name, &entry);
+    file_deinit(&entry.file);
+    if (st == ST_OK) st = read_mode(r, entry.is_directory, &labels.mode);
     return st == ST_OK ? set_labels(r, &labels) : st;
 }
 
