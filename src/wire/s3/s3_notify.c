@@ -5,8 +5,8 @@
  * rights, because those who upload, such as a stranger with a form, need no grant on the topic. A rule has its author's name and not
  * the role's id, so that it means the same after a restore into a cluster that numbers its users differently.
  *
- * An event for a topic that no longer exists is dropped. The topic's deletion would have taken the record with it a moment later, and
- * failing the change would let whoever may delete a topic stop all writes to the bucket. The same goes for a revoked grant. */
+ * No event is dropped. If its topic is gone, or the rule's author has lost the grant, the change fails. A consumer that trusts the
+ * events would otherwise never learn of that object. */
 #include "wire/s3/s3_notify.h"
 
 #include "base/cluster_version.h"
@@ -161,7 +161,7 @@ static enum status send_record(struct data_session *s, void *ctx, struct error *
     struct data_session *outside = data_session_fork(s);
     enum status st = topic_produce(s, outside, &sending->produced, sending->budget, err);
     data_session_close(outside);
-    return st == ST_NOT_FOUND ? ST_OK : st;
+    return st;
 }
 
 /* A rule without an author was set by a node's certificate, or while the cluster had no users. */
@@ -175,22 +175,37 @@ static bool author_may_write(struct blob_client *c, const struct event_rule *rul
     return author != NULL && (policy_privileges(policy, author->id, topic) & MAY_WRITE) == MAY_WRITE;
 }
 
+static enum status send_event(struct blob_client *c, const struct event_rule *rule, const char *name,
+                              const struct file_event *event)
+{
+    const char *bucket = event->name.bucket;
+    if (!author_may_write(c, rule))
+        return blob_fail(c, ST_INVALID, BLOB_BUCKET_STATE,
+                         "bucket '%s' can't notify topic '%s', because user '%s', who set its notifications, may no "
+                         "longer write there: grant that, or set the notifications again",
+                         bucket, rule->topic, rule->author);
+    struct buf key = {0}, message = {0};
+    buf_printf(&key, "%s/%s", bucket, event->name.path); /* so an object's events stay in order */
+    put_message(c, event, name, rule->id, &message);
+    struct sending sending = {{bytes_str(rule->topic), {.key = buf_view(&key), .value = buf_view(&message)}},
+                              c->budget};
+    enum status st = data_as_node(c->session, send_record, &sending, &c->err);
+    buf_deinit(&key);
+    buf_deinit(&message);
+    if (st == ST_NOT_FOUND)
+        return blob_fail(c, ST_INVALID, BLOB_BUCKET_STATE,
+                         "bucket '%s' can't notify topic '%s', which does not exist: create the topic, or remove the "
+                         "bucket's notifications",
+                         bucket, rule->topic);
+    return st == ST_OK ? ST_OK : error_prefix(&c->err, st, "the notification of bucket '%s': ", bucket);
+}
+
 enum status s3_notify(struct blob_client *c, const char *rules, const struct file_event *event)
 {
     const char *name = s3_event_name(event->effect, c->cause);
     struct event_rule rule = {0};
-    struct buf key = {0}, message = {0};
-    enum status st = ST_OK;
-    if (name != NULL && s3_events_find(rules, name, event->name.path, &rule) && author_may_write(c, &rule)) {
-        buf_printf(&key, "%s/%s", event->name.bucket, event->name.path); /* so an object's events stay in order */
-        put_message(c, event, name, rule.id, &message);
-        struct sending sending = {{bytes_str(rule.topic), {.key = buf_view(&key), .value = buf_view(&message)}},
-                                  c->budget};
-        st = data_as_node(c->session, send_record, &sending, &c->err);
-        if (st != ST_OK) st = error_prefix(&c->err, st, "the notification of bucket '%s': ", event->name.bucket);
-    }
+    bool is_wanted = name != NULL && s3_events_find(rules, name, event->name.path, &rule);
+    enum status st = is_wanted ? send_event(c, &rule, name, event) : ST_OK;
     buf_deinit(&rule.row);
-    buf_deinit(&key);
-    buf_deinit(&message);
     return st == ST_OK ? data_yield(c->session, &c->err) : st;
 }
