@@ -29,6 +29,7 @@ with Cluster(sys.argv[1], 1, ONE_SHARD) as cluster:
     node = cluster.nodes[0]
     for path in ("/site", "/site/open/page", "/site/closed"):
         put_file(node, path, b"")
+    assert request(node, "DELETE", "/site?publicAccessBlock")[0] == 204
     assert request(node, "PUT", "/site?policy", json.dumps(PUBLIC))[0] in (200, 204)
     run(connect(node.port), "CREATE DATABASE shop")
     cairn(node, "user", "create", "root", "--role", "admin", "--password-stdin", stdin=PASSWORD)

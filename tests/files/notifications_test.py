@@ -114,6 +114,7 @@ def check_each_event():
                    {"Content-Type": "multipart/form-data; boundary=b"})[0] == 204
     s3.put_object_tagging(**bucket, Key="copy", Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
     s3.delete_object_tagging(**bucket, Key="copy")
+    s3.delete_public_access_block(**bucket)
     s3.put_object_acl(**bucket, Key="copy", ACL="public-read")
     s3.delete_objects(**bucket, Delete={"Objects": [{"Key": key} for key in ("copy", "missing", "parts")]})
     assert hdfs(node, "POST", "/each/form", "APPEND", b"more", data="true")[0] == 200
@@ -171,10 +172,14 @@ def check_troubled_topics():
     admin = KafkaAdminClient(bootstrap_servers=node.address)
     admin.delete_topics(["trouble"])
     admin.close()
-    s3.put_object(**bucket, Key="unheard")
+    refused("InvalidBucketState", "topic 'trouble', which does not exist", s3.put_object, **bucket, Key="unheard")
+    assert "topic 'trouble'" in run("sql", "SELECT cairn.put_file('/trouble/unheard', 'x')", code=1)
+    assert "topic 'trouble'" in str(hdfs(node, "PUT", "/trouble/unheard", "CREATE", b"x", data="true")[1])
     run("topic", "create", "trouble", "max.message.bytes=200")
     refused("EntityTooLarge", "notification", s3.put_object, **bucket, Key="refused")
-    assert [each["Key"] for each in s3.list_objects(**bucket)["Contents"]] == ["unheard"]
+    configure(s3, "trouble")
+    s3.put_object(**bucket, Key="without-rules")
+    assert [each["Key"] for each in s3.list_objects(**bucket)["Contents"]] == ["without-rules"]
 
 
 def check_projects_and_branches():
@@ -227,7 +232,10 @@ def check_grants():
                                   ("granted", ["grant", "owner", "write", "--topic", "guarded"], True),
                                   ("dropped", ["drop", "owner"], False)):
         run("user", *change, login=login)
-        writer.put_object(**bucket, Key=key)
+        if is_heard:
+            writer.put_object(**bucket, Key=key)
+        else:
+            refused("InvalidBucketState", "user 'owner'", writer.put_object, **bucket, Key=key)
         assert (("ObjectCreated:Put", key) in events("guarded", login)) == is_heard, key
 
 

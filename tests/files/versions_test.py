@@ -192,6 +192,7 @@ class Versions(unittest.TestCase):
         locked = self.put("k", content(70002), ObjectLockMode="GOVERNANCE", ObjectLockRetainUntilDate=LATER)
         s3.delete_object(Bucket=self.bucket, Key="k")
         self.rules({"Expiration": {"Days": 1000000}})
+        s3.delete_public_access_block(Bucket=self.bucket)
         s3.put_bucket_policy(Bucket=self.bucket, Policy="""{"Statement": {"Effect": "Allow", "Principal": "*",
             "Action": "s3:GetObject", "NotResource": "arn:aws:s3:::%s/k"}}""" % self.bucket)
         before, place = self.versions(), cluster.directory / "backup"

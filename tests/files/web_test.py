@@ -29,6 +29,7 @@ class Case(unittest.TestCase):
     def setUp(self):
         self.bucket = self.id().rsplit(".test_")[-1].replace("_", "-")[:50].rstrip("-")
         self.s3.create_bucket(Bucket=self.bucket)
+        self.s3.delete_public_access_block(Bucket=self.bucket)
         for key in ("public/a", "private/a"):
             self.s3.put_object(Bucket=self.bucket, Key=key, Body=key)
 
@@ -101,6 +102,19 @@ class WithoutUsers(Case):
         self.assertIn(b"<Key>api/jobs</Key>", request(node, "GET", "/", None, host)[2])
         self.assertEqual(request(node, "GET", "/public/a", None, host | {"Sec-Fetch-Site": "none"})[0], 200)
         self.assertEqual(request(node, "GET", "/public/a", None, host | {"Sec-Fetch-Site": "same-site"})[0], 403)
+
+    def test_a_name_before_localhost_is_a_bucket(self):
+        self.s3.create_bucket(Bucket="web")
+        key, host = f"{self.bucket}/public/a", {"Host": f"web.localhost:{node.port}"}
+        self.s3.put_object(Bucket="web", Key=key)
+        self.assertEqual(request(node, "DELETE", f"/{key}", None, host)[0], 204)
+        self.assertEqual((self.status("GET", "/public/a"), request(node, "GET", f"/web/{key}")[0]), (200, 404))
+        self.assertEqual(request(node, "DELETE", f"/{key}", None, {"Host": "absent.localhost"})[0], 404)
+        self.assertEqual(self.status("GET", "/public/a", {"Host": "localhost"}), 200)
+        signed = host | {"x-amz-content-sha256": "UNSIGNED-PAYLOAD"}
+        self.assertEqual(request(node, "PUT", "/status.json", b"mine", signed)[0], 200)
+        self.assertEqual(request(node, "GET", "/status.json", None, signed)[2], b"mine")
+        self.assertIn("cluster_version", json.loads(request(node, "GET", "/status.json", None, host)[2]))
 
 
 class WithUsers(Case):
@@ -224,6 +238,25 @@ class WithUsers(Case):
         self.s3.copy_object(Bucket=self.bucket, ExpectedBucketOwner=owner, ExpectedSourceBucketOwner=owner, **copy)
         self.refused("AccessDenied", self.s3.copy_object, ExpectedBucketOwner="111122223333", **copy)
         self.refused("AccessDenied", self.s3.copy_object, ExpectedSourceBucketOwner="111122223333", **copy)
+
+    def test_a_new_bucket_is_closed_to_the_public(self):
+        writer = s3_client(node, create_user(node, "uploader", by=self.key, roles=["write"]))
+        writer.create_bucket(Bucket="by-s3")
+        login = {"Authorization": f"Bearer {self.key['key']}.{self.key['secret']}"}
+        request(node, "PUT", "/webhdfs/v1/by-hdfs?op=MKDIRS", None, login)
+        for self.bucket in ("by-s3", "by-hdfs"):
+            block = self.s3.get_public_access_block(Bucket=self.bucket)["PublicAccessBlockConfiguration"]
+            self.assertEqual(list(block.values()), [True] * 4)
+            for call in (writer.put_object, writer.create_multipart_upload):
+                self.refused("AccessDenied", call, Key="a", ACL="public-read")
+            self.refused("AccessDenied", lambda Bucket: self.policy(self.statement("s3:GetObject", "/*")))
+            self.refused("AccessDenied", writer.delete_public_access_block)
+            self.s3.delete_public_access_block(Bucket=self.bucket)
+            writer.create_bucket(Bucket=self.bucket)  # as clients do unasked
+            writer.put_object(Bucket=self.bucket, Key="a", ACL="public-read")
+            self.assertEqual(self.status("GET", "/a"), 200)
+        self.bucket = "born-open"
+        self.refused("InvalidBucketAclWithBlockPublicAccessError", self.s3.create_bucket, ACL="public-read")
 
     def test_public_acls_and_their_blocks(self):
         self.s3.put_object_acl(Bucket=self.bucket, Key="public/a", ACL="public-read")

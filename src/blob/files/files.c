@@ -179,6 +179,15 @@ enum status bucket_write_row(struct blob_client *c, const char *name, const stru
     return st;
 }
 
+enum status bucket_write_new_row(struct blob_client *c, const char *name, struct bucket bucket)
+{
+    struct attribute_change closed = {BUCKET_PUBLIC_BLOCK, "1111"};
+    enum status st = file_change_attribute(&closed, &bucket.root);
+    if (st == ST_OK) st = bucket_write_row(c, name, &bucket);
+    buf_deinit(&closed.attributes);
+    return st;
+}
+
 enum status bucket_get(struct blob_client *c, const char *name, struct bucket *out)
 {
     return bucket_read_row(c, name, DATA_NO_LOCK, out);
@@ -230,7 +239,7 @@ static enum status create_bucket_body(struct blob_client *c, void *ctx)
     file_deinit(&old.root);
     if (st == ST_OK || old.is_hidden) return bucket_name_is_taken(c, change->name);
     change->bucket.root.modified_ms = blob_wall_ms(c);
-    return st == ST_NOT_FOUND ? bucket_write_row(c, change->name, &change->bucket) : st;
+    return st == ST_NOT_FOUND ? bucket_write_new_row(c, change->name, change->bucket) : st;
 }
 
 enum status bucket_create(struct blob_client *c, const char *name, const struct bucket *bucket)

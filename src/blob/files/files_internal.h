@@ -51,6 +51,7 @@ enum status bucket_name_is_taken(struct blob_client *c, const char *name); /* ST
 enum status bucket_release(struct blob_client *c, const char *name, const struct bucket *known, struct bytes extents);
 enum status bucket_check(struct blob_client *c, const char *name); /* BLOB_NO_BUCKET */
 enum status bucket_write_row(struct blob_client *c, const char *name, const struct bucket *bucket);
+enum status bucket_write_new_row(struct blob_client *c, const char *name, struct bucket bucket); /* adds the defaults */
 enum status no_such_file(struct blob_client *c, struct file_name name);
 
 /* tree_get within a transaction. It deinits what `entry` holds from an earlier attempt. */

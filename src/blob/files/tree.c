@@ -170,7 +170,7 @@ static enum status ensure_bucket(struct blob_client *c, const char *name, const 
     if (bucket.is_hidden) return bucket_name_is_taken(c, name);
     if (st == ST_NOT_FOUND) {
         bucket = (struct bucket){LAYOUT_DEFAULT, new_directory(c, like, with_mode)};
-        st = bucket_write_row(c, name, &bucket);
+        st = bucket_write_new_row(c, name, bucket);
     }
     *out = bucket.layout;
     return st;

@@ -12,9 +12,11 @@
 #include "blob/files/files.h"
 
 /* S3's ACL. A rename into another bucket drops it, because that bucket may block public objects. */
-#define FILE_ATTRIBUTE_ACL "@acl"
+#define FILE_ATTRIBUTE_ACL  "@acl"
+/* S3's block of public access: '0' or '1' for each of its four flags. A new bucket has all of them, whichever protocol makes it. */
+#define BUCKET_PUBLIC_BLOCK "@public-access-block"
 
-#define TREE_RENAME_MAX    100000u /* entries of a directory that is renamed */
+#define TREE_RENAME_MAX     100000u /* entries of a directory that is renamed */
 
 struct tree_entry {
     bool is_directory;

@@ -33,7 +33,9 @@ enum status s3_take_acl(struct s3_request *r, const char *name, struct buf *attr
     if (s3_is(s3_setting(&r->target, SETTING_OWNERSHIP), OWNERSHIP_ENFORCED))
         return s3_fail(r, 400, "AccessControlListNotSupported", "The bucket's ownership controls turn ACLs off.");
     if (s3_blocks(&r->target, BLOCK_PUBLIC_ACLS))
-        return s3_fail(r, 403, "AccessDenied", "The bucket blocks public ACLs.");
+        return s3_fail(
+            r, 403, "AccessDenied",
+            "The bucket blocks public ACLs (BlockPublicAcls). An administrator can open it with DeletePublicAccessBlock.");
     pairs_put(attributes, ATTRIBUTE_ACL, name);
     return blob_require_version_3(&r->client, "a public ACL");
 }

@@ -54,7 +54,7 @@ enum status s3_list_buckets(struct s3_request *r)
     return st;
 }
 
-/* An ACL or object lock is a setting, which only an administrator may choose. *out_particular: the request has one. */
+/* Object lock is a setting, which only an administrator may choose. *out_particular: the request has one. */
 static enum status take_settings(struct s3_request *r, struct buf *attributes, bool *out_particular)
 {
     const char *ownership = s3_header(r, "x-amz-object-ownership");
@@ -62,6 +62,9 @@ static enum status take_settings(struct s3_request *r, struct buf *attributes, b
     enum status st = s3_take_acl(r, s3_header(r, "x-amz-acl"), attributes);
     if (st == ST_OK && ownership != NULL)
         st = s3_check_ownership(r, ownership, pairs_get(buf_view(attributes), ATTRIBUTE_ACL));
+    if (st == ST_OK && attributes->n != 0)
+        st = s3_fail(r, 400, "InvalidBucketAclWithBlockPublicAccessError",
+                     "A new bucket blocks public ACLs. Create it without one, and call DeletePublicAccessBlock.");
     if (s3_is_true(s3_header(r, "x-amz-bucket-object-lock-enabled"))) {
         lock_format_default((struct default_retention){0}, lock);
         pairs_put(attributes, BUCKET_VERSIONING, "Enabled");

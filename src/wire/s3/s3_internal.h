@@ -28,10 +28,10 @@
 #define ATTRIBUTE_UPLOAD        ":upload"          /* the multipart upload that made it: its extents are the parts */
 
 /* A bucket's attributes, beside those of files.h. */
-#define SETTING_CORS            "@cors"                /* see s3_cors.h */
-#define SETTING_PUBLIC_BLOCK    "@public-access-block" /* '0' or '1' for each enum s3_block */
-#define SETTING_ENCRYPTION      "@encryption"          /* BucketKeyEnabled, which is only read back */
-#define SETTING_OWNERSHIP       "@ownership"           /* S3's word for it */
+#define SETTING_CORS            "@cors"             /* see s3_cors.h */
+#define SETTING_PUBLIC_BLOCK    BUCKET_PUBLIC_BLOCK /* '0' or '1' for each enum s3_block */
+#define SETTING_ENCRYPTION      "@encryption"       /* BucketKeyEnabled, which is only read back */
+#define SETTING_OWNERSHIP       "@ownership"        /* S3's word for it */
 #define OWNERSHIP_ENFORCED      "BucketOwnerEnforced"
 
 enum s3_block { BLOCK_PUBLIC_ACLS, IGNORE_PUBLIC_ACLS, BLOCK_PUBLIC_POLICY, RESTRICT_PUBLIC_BUCKETS, BLOCK_COUNT };

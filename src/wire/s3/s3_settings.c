@@ -41,7 +41,9 @@ enum status s3_put_policy(struct s3_request *r)
         st = s3_coded(r, s3_policy_parse(buf_view(&text), r->name.bucket, &r->arena, &policy, &r->client.err),
                       "MalformedPolicy");
     if (st == ST_OK && s3_blocks(&r->target, BLOCK_PUBLIC_POLICY) && s3_policy_is_public(policy))
-        st = s3_fail(r, 403, "AccessDenied", "The bucket blocks public policies.");
+        st = s3_fail(
+            r, 403, "AccessDenied",
+            "The bucket blocks public policies (BlockPublicPolicy). An administrator can open it with DeletePublicAccessBlock.");
     buf_put_u8(&text, 0);
     if (st == ST_OK) st = s3_save_setting(r, BUCKET_POLICY, (const char *)text.p);
     buf_deinit(&text);

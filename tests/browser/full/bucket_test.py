@@ -39,6 +39,7 @@ def use_bucket(bucket, key):
     s3.put_object(Bucket=bucket, Key="public/page", Body=STORED, ContentType="text/html")
     s3.put_bucket_cors(Bucket=bucket, CORSConfiguration={"CORSRules": [
         {"AllowedOrigins": [app], "AllowedMethods": ["GET", "PUT", "POST"], "AllowedHeaders": ["*"]}]})
+    s3.delete_public_access_block(Bucket=bucket)
     s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": {
         "Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": f"arn:aws:s3:::{bucket}/public/*"}}))
 
