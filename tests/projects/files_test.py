@@ -42,6 +42,7 @@ class Tenant:
         s3.create_bucket(**BUCKET, ObjectLockEnabledForBucket=True)
         s3.put_bucket_tagging(**BUCKET, Tagging=self.tags)
         s3.put_bucket_cors(**BUCKET, CORSConfiguration=self.cors)
+        s3.put_public_access_block(**BUCKET, PublicAccessBlockConfiguration={"BlockPublicPolicy": False})
         s3.put_bucket_policy(**BUCKET, Policy=self.policy)
         s3.put_bucket_lifecycle_configuration(**BUCKET, LifecycleConfiguration=self.rules)
         for bucket in ("uploads", "tree"):
@@ -181,7 +182,7 @@ def every_webhdfs_operation():
         GETSERVERDEFAULTS APPEND""".split(), "tree/file?") | {
         "LISTSTATUS": "?", "LISTSTATUS_BATCH": "tree?", "GETCONTENTSUMMARY": "?", "MKDIRS": "tree/directory?",
         "CHECKACCESS": "tree/file?fsaction=rw-", "CREATE": "tree/file?overwrite=true", "SETOWNER": "tree/file?owner=x",
-        "SETPERMISSION": "tree/file?permission=600", "SETTIMES": "tree/file?modificationtime=1000",
+        "SETPERMISSION": "tree/file?permission=664", "SETTIMES": "tree/file?modificationtime=1000",
         "SETREPLICATION": "tree/file?replication=3", "RENAME": "tree/file?destination=/tree/moved",
         "DELETE": "tree/public?"}
     assert calls.keys() == methods.keys(), calls.keys() ^ methods.keys()
@@ -218,10 +219,59 @@ def a_purge_frees_the_content():
     status, answer = shop.ask("POST", "/api/console/sql", branching, **{"Content-Type": "application/json"})
     assert status == 200 and "error" not in json.loads(answer), answer
     wait_for_chunks(node, "the chunks are counted", chunks=2)
+    for bucket in ("uploads", "uploads-b"):
+        for listed in shop.s3.list_object_versions(Bucket=bucket)["Versions"]:
+            version = {"Bucket": bucket, "Key": listed["Key"], "VersionId": listed["VersionId"]}
+            shop.s3.put_object_legal_hold(**version, LegalHold={"Status": "OFF"})
+            shop.s3.put_object_retention(**version, Retention={}, BypassGovernanceRetention=True)
     change_projects(node, "drop", name="shop", purge=True)
     assert error_of(shop.s3.get_object, **FILE) == "InvalidAccessKeyId"
     assert shop.ask("GET", "/webhdfs/v1/?op=LISTSTATUS")[0] == 401
     wait_for_chunks(node, "the chunks are freed", chunks=0)
+
+
+def object_lock_keeps_projects_and_branches():
+    def refused(verb, **fields):
+        status, answer = node.http("POST", f"/api/projects/{verb}", json.dumps(fields))
+        assert status == 403 and "protected by object lock" in str(answer), (verb, status, answer)
+
+    def branch(name, **more):
+        return s3_client(node, change_projects(node, "branch", name=name, project="vault", **more))
+
+    def sql(text):
+        login = {"Authorization": f"Bearer {vault.key}.{vault.secret}", "Content-Type": "application/json"}
+        return json.loads(request(node, "POST", "/api/console/sql", json.dumps({"sql": text}), login)[2])
+
+    vault = create_project(node, "vault")
+    s3, lock = s3_client(node, vars(vault)), {"ObjectLockMode": "COMPLIANCE", "ObjectLockRetainUntilDate": "2100-01-01"}
+    s3.create_bucket(**BUCKET, ObjectLockEnabledForBucket=True)
+    s3.put_object_lock_configuration(**BUCKET, ObjectLockConfiguration={
+        "ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 1}}})
+    version = FILE | {"VersionId": s3.put_object(**FILE, Body="kept")["VersionId"]}
+    s3.delete_object(**FILE)
+    refused("drop", name="vault", purge=True)
+
+    branch("copied").put_object(**FILE)  # neither the parent's locks nor its default retention keep a branch
+    change_projects(node, "reset", name="copied")
+    change_projects(node, "drop-branch", name="copied")
+    branch("extended").put_object_retention(**version,
+                                            Retention={"Mode": "COMPLIANCE", "RetainUntilDate": "2100-01-01"})
+    for verb in ("drop-branch", "reset"):
+        refused(verb, name="extended")
+    for name in ("free", "held"):
+        assert "error" not in sql(f"SELECT cairn.create_branch('{name}', buckets => ARRAY['uploads'])")
+    s3.put_object(Bucket="uploads-held", Key="own", **lock)
+    assert "error" not in sql("SELECT cairn.drop_branch('free')")
+    assert "protected by object lock" in str(sql("SELECT cairn.drop_branch('held')"))
+
+    assert node.http("POST", "/api/cluster-settings?name=undo-retention&value=1s")[0] == 200
+    create_project(node, "plain")
+    for name in ("vault", "plain"):
+        change_projects(node, "drop", name=name)
+    wait_until(lambda: "plain" not in str(node.http("GET", "/api/projects")), "the later project has expired")
+    refused("drop", name="vault", purge=True)
+    change_projects(node, "undo", name="vault")
+    assert s3.get_object(**version)["Body"].read() == b"kept"
 
 
 def forms_obey_the_limit():
@@ -257,6 +307,7 @@ with Cluster(sys.argv[1], 0, OPTIONS, aged=False) as cluster:
         step()
         check_others_unchanged(step.__name__)
     lifecycle_rules_are_the_projects_own()
+    object_lock_keeps_projects_and_branches()
     forms_obey_the_limit()
     the_clusters_administrator_is_a_stranger()
     node.stop()

@@ -12,8 +12,10 @@
 #include <stdio.h>
 
 #include "blob/chunk/owners.h"
+#include "blob/files/deletion.h"
 #include "blob/files/files_internal.h"
 #include "blob/files/homes.h"
+#include "blob/files/lock.h"
 #include "blob/service_internal.h"
 
 enum { BATCH_ROWS = 1024, BATCH_BYTES = 1 << 20, LAYOUT_BYTES = 2 };
@@ -164,15 +166,19 @@ static void put_policy(const struct bucket_copy *copy, const char *policy, struc
 
 /* The settings are those of today, so that no access returns that was taken away, and because the chunks are at today's home. A bucket
  * never loses versioning or object lock, so they suit older files too. The copy leaves the moving of those chunks to its source.
- * A copy in its source's project gets no notifications, which would go to the source's topics. */
+ * A copy in its source's project gets no notifications, which would go to the source's topics. No copy gets a default
+ * retention, with which any upload would keep the branch from being dropped. */
 static void choose_attributes(struct filling *f, bool is_in_same_project)
 {
     struct id_text id;
+    char no_default[LOCK_TEXT_MAX];
+    lock_format_default((struct default_retention){0}, no_default);
     struct bytes source = f->bucket.root.attributes;
     for (struct pair a; pairs_next(&source, &a);) {
         if (is_in_same_project && strcmp(a.name, BUCKET_EVENTS) == 0) continue;
         if (strcmp(a.name, BUCKET_REHOMED) == 0) pairs_put(&f->attributes, BUCKET_CONVERTED, a.value);
         if (strcmp(a.name, BUCKET_POLICY) == 0) put_policy(f->copy, a.value, &f->attributes);
+        else if (strcmp(a.name, BUCKET_LOCK) == 0) pairs_put(&f->attributes, a.name, no_default);
         else if (strcmp(a.name, BUCKET_CONVERTED) != 0 && strcmp(a.name, BUCKET_RETENTION) != 0 &&
                  strcmp(a.name, BUCKET_BRANCH) != 0)
             pairs_put(&f->attributes, a.name, a.value);
@@ -319,6 +325,14 @@ static enum status take_step(struct blob_client *c, void *ctx)
         st = state == COPY_EMPTYING ? delete_some(c, e) : write_hidden(c, e->copy->name, bucket, HIDDEN_EMPTYING);
     file_deinit(&bucket.root);
     return st;
+}
+
+enum status bucket_copy_check_unlocked(struct blob_client *c, const struct bucket_copy *copy)
+{
+    enum copy_state state;
+    enum status st = read_state(c, copy, &state, NULL);
+    if (st != ST_OK || state != COPY_SHOWN) return st;
+    return bucket_check_unlocked(c, copy->name, (struct lock_sources){{blob_project(c)}, 1, copy->source});
 }
 
 enum status bucket_copy_remove(struct blob_client *c, const struct bucket_copy *copy)

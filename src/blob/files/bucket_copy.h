@@ -24,6 +24,8 @@ struct bucket_copy {
 enum status bucket_copy_check_source(struct blob_client *c,
                                      const struct bucket_copy *copy);                /* ST_NOT_FOUND, ST_TOO_OLD */
 enum status bucket_copy_fill(struct blob_client *c, const struct bucket_copy *copy); /* also ST_EXISTS */
+/* ST_DENIED: object lock protects a version of the copy, and its source does not. It needs no reader. */
+enum status bucket_copy_check_unlocked(struct blob_client *c, const struct bucket_copy *copy);
 
 /* These use only the name and the id. */
 enum status bucket_copy_show(struct blob_client *c, const struct bucket_copy *copy); /* within a transaction */
@@ -32,8 +34,8 @@ enum status bucket_copy_check_name(struct blob_client *c,
 /* With all versions, also locked ones. It may be repeated, and run on several nodes at once. */
 enum status bucket_copy_remove(struct blob_client *c, const struct bucket_copy *copy);
 
-/* These two work on all buckets of the client's project, which takes no logins and is not the default one. They ignore object locks,
- * and may be repeated. */
+/* These two work on all buckets of the client's project, which takes no logins and is not the default one. They may be repeated, and
+ * leave it to the caller to ask deletion.h about object lock. */
 enum status buckets_remove_all(struct blob_client *c);
 enum status buckets_remove_history(struct blob_client *c); /* old versions and delete markers */
 

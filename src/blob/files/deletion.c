@@ -1,5 +1,7 @@
 /* deletion.c - deletes files and versions, many in one transaction.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "blob/files/deletion.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -124,6 +126,7 @@ struct version_page {
     struct deletion deletions[DELETE_BATCH];
     size_t count;
     struct version_id last_position;
+    struct lock_sources sources;
 };
 
 static void note_version(void *ctx, const struct listed *entry)
@@ -144,17 +147,44 @@ static enum status refuse_locked(struct blob_client *c, const char *bucket, cons
                      d->path);
 }
 
+/* ST_NOT_FOUND also for a delete marker. The caller deinits *out, whatever the status. */
+static enum status read_version(struct blob_client *c, const char *bucket, const struct deletion *d, struct file *out)
+{
+    struct bucket owner;
+    enum status st = file_get_version(c, (struct file_name){bucket, d->path}, d->version_id, out, &owner);
+    file_deinit(&owner.root);
+    return st;
+}
+
+/* ST_NOT_FOUND: no source protects that version as well as the copy does. */
+static enum status find_original(struct blob_client *c, const char *bucket, const struct deletion *d,
+                                 const struct file *copy, struct lock_sources sources)
+{
+    uint32_t own = blob_project(c);
+    enum status st = ST_NOT_FOUND;
+    for (size_t i = 0; st == ST_NOT_FOUND && i < sources.count; i++) {
+        struct file original;
+        blob_client_enter(c, sources.projects[i]);
+        st = read_version(c, sources.bucket != NULL ? sources.bucket : bucket, d, &original);
+        blob_client_enter(c, own);
+        if (st == ST_OK && (strcmp(original.etag, copy->etag) != 0 ||
+                            !lock_covers(&original.version.lock, &copy->version.lock, blob_wall_ms(c))))
+            st = ST_NOT_FOUND;
+        file_deinit(&original);
+    }
+    return st;
+}
+
 static enum status check_page(struct blob_client *c, const char *bucket, struct version_page *page)
 {
     enum status st = ST_OK;
     for (const struct deletion *d = page->deletions; st == ST_OK && d < page->deletions + page->count; d++) {
         struct file file;
-        struct bucket owner;
-        st = file_get_version(c, (struct file_name){bucket, d->path}, d->version_id, &file, &owner);
-        if (st == ST_OK && lock_protects(&file.version.lock, blob_wall_ms(c), false)) st = refuse_locked(c, bucket, d);
-        if (st == ST_NOT_FOUND) st = ST_OK; /* a delete marker */
+        st = read_version(c, bucket, d, &file);
+        bool is_locked = st == ST_OK && lock_protects(&file.version.lock, blob_wall_ms(c), false);
+        if (is_locked) st = find_original(c, bucket, d, &file, page->sources);
+        if (st == ST_NOT_FOUND) st = is_locked ? refuse_locked(c, bucket, d) : ST_OK;
         file_deinit(&file);
-        file_deinit(&owner.root);
     }
     return st;
 }
@@ -167,10 +197,11 @@ static enum status delete_page(struct blob_client *c, const char *bucket, struct
     return st;
 }
 
-static enum status each_page(struct blob_client *c, const char *bucket,
+static enum status each_page(struct blob_client *c, const char *bucket, struct lock_sources sources,
                              enum status (*visit)(struct blob_client *c, const char *bucket, struct version_page *page))
 {
     struct version_page *page = mem_zalloc(sizeof *page);
+    page->sources = sources;
     char after[FILE_PATH_MAX + 1] = "";
     struct listing listing = {bucket, "", "", after, DELETE_BATCH, note_version, page, .truncated = true};
     enum status st = ST_OK;
@@ -191,8 +222,35 @@ enum status bucket_delete_versions(struct blob_client *c, const char *bucket)
     struct bucket found;
     enum status st = bucket_get(c, bucket, &found);
     if (st == ST_OK) st = file_permit(c, &found, (struct file_request){FILE_DROP_BUCKET, {bucket, ""}});
-    if (st == ST_OK && bucket_has_locks(&found)) st = each_page(c, bucket, check_page);
-    if (st == ST_OK && bucket_has_versions(&found)) st = each_page(c, bucket, delete_page);
+    if (st == ST_OK && bucket_has_locks(&found)) st = each_page(c, bucket, (struct lock_sources){0}, check_page);
+    if (st == ST_OK && bucket_has_versions(&found)) st = each_page(c, bucket, (struct lock_sources){0}, delete_page);
     file_deinit(&found.root);
+    return st;
+}
+
+enum status bucket_check_unlocked(struct blob_client *c, const char *bucket, struct lock_sources sources)
+{
+    struct bucket found;
+    enum status st = bucket_get(c, bucket, &found);
+    if (st == ST_OK && bucket_has_locks(&found)) st = each_page(c, bucket, sources, check_page);
+    file_deinit(&found.root);
+    return st == ST_NOT_FOUND && c->fault == BLOB_NO_BUCKET ? ST_OK : st;
+}
+
+static void note_bucket_with_locks(void *names, const char *name, const struct bucket *bucket)
+{
+    if (bucket_has_locks(bucket)) buf_put(names, name, strlen(name) + 1);
+}
+
+enum status buckets_check_unlocked(struct blob_client *c, struct lock_sources sources)
+{
+    struct buf names = {0};
+    uint32_t table;
+    enum status st = data_internal_table_open(c->session, BLOB_TABLE, &table, &c->err);
+    if (st == ST_NOT_FOUND) return ST_OK; /* the listing would create that table */
+    if (st == ST_OK) st = bucket_list(c, note_bucket_with_locks, &names);
+    for (size_t at = 0; st == ST_OK && at < names.n; at += strlen((const char *)names.p + at) + 1)
+        st = bucket_check_unlocked(c, (const char *)names.p + at, sources);
+    buf_deinit(&names);
     return st;
 }

@@ -54,6 +54,13 @@ bool lock_protects(const struct file_lock *lock, uint64_t now_ms, bool bypasses_
     return lock->hold == HOLD_ON || retains(lock, now_ms, bypasses_governance);
 }
 
+bool lock_covers(const struct file_lock *lock, const struct file_lock *other, uint64_t now_ms)
+{
+    return (other->hold != HOLD_ON || lock->hold == HOLD_ON) &&
+           (!retains(other, now_ms, false) ||
+            (lock->retention >= other->retention && lock->until_ms >= other->until_ms));
+}
+
 bool lock_may_change(const struct file_lock *from, const struct file_lock *to, uint64_t now_ms,
                      bool bypasses_governance)
 {

@@ -24,6 +24,8 @@ enum status lock_check_bucket(struct blob_client *c, const struct bucket *bucket
 void lock_apply_default(const struct bucket *bucket, uint64_t now_ms, struct file_lock *lock);
 
 bool lock_protects(const struct file_lock *lock, uint64_t now_ms, bool bypasses_governance);
+/* Whether `lock` keeps its version at least as long and as firmly as `other` would from now on. */
+bool lock_covers(const struct file_lock *lock, const struct file_lock *other, uint64_t now_ms);
 /* While a retention lasts it can be extended, but neither shortened nor given another mode. */
 bool lock_may_change(const struct file_lock *from, const struct file_lock *to, uint64_t now_ms,
                      bool bypasses_governance);

@@ -11,11 +11,13 @@
 #include "data/bulk/transfer.h"
 #include "data/clock.h"
 #include "data/read_only.h"
+#include "node/project/ending.h"
 #include "router/gate/gate.h"
 
 struct edit {
     struct data *data;
     struct project_change *change;
+    struct project_ending ending;
 };
 
 static bool applies_to(enum project_verb verb, enum project_state state)
@@ -80,7 +82,7 @@ static enum status change_limits(const struct edit *edit, struct project *projec
 
 static enum status apply(struct policy *policy, void *ctx, struct error *err)
 {
-    const struct edit *edit = ctx;
+    struct edit *edit = ctx;
     struct project_change *change = edit->change;
     struct project *project = NULL;
     enum status st = change->verb == PROJECT_CREATE
@@ -95,7 +97,7 @@ static enum status apply(struct policy *policy, void *ctx, struct error *err)
         break;
     case PROJECT_CREDENTIALS: st = project_login_renew(project, &change->login, err); break;
     case PROJECT_DROP: project_drop(edit->data, project); break;
-    case PROJECT_PURGE: project->state = PROJECT_PURGING; break;
+    case PROJECT_PURGE: st = project_end(&edit->ending, policy, project, err); break;
     case PROJECT_UNDO:
         st = undo(policy, project, change->new_name != NULL ? change->new_name : change->name, err);
         break;
@@ -126,7 +128,8 @@ enum status project_change_run(struct data *d, struct principal by, struct proje
         st = error_set(err, ST_UNAVAILABLE, "projects can't be changed while the cluster is being restored");
     if (st == ST_OK && (change->verb == PROJECT_CREATE || change->verb == PROJECT_CREDENTIALS))
         st = project_login_make(access, &change->login, err);
-    if (st == ST_OK) st = access_edit_projects(access, apply, &(struct edit){d, change}, err);
+    struct edit edit = {d, change};
+    if (st == ST_OK) st = project_edit_ending(d, &edit.ending, apply, &edit, err);
     project_audit(user, st, actions[change->verb], change->name);
     if (change->new_name != NULL) project_audit(user, st, "undo-as", change->new_name);
     if (st == ST_OK) project_await_nodes(d);

@@ -3,13 +3,14 @@
  *
  * The only decision is the edit that sets PROJECT_PURGING. It looks at the newest policy, so either an undo or a builder's renewal comes
  * first and the edit does nothing, or they find the project gone. From then on the project's id names only garbage, for ever. So
- * every later step may be repeated, run on two nodes at once, or come late, and the purger keeps no state.
+ * every later step may be repeated, run on two nodes at once, or come late, and the purger stores nothing.
  *
  * A node that has not heard of the drop may still create a table or a bucket, even after the record is gone. These are found by their
  * project's id too. The keeper of holds (data/changes/holds.c) drops a purged project's holds by the same rule. */
 #include "node/project/purger.h"
 
 #include "base/diag.h"
+#include "base/map.h"
 #include "base/mutation.h"
 #include "blob/files/bucket_copy.h"
 #include "blob/files/scope.h"
@@ -26,11 +27,14 @@
 #include "model/catalog/catalog_backup.h"
 #include "model/catalog/catalog_hold.h"
 #include "model/catalog/catalog_vacated.h"
+#include "node/project/ending.h"
 #include "router/gate/gate.h"
 
 #define PASS_EVERY_NS    NS_PER_S
 #define BUCKETS_EVERY_NS (30 * NS_PER_S) /* the search for those of projects without a record */
 #define LOG_EVERY_NS     (60 * NS_PER_S)
+#define LOCKS_EVERY_NS   (10 * NS_PER_S) /* the least time before the files of a locked project are read again */
+enum { LOCKS_REST_FACTOR = 20 };         /* that time also grows by so many times as long as the reading took */
 enum { BACKLOG_MAX = 32, RELIEF_MAX = 3 /* more than one reset leaves behind */ };
 
 struct purger {
@@ -38,6 +42,8 @@ struct purger {
     struct blob_client client;
     uint32_t project; /* that is being removed */
     uint64_t next_buckets_ns, next_log_ns;
+    struct map locked;      /* has the id of each project that is due, but that object lock keeps */
+    uint64_t next_locks_ns; /* when that is forgotten */
 };
 
 static const struct policy *policy_of(const struct purger *p) { return access_policy(data_access(p->data)); }
@@ -59,7 +65,8 @@ static struct project *find_due(const struct purger *p, const struct policy *pol
     *out_early = false;
     for (size_t i = 0; i < policy->project_count; i++) {
         struct project *project = &policy->projects[i];
-        if (project->state == PROJECT_PURGING || project->expires_ms == 0) continue;
+        if (project->state == PROJECT_PURGING || project->expires_ms == 0 || map_get(&p->locked, project->id) != NULL)
+            continue;
         if (in_charge && project->expires_ms <= now_ms) return project;
         if (project->state == PROJECT_DROPPED &&
             (oldest_dropped == NULL || project->expires_ms < oldest_dropped->expires_ms))
@@ -73,6 +80,7 @@ struct expiry {
     const struct purger *purger;
     char name[PROJECT_NAME_MAX + 1];
     bool is_early;
+    struct project_ending ending;
 };
 
 static enum status expire_one(struct policy *policy, void *ctx, struct error *err)
@@ -80,9 +88,15 @@ static enum status expire_one(struct policy *policy, void *ctx, struct error *er
     struct expiry *expiry = ctx;
     struct project *project = find_due(expiry->purger, policy, &expiry->is_early);
     if (project == NULL) return error_set(err, ST_NOT_FOUND, "no project has expired");
-    project->state = PROJECT_PURGING;
     memcpy(expiry->name, project->name, sizeof expiry->name);
-    return ST_OK;
+    return project_end(&expiry->ending, policy, project, err);
+}
+
+static void pass_over_locked(struct purger *p, uint32_t project, uint64_t reading_ns)
+{
+    diag(DIAG_DEBUG, "project.kept id=%u why=\"%s\"", project, p->client.err.text);
+    map_set(&p->locked, project, p);
+    p->next_locks_ns = MAX(p->next_locks_ns, now_ns(p) + LOCKS_EVERY_NS) + LOCKS_REST_FACTOR * reading_ns;
 }
 
 /* A pass gives up only one before its time, as that may make enough room. */
@@ -90,8 +104,15 @@ static void expire(struct purger *p)
 {
     struct expiry expiry = {p};
     enum status st = ST_OK;
+    if (now_ns(p) >= p->next_locks_ns) map_deinit(&p->locked);
     while (st == ST_OK && !expiry.is_early && find_due(p, policy_of(p), &expiry.is_early) != NULL) {
-        st = access_edit_projects(data_access(p->data), expire_one, &expiry, &p->client.err);
+        uint64_t began_ns = now_ns(p);
+        expiry.ending = (struct project_ending){0};
+        st = project_edit_ending(p->data, &expiry.ending, expire_one, &expiry, &p->client.err);
+        if (st == ST_DENIED) {
+            pass_over_locked(p, expiry.ending.asked, now_ns(p) - began_ns);
+            return;
+        }
         project_audit(NULL, st, "purge", expiry.name);
         if (st != ST_OK || !expiry.is_early) continue;
         data_note_given_way(p->data);
@@ -195,6 +216,7 @@ static void run(void *of_default)
         purge_late_buckets(&p);
         p.next_buckets_ns = now_ns(&p) + BUCKETS_EVERY_NS;
     }
+    map_deinit(&p.locked);
     blob_client_close(&p.client);
 }
 

@@ -105,6 +105,9 @@ struct part_class {
     enum status (*remove)(struct branch_work *work, const struct branch *branch, const struct branch_part *part);
     /* ST_EXISTS if something that is not this part has its name. It is never NULL. */
     enum status (*check_name)(struct branch_work *work, const struct branch *branch, const struct branch_part *part);
+    /* ST_DENIED if the part holds something that must stay. It is asked before any part is removed. */
+    enum status (*check_removable)(struct branch_work *work, const struct branch *branch,
+                                   const struct branch_part *part);
 };
 extern const struct part_class bucket_part, table_part, documents_part, topic_part, database_part;
 const struct part_class *class_of_part(const struct branch_part *part);

@@ -72,6 +72,13 @@ static enum status check_bucket_name(struct branch_work *work, const struct bran
     return call_in(work, work->session, (struct bucket_copy){NULL, part->name, branch->id}, bucket_copy_check_name);
 }
 
+static enum status check_bucket_unlocked(struct branch_work *work, const struct branch *branch,
+                                         const struct branch_part *part)
+{
+    return call_in(work, work->session, (struct bucket_copy){part->source, part->name, branch->id},
+                   bucket_copy_check_unlocked);
+}
+
 const struct part_class bucket_part = {ON_FILES,
                                        open_bucket,
                                        hold_bucket,
@@ -79,4 +86,5 @@ const struct part_class bucket_part = {ON_FILES,
                                        .take_name = copy_bucket,
                                        .publish = publish_bucket,
                                        .remove = remove_bucket,
-                                       .check_name = check_bucket_name};
+                                       .check_name = check_bucket_name,
+                                       .check_removable = check_bucket_unlocked};

@@ -57,10 +57,19 @@ static enum status remove_parts(struct branch_work *work, const struct branch *b
     return st;
 }
 
-static enum status remove_by_state(struct branch_work *work, struct branch *branch)
+static enum status check_removable(struct branch_work *work, const struct branch *branch)
 {
     enum status st = ST_OK;
-    if (branch->state <= BRANCH_READY)
+    for (const struct branch_part *part = branch->parts; st == ST_OK && part < branch->parts + branch->part_count;
+         part++)
+        if (class_of_part(part)->check_removable != NULL) st = class_of_part(part)->check_removable(work, branch, part);
+    return st;
+}
+
+static enum status remove_by_state(struct branch_work *work, struct branch *branch)
+{
+    enum status st = branch->state == BRANCH_READY ? check_removable(work, branch) : ST_OK;
+    if (st == ST_OK && branch->state <= BRANCH_READY)
         st = branch_set_state(work, branch, branch->state == BRANCH_CREATING ? BRANCH_ABANDONED : BRANCH_DROPPING);
     if (st == ST_OK)
         st = branch->state == BRANCH_DROPPING ? branch_revoke_grants(work, branch)

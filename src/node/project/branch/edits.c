@@ -7,6 +7,7 @@
 #include "data/projects.h"
 #include "model/catalog/catalog_access.h"
 #include "node/project/branch/build_internal.h"
+#include "node/project/ending.h"
 #include "router/gate/gate.h"
 
 /* What a project's administrator may take of the cluster's policy. */
@@ -131,12 +132,14 @@ enum status build_plan_reset(struct branch_build *build)
 struct draft_edit {
     struct branch_build *build;
     struct draft_project *draft;
+    struct project_ending ending; /* of the branch that a reset replaces */
 };
 
 static enum status run_edit(struct branch_build *build, struct draft_project *draft,
                             enum status (*edit)(struct policy *policy, void *ctx, struct error *err), struct error *err)
 {
-    return access_edit_projects(data_access(build->request->data), edit, &(struct draft_edit){build, draft}, err);
+    struct draft_edit ctx = {build, draft};
+    return project_edit_ending(build->request->data, &ctx.ending, edit, &ctx, err);
 }
 
 /* The origin may point into the bytes that it replaces. */
@@ -241,8 +244,10 @@ static enum status keep_credentials(const struct policy *old, struct policy *pol
     return error_set(err, ST_CONFLICT, "the parent has none of the branch's logins any more: create the branch anew");
 }
 
-static enum status take_place(struct policy *policy, uint32_t replaced, struct project *project, struct error *err)
+static enum status take_place(struct policy *policy, struct draft_edit *edit, struct project *project,
+                              struct error *err)
 {
+    uint32_t replaced = edit->build->replaced;
     struct project *old = policy_project(policy, replaced);
     struct branch_origin origin;
     if (old == NULL || old->state != PROJECT_OPEN)
@@ -258,13 +263,12 @@ static enum status take_place(struct policy *policy, uint32_t replaced, struct p
     old->share = (struct role_share){0};
     old->limits = (struct project_limits){0};
     old->policy.key_count = 0; /* the id of a key names one project */
-    old->state = PROJECT_PURGING;
-    return st;
+    return st == ST_OK ? project_end(&edit->ending, policy, old, err) : st;
 }
 
 static enum status open_branch(struct policy *policy, void *ctx, struct error *err)
 {
-    const struct draft_edit *edit = ctx;
+    struct draft_edit *edit = ctx;
     const struct branch_build *build = edit->build;
     struct project *project = policy_project(policy, edit->draft->id);
     const struct project *parent = policy_project(policy, build->origin.parent);
@@ -275,7 +279,7 @@ static enum status open_branch(struct policy *policy, void *ctx, struct error *e
     bool is_reset_by_family = build->replaced != 0 && build->request->principal.project == build->origin.family;
     enum status st = check_creator(build->request, is_reset_by_family ? build->origin.family : parent->id, err);
     if (st == ST_OK) st = take_users(policy, ctx, err);
-    if (st == ST_OK && build->replaced != 0) st = take_place(policy, build->replaced, project, err);
+    if (st == ST_OK && build->replaced != 0) st = take_place(policy, edit, project, err);
     if (st != ST_OK) return st;
     set_origin(project, &build->origin);
     project->state = PROJECT_OPEN;
@@ -309,9 +313,15 @@ void draft_end(struct branch_build *build, struct draft_project *draft)
     *draft = (struct draft_project){0};
 }
 
+struct dropping {
+    const struct branch_request *request;
+    struct project_ending ending;
+};
+
 static enum status drop(struct policy *policy, void *ctx, struct error *err)
 {
-    const struct branch_request *request = ctx;
+    struct dropping *dropping = ctx;
+    const struct branch_request *request = dropping->request;
     struct branch_origin origin;
     bool is_found = false;
     for (size_t i = 0; i < policy->project_count; i++) {
@@ -319,7 +329,8 @@ static enum status drop(struct policy *policy, void *ctx, struct error *err)
         if (strcmp(project->name, request->name) != 0 ||
             !project_branch_is_kept_by(request->data, request->principal, project, &origin))
             continue;
-        project->state = PROJECT_PURGING;
+        enum status st = project_end(&dropping->ending, policy, project, err);
+        if (st != ST_OK) return st;
         is_found = true;
     }
     return is_found ? ST_OK : refuse_unknown(request->name, err);
@@ -327,8 +338,8 @@ static enum status drop(struct policy *policy, void *ctx, struct error *err)
 
 enum status project_branch_drop(const struct branch_request *request, struct error *err)
 {
-    struct branch_request copy = *request;
-    enum status st = access_edit_projects(data_access(request->data), drop, &copy, err);
+    struct dropping dropping = {request};
+    enum status st = project_edit_ending(request->data, &dropping.ending, drop, &dropping, err);
     if (st == ST_OK) project_await_nodes(request->data);
     return st;
 }
