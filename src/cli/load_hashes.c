@@ -5,7 +5,8 @@
  * fast way for new keys. `MULTI, DEL, HSET, EXEC` replaces an existing key, but a connection runs only one transaction
  * at a time, which is why there are many connections. The loader expects of each key what it found for the last one.
  *
- * The last record of a key always wins, because only one write per key is in flight. A later record waits behind it,
+ * A key that the loader has chosen must not repeat, as nobody has said that such records are the same thing. With --key, the last
+ * record of a key wins, because only one write per key is in flight. A later record waits behind it,
  * and takes the place of any other that was waiting. A key always uses the same connection, so that a write whose
  * outcome was unknown cannot overtake the next one. */
 #include <stdio.h>
@@ -68,6 +69,7 @@ struct loader {
     struct bytes key_columns[LOAD_KEY_COLUMNS_MAX];
     size_t key_column_count;
     struct buf key, command;
+    struct map seen; /* with a default key: the hash of each key so far */
 
     uint64_t stored, replaced, keyless, refused;
     uint64_t first_keyless_line;
@@ -138,6 +140,21 @@ static enum status build_key(struct loader *l, const struct record *record, stru
     return l->key_column_count != 0 ? ST_OK : ST_NOT_FOUND;
 }
 
+static uint64_t hash_of_key(const struct loader *l) { return hash64(buf_view(&l->key), l->input->started_ns); }
+
+/* Two different keys with one hash would only make the user give --key. Among a million keys, that happens in one of 30 million loads. */
+static enum status check_key_is_new(struct loader *l, const struct record *record, struct error *err)
+{
+    char key[48], column[48];
+    if (l->default_key.p == NULL || map_set(&l->seen, hash_of_key(l), l) == NULL) return ST_OK;
+    return error_set(
+        err, ST_INVALID,
+        "line %llu repeats the key '%s' of column '%s': give --key with the columns that identify a record; "
+        "the last record of each key then wins",
+        (unsigned long long)record->line, text_excerpt(buf_view(&l->key), key),
+        text_excerpt(l->key_columns[0], column));
+}
+
 static struct write *write_new(struct loader *l, const struct record *record)
 {
     size_t words = 2;
@@ -152,11 +169,8 @@ static struct write *write_new(struct loader *l, const struct record *record)
         words += 2;
     }
     struct write *w = mem_alloc(sizeof *w + l->command.n);
-    *w = (struct write){.hash = hash64(buf_view(&l->key), l->input->started_ns),
-                        .line = record->line,
-                        .words = words,
-                        .key_size = l->key.n,
-                        .size = l->command.n};
+    *w = (struct write){
+        .hash = hash_of_key(l), .line = record->line, .words = words, .key_size = l->key.n, .size = l->command.n};
     memcpy(w->bytes, l->command.p, l->command.n);
     l->window_records++;
     l->window_bytes += w->size;
@@ -263,6 +277,7 @@ static void read_record(struct loader *l)
     l->input_ended = st != ST_OK;
     if (st == ST_OK && l->key_column_count == 0) st = choose_key(l, &record, &err);
     if (st == ST_OK) st = build_key(l, &record, &err);
+    if (st == ST_OK) st = check_key_is_new(l, &record, &err);
     if (st == ST_OK) {
         submit(l, write_new(l, &record));
     } else if (st != ST_NOT_FOUND) {
@@ -462,6 +477,7 @@ int load_hashes(struct load_input *input, const struct load_options *options)
     }
     free_writes(&l, &l.retries);
     map_deinit(&l.by_hash);
+    map_deinit(&l.seen);
     buf_deinit(&l.default_key);
     buf_deinit(&l.key);
     buf_deinit(&l.command);
