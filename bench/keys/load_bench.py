@@ -54,7 +54,8 @@ def hset(pipes: list[Path], records: int) -> Sample:
 
 def load(csv: Path, records: int) -> Sample:
     with cairn(3, NODE_OPTIONS) as ours, Stopwatch(ours) as watch:
-        *_, peak_mib = output_and_usage(ours.cluster.binary, "load", csv, "--address", ours.cluster.nodes[0].address)
+        *_, peak_mib = output_and_usage(ours.cluster.binary, "load", csv, "--key", "id",
+                                        "--address", ours.cluster.nodes[0].address)
     sample = watch.rate(records)
     sample.maxima["the loader's MiB"] = peak_mib
     return sample

@@ -13,6 +13,7 @@
 #include "cli/cli.h"
 #include "env/real.h"
 #include "format/parquet/parquet_records.h"
+#include "format/text.h"
 
 #define REDRAW_NS (100 * NS_PER_MS)
 #define LINE_NS   (5 * NS_PER_S) /* between lines of progress where there is no terminal */
@@ -26,7 +27,7 @@ static struct {
 static const struct cli_option option_table[] = {
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of any node [" DEFAULT_ADDRESS "]"},
     {"key", CLI_TEXT, &options.key, "COLUMN[,COLUMN]",
-     "columns that identify a record [id, key or the first column; deb822: Package; --sql: none]"},
+     "columns that identify a record; of hashes with one key the last wins [id, key or the first column; deb822: Package; --sql: none]"},
     {"table", CLI_TEXT, &options.table, "NAME", "existing table for the hashes [default]"},
     {"prefix", CLI_TEXT, &options.prefix, "TEXT", "text before each key [none; deb822: package:]"},
     {"sql", CLI_TEXT, &options.sql_table, "TABLE", "load into this SQL table instead, and create it if necessary"},
@@ -37,7 +38,8 @@ static const struct cli_option option_table[] = {
     {"timestamp-format", CLI_TEXT, &options.types.timestamp_format, "FORMAT",
      "with --sql, such as 'DD/MM/YYYY HH24:MI' [detected]"},
     {"format", CLI_TEXT, &given.format, "FORMAT", "csv, tsv, json, jsonl, parquet or deb822 [detected]"},
-    {"encoding", CLI_TEXT, &given.encoding, "NAME", "utf-8, utf-16le, utf-16be, windows-1252 or bytes [detected]"},
+    {"encoding", CLI_TEXT, &given.encoding, "NAME",
+     "such as windows-1251 or utf-16le; bytes keeps the text as it is [utf-8, or a byte-order mark]"},
     {"delimiter", CLI_TEXT, &given.delimiter, "CHARACTER", "CSV: the field separator, or 'tab' [detected]"},
     {"header-line", CLI_NUMBER, &options.format.header_line, "N", "CSV: the line of the header [detected]", 1, 0},
     {"columns", CLI_TEXT, &options.format.columns, "A,B,...", "CSV: column names, for a file without a header"},
@@ -306,8 +308,8 @@ static const char *check_options(int argc)
     if (given.deb822 != NULL && (argc > 1 || given.format != NULL)) return "give either FILE or --deb822 FILE";
     if (given.format != NULL && !record_format_parse(given.format, &options.format.format))
         return "--format must be csv, tsv, json, jsonl, parquet or deb822";
-    if (given.encoding != NULL && !text_encoding_parse(given.encoding, &options.format.encoding))
-        return "--encoding must be utf-8, utf-16le, utf-16be, windows-1252 or bytes; convert others with iconv";
+    if (given.encoding != NULL && (options.format.encoding = text_encoding_find(given.encoding)) == NULL)
+        return "--encoding must be bytes, or the name of an encoding, such as windows-1250, iso-8859-5 or shift_jis";
     if (given.delimiter != NULL && !parse_delimiter(given.delimiter, &options.format.delimiter))
         return "--delimiter must be 'tab', or one ASCII character other than a quote";
     if (!parse_character(given.quote, &options.format.quote) ||

@@ -314,7 +314,8 @@ static enum status check_doubts(const struct sql_loader *l, struct error *err)
     char excerpt[48];
     for (size_t i = 0; i < l->count; i++) {
         const struct column *column = l->columns[i];
-        if (column->type == COLUMN_TEXT || column->reading.doubt == DOUBT_NONE) continue;
+        bool is_open = column_order_is_open(&column->survey, column->type, column->notation);
+        if (column->type == COLUMN_TEXT || (column->reading.doubt == DOUBT_NONE && !is_open)) continue;
         return error_set(
             err, ST_INVALID, "column '%s': %s", text_excerpt(column->name, excerpt),
             column->reading.doubt == DOUBT_DECIMAL

@@ -113,6 +113,7 @@ void column_survey_add(struct column_survey *survey, const struct type_options *
                         field);
     }
     survey->values++;
+    survey->day_orders |= day_order_of(field->value);
     if (all != FORM_TEXT || notation_is_lookalike(field->value)) survey->lookalikes++;
     else survey->null_words += is_null_word(field->value);
 }
@@ -212,6 +213,17 @@ enum notation column_notation_as(struct column_reading reading, const struct typ
     if (!column_type_is_number(type)) return NOTATION_PLAIN;
     if (options->decimal != 0) return options->decimal == ',' ? NOTATION_DECIMAL_COMMA : NOTATION_DECIMAL_POINT;
     return reading.cast_notation == NOTATION_DECIMAL_COMMA ? NOTATION_DECIMAL_COMMA : NOTATION_PLAIN;
+}
+
+bool column_shows_month_first(const struct column_survey *survey)
+{
+    return (survey->day_orders & (DAY_ORDER_DAY_FIRST | DAY_ORDER_MONTH_FIRST)) == DAY_ORDER_MONTH_FIRST;
+}
+
+bool column_order_is_open(const struct column_survey *survey, enum column_type type, enum notation notation)
+{
+    return column_type_is_time(type) && notation == NOTATION_PLAIN && (survey->day_orders & DAY_ORDER_OPEN) != 0 &&
+           !column_shows_month_first(survey);
 }
 
 /* ---- explanations ---- */

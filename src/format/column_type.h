@@ -55,10 +55,14 @@ struct type_options {
 
 enum { SURVEY_CANDIDATES = 8 }; /* booleans, and numbers or dates in each of their notations */
 
+/* What a text such as 03/04/27 shows of the order of its day and its month. These are bits. */
+enum day_order { DAY_ORDER_NONE = 0, DAY_ORDER_OPEN = 1, DAY_ORDER_DAY_FIRST = 2, DAY_ORDER_MONTH_FIRST = 4 };
+
 struct column_survey {
     uint16_t forms[NOTATION_COUNT];        /* for each notation, a bit for each form that some value has in it */
     uint16_t filled_forms[NOTATION_COUNT]; /* the same without the empty strings of JSON */
     char code[48];                         /* the first number that could be a code, such as 12E3 */
+    unsigned day_orders;                   /* of all values, also of those that no notation fits */
     /* The rest serves to explain why a column is text. */
     uint64_t values, null_words, lookalikes; /* all; those such as NA; those that people take for numbers or dates */
     struct survey_candidate {
@@ -106,6 +110,12 @@ struct column_reading column_survey_decide_as_earlier_load(const struct column_s
 /* The notation in which to read the column as `type`, which the user or a stored definition may have chosen. */
 enum notation column_notation_as(struct column_reading reading, const struct type_options *options,
                                  enum column_type type);
+
+/* SQL's casts read more spellings than the notations do, and put the month first where they can. */
+enum day_order day_order_of(struct bytes text);
+bool column_shows_month_first(const struct column_survey *survey);
+/* Whether reading the column as `type` in that notation would leave a cast to guess the order. */
+bool column_order_is_open(const struct column_survey *survey, enum column_type type, enum notation notation);
 
 /* These two give what to tell the user after "column NAME", or false. The first is for an inferred type: why a column
  * that looks like numbers, dates or booleans is text. The second is for any type whose cast changes values. */

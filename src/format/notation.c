@@ -291,6 +291,19 @@ static unsigned read_formatted(struct bytes text, const char *format, struct buf
     return has_time ? FORM_TIMESTAMP : FORM_DATE;
 }
 
+enum day_order day_order_of(struct bytes text)
+{
+    struct reader r = reader_of(text);
+    int numbers[2];
+    while (take_byte(&r, ' ')) continue;
+    for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) {
+        numbers[i] = take_number(&r, 1, 2);
+        if (numbers[i] < 1 || numbers[i] > 31 || !take(&r, "/-. ")) return DAY_ORDER_NONE;
+    }
+    if (take_digits(&r) == 0 || numbers[0] == numbers[1]) return DAY_ORDER_NONE;
+    return numbers[0] > 12 ? DAY_ORDER_DAY_FIRST : numbers[1] > 12 ? DAY_ORDER_MONTH_FIRST : DAY_ORDER_OPEN;
+}
+
 /* ---- values ---- */
 
 unsigned notation_form(enum notation notation, const struct type_options *options, struct bytes text, struct buf *out)

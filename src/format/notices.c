@@ -31,7 +31,7 @@ static const struct {
     [NOTICE_TOTAL] = {"the last row looks like a total, and is read as data", ""},
     [NOTICE_WINDOWS_1252] = {"the text is not UTF-8, and is read as Windows-1252",
                              "",
-                             {"--encoding to confirm that", "encoding to confirm that"}},
+                             {NULL, "the option encoding in the view"}},
     [NOTICE_REPEATED_MEMBER] = {"where an object repeats a member, such as \"", "\", the last value counts"},
     [NOTICE_SURROGATE] = {"surrogates without a partner, such as ", ", are read as U+FFFD"},
     [NOTICE_OUTSIDE_ARRAY] = {"values outside the array of records, such as \"",

@@ -16,7 +16,7 @@ struct record_reader {
     struct decompressor *decompressor;
     struct text text;
     struct notices notices;
-    bool as_rows, detects_encoding;
+    bool as_rows;
     struct csv_table csv;
     struct record_field *fields; /* CSV: one for each column */
     struct json_reader *json;
@@ -41,23 +41,6 @@ bool record_format_parse(const char *name, enum record_format *out)
 {
     *out = strcasecmp(name, "parquet") == 0 ? FORMAT_PARQUET : format_named(bytes_str(name));
     return *out != FORMAT_DETECT;
-}
-
-bool text_encoding_parse(const char *name, enum text_encoding *out)
-{
-    static const struct {
-        const char *name;
-        enum text_encoding encoding;
-    } names[] = {{"utf-8", ENCODING_UTF8},          {"utf8", ENCODING_UTF8},
-                 {"utf-16le", ENCODING_UTF16LE},    {"utf-16be", ENCODING_UTF16BE},
-                 {"cp1252", ENCODING_WINDOWS_1252}, {"windows-1252", ENCODING_WINDOWS_1252},
-                 {"latin1", ENCODING_WINDOWS_1252}, {"bytes", ENCODING_BYTES}};
-    for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
-        if (strcasecmp(name, names[i].name) != 0) continue;
-        *out = names[i].encoding;
-        return true;
-    }
-    return false;
 }
 
 enum record_format record_format_of_file(const char *file_name)
@@ -192,10 +175,13 @@ static enum status check_content(const struct record_reader *reader, struct byte
     bool table = reader->format == FORMAT_CSV || reader->format == FORMAT_TSV;
     bool json = reader->format == FORMAT_JSON || reader->format == FORMAT_JSONL;
     const uint8_t *zero = memchr(sample.p, 0, MIN(sample.n, 1024u));
-    if (zero != NULL && options->encoding == ENCODING_DETECT && options->format == FORMAT_DETECT)
-        return error_set(err, ST_INVALID,
-                         "line %llu has a zero byte, so this does not look like text: give --encoding if it is",
-                         (unsigned long long)text_count_lines(bytes_of(sample.p, (size_t)(zero - sample.p))) + 1);
+    /* UTF-16 without a byte-order mark has one in its first line. */
+    bool is_in_first_line = zero != NULL && memchr(sample.p, '\n', (size_t)(zero - sample.p)) == NULL;
+    if (zero != NULL && options->encoding == NULL && (options->format == FORMAT_DETECT || is_in_first_line))
+        return error_set(
+            err, ST_INVALID,
+            "line %llu has a zero byte, so this does not look like text: give --encoding if it is, such as utf-16le",
+            (unsigned long long)text_count_lines(bytes_of(sample.p, (size_t)(zero - sample.p))) + 1);
     if (reader->format == FORMAT_DEB822 && is_surely_json(start))
         return error_set(err, ST_INVALID, "line 1: this is not deb822; it looks like JSON");
     if (table && options->format == FORMAT_DETECT && start.n > 1 && start.p[0] == '<' &&
@@ -232,11 +218,10 @@ enum status record_reader_new(struct byte_source source, const struct record_opt
     ASSERT(options->format != FORMAT_PARQUET);
     struct record_reader *reader = mem_zalloc(sizeof *reader);
     reader->as_rows = options->as_rows;
-    reader->detects_encoding = options->encoding == ENCODING_DETECT;
     enum status st = decompressor_new(source, &reader->decompressor, err);
     if (st == ST_OK) {
         text_init(&reader->text, decompressor_source(reader->decompressor), options->encoding);
-        reader->text.keep_invalid = options->format == FORMAT_DEB822 && options->encoding == ENCODING_DETECT;
+        reader->text.keep_invalid = options->format == FORMAT_DEB822 && options->encoding == NULL;
         if (options->as_rows && options->format != FORMAT_DEB822) reader->text.line_ends = LINE_ENDS_LF;
         st = start_format(reader, options, err);
     }
@@ -275,8 +260,6 @@ bool record_reader_is_unnamed(const struct record_reader *reader, size_t column)
 struct notices *record_reader_notices(struct record_reader *reader)
 {
     if (reader->csv.last_is_total) notices_add(&reader->notices, NOTICE_TOTAL, 0, BYTES_LIT(""));
-    if (reader->detects_encoding && reader->text.encoding == ENCODING_WINDOWS_1252)
-        notices_add(&reader->notices, NOTICE_WINDOWS_1252, 0, BYTES_LIT(""));
     return &reader->notices;
 }
 
@@ -292,7 +275,7 @@ static void describe_table(const struct csv_table *csv, struct buf *out)
 
 void record_reader_describe(const struct record_reader *reader, struct buf *out)
 {
-    enum text_encoding encoding = reader->text.encoding;
+    const char *encoding = reader->text.encoding;
     const char *compression = decompressor_name(reader->decompressor);
     if (reader->json != NULL) {
         const char *array = json_reader_array(reader->json);
@@ -303,7 +286,7 @@ void record_reader_describe(const struct record_reader *reader, struct buf *out)
     } else {
         describe_table(&reader->csv, out);
     }
-    if (encoding == ENCODING_UTF16LE || encoding == ENCODING_UTF16BE) buf_printf(out, ", UTF-16");
-    if (encoding == ENCODING_WINDOWS_1252) buf_printf(out, ", Windows-1252");
+    if (strncasecmp(encoding, "utf-16", 6) == 0) buf_printf(out, ", UTF-16");
+    else if (reader->text.converter != NULL) buf_printf(out, ", %s", encoding);
     if (compression != NULL) buf_printf(out, ", %s", compression);
 }

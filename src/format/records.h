@@ -1,7 +1,7 @@
 /* records.h - reads a CSV, TSV, JSON, JSON Lines or deb822 file as a stream of records.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   finds compression, encoding, format, delimiter and header by itself; each can be overridden.
+ * Purpose:   finds compression, format, delimiter and header by itself; each can be overridden.
  *            docs/reference/loading.md has the rules.
  * Ownership: the options' strings must outlive the reader. A record is borrowed until the next call.
  * Threading: pure; one owner.
@@ -26,20 +26,11 @@ enum record_format {
     FORMAT_PARQUET, /* only by parquet/parquet_records.h, as it can't be read as a stream */
 };
 
-enum text_encoding {
-    ENCODING_DETECT,
-    ENCODING_UTF8,
-    ENCODING_UTF16LE,
-    ENCODING_UTF16BE,
-    ENCODING_WINDOWS_1252,
-    ENCODING_BYTES, /* not decoded and not checked */
-};
-
-/* Zero-initialised detects everything. */
+/* Zero-initialised detects everything, but for the encoding. */
 struct record_options {
     const char *file_name; /* its extension is a hint; may be NULL */
     enum record_format format;
-    enum text_encoding encoding;
+    const char *encoding; /* from text_encoding_find; NULL: UTF-8 */
     uint8_t delimiter;    /* CSV, TSV */
     bool no_quotes;       /* CSV, TSV: '"' is an ordinary character */
     uint8_t quote;        /* CSV, TSV: instead of '"' */
@@ -98,7 +89,7 @@ enum record_format record_reader_format(const struct record_reader *reader);
 uint8_t record_reader_delimiter(const struct record_reader *reader);              /* 0 unless it is CSV or TSV */
 bool record_reader_is_unnamed(const struct record_reader *reader, size_t column); /* CSV: its header's field is empty */
 struct notices *record_reader_notices(struct record_reader *reader);              /* so far */
-/* Appends what was detected so far, for people: "CSV, separated by ';', header on line 3, Windows-1252". */
+/* Appends what was detected so far, for people: "CSV, separated by ';', header on line 3, UTF-16". */
 void record_reader_describe(const struct record_reader *reader, struct buf *out);
 
 /* The field with this name, or else with this name in another case; NULL if there is none. */
@@ -106,8 +97,7 @@ const struct record_field *record_find(const struct record *record, struct bytes
 
 /* "orders.csv.gz" gives FORMAT_CSV. The name may be NULL. */
 enum record_format record_format_of_file(const char *file_name);
-/* From names such as "jsonl" and "utf-16le"; false if unknown. */
+/* From names such as "jsonl"; false if unknown. */
 bool record_format_parse(const char *name, enum record_format *out);
-bool text_encoding_parse(const char *name, enum text_encoding *out);
 
 #endif

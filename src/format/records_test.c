@@ -11,6 +11,7 @@
 
 #include "base/hash.h"
 #include "format/records_test_util.h"
+#include "format/text.h"
 
 #define TWO "id=1|name=a\nid=2|name=b\n"
 
@@ -109,17 +110,22 @@ static void test_csv_values_and_errors(void **state)
 static void test_encodings(void **state)
 {
     static const struct example examples[] = {
-        {"a\ncaf\xe9 \x80\n", "a=caf\xc3\xa9 \xe2\x82\xac\n"},
+        {"a\ncaf\xe9 \x80\n", "error: line 2: byte 0xe9 is not valid UTF-8"},
+        {"a\ncaf\xe9 \x80\n", "a=caf\xc3\xa9 \xe2\x82\xac\n", {.encoding = TEXT_WINDOWS_1252}},
+        {"a\ncaf\xe9 \x80\n", "a=caf\xc3\xa9 \xe2\x82\xac\n", {.encoding = TEXT_GUESSED}},
+        {"a\n\x83\x5c\n\x83", "a=\xe3\x82\xbd\nerror: line 3: the text is not valid sjis", {.encoding = "sjis"}},
         {"a\ncaf\xc3\xa9\n", "a=caf\xc3\xa9\n"},
         {"a\n\xc3\xa9\nx\xe9y\n", "a=\xc3\xa9\nerror: line 3: byte 0xe9 is not valid UTF-8"},
-        {"a\n\xc3\xa9\nx\xe9y\n", "a=\xc3\xa9\na=x\xe9y\n", {.encoding = ENCODING_BYTES}},
+        {"a\n\xc3\xa9\nx\xe9y\n", "a=\xc3\xa9\na=x\xe9y\n", {.encoding = TEXT_BYTES}},
         {"A: \xc3\xa9\xe9\n", "A=\xc3\xa9\xe9\n", {.format = FORMAT_DEB822}},
     };
     const struct record_options detect = {0};
     check_all(examples, ARRAY_COUNT(examples));
     check(BYTES_LIT("\xff\xfek\0\r\0\n\0\x3d\xd8\x00\xde"), &detect, BYTES_LIT("k=\xf0\x9f\x98\x80\n"));
     check(BYTES_LIT("\xfe\xff\0k\0\n\0\xe9"), &detect, BYTES_LIT("k=\xc3\xa9\n"));
-    check(BYTES_LIT("k\0\n\0x\0"), &detect, BYTES_LIT("k=x\n"));
+    check(BYTES_LIT("k\0\n\0x\0"), &(struct record_options){.encoding = "utf-16le"}, BYTES_LIT("k=x\n"));
+    check(BYTES_LIT("k\0\n\0x\0"), &(struct record_options){.format = FORMAT_CSV},
+          BYTES_LIT("error: line 1 has a zero byte"));
     check(BYTES_LIT("\xff\xfek\0\n\0\x3d\xd8"), &detect, BYTES_LIT("error: line 2: the text is not valid UTF-16"));
 }
 

@@ -2,26 +2,78 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "format/text.h"
 
+#include <strings.h>
+#include <unicode/ucnv.h>
+#include <unicode/ustring.h>
+
 #define GUESS_BYTES     4096u /* looked at, from the first byte that is not ASCII, to tell UTF-8 from Windows-1252 */
 #define DOS_END_OF_FILE 0x1a
+enum { UTF8_BYTES_PER_UNIT = 3 };
 
-/* Bytes 0x80 to 0x9f. All others equal their code point, as do the five that are unassigned. */
-static const uint16_t windows_1252[32] = {0x20ac, 0x0081, 0x201a, 0x0192, 0x201e, 0x2026, 0x2020, 0x2021,
-                                          0x02c6, 0x2030, 0x0160, 0x2039, 0x0152, 0x008d, 0x017d, 0x008f,
-                                          0x0090, 0x2018, 0x2019, 0x201c, 0x201d, 0x2022, 0x2013, 0x2014,
-                                          0x02dc, 0x2122, 0x0161, 0x203a, 0x0153, 0x009d, 0x017e, 0x0178};
+/* ---- encodings ---- */
 
-void text_init(struct text *t, struct byte_source source, enum text_encoding encoding)
+/* NULL if the name is unknown. ICU would look for a file of a name that it does not list. */
+static UConverter *open_converter(const char *name)
 {
-    *t = (struct text){.source = source, .encoding = encoding, .line = 1};
+    UErrorCode status = U_ZERO_ERROR;
+    UConverter *converter = ucnv_countAliases(name, &status) != 0 ? ucnv_open(name, &status) : NULL;
+    if (converter != NULL) ucnv_setToUCallBack(converter, UCNV_TO_U_CALLBACK_STOP, NULL, NULL, NULL, &status);
+    return converter;
+}
+
+/* As in browsers, Latin-1 is Windows-1252, which has printable characters in place of the second set of control characters. */
+const char *text_encoding_find(const char *name)
+{
+    if (strcasecmp(name, TEXT_BYTES) == 0) return TEXT_BYTES;
+    if (strcasecmp(name, "latin1") == 0 || strcasecmp(name, "cp1252") == 0) return TEXT_WINDOWS_1252;
+    UConverter *converter = open_converter(name);
+    if (converter == NULL) return NULL;
+    bool is_utf8 = ucnv_getType(converter) == UCNV_UTF8;
+    ucnv_close(converter);
+    return is_utf8 ? TEXT_UTF8 : name;
+}
+
+static bool has_encoding(const struct text *t, const char *encoding) { return strcmp(t->encoding, encoding) == 0; }
+
+static void set_encoding(struct text *t, const char *encoding)
+{
+    ucnv_close(t->converter);
+    t->converter = NULL;
+    t->encoding = encoding;
+    if (has_encoding(t, TEXT_UTF8) || has_encoding(t, TEXT_BYTES) || has_encoding(t, TEXT_GUESSED)) return;
+    t->converter = open_converter(encoding);
+    if (t->converter == NULL) error_set(&t->fault, ST_UNSUPPORTED, "the encoding '%.60s' is not known", encoding);
+}
+
+void text_init(struct text *t, struct byte_source source, const char *encoding)
+{
+    *t = (struct text){.source = source, .line = 1};
     buf_reserve(&t->window, TEXT_BLOCK_BYTES);
+    set_encoding(t, encoding != NULL ? encoding : TEXT_UTF8);
 }
 
 void text_deinit(struct text *t)
 {
+    ucnv_close(t->converter);
+    t->converter = NULL;
+    buf_deinit(&t->units);
     buf_deinit(&t->raw);
     buf_deinit(&t->window);
 }
+
+/* EBCDIC also has one byte for each character. */
+bool text_is_splittable(const struct text *t)
+{
+    static const char ascii[] = "\n\r\t\"',;|\\";
+    char decoded[sizeof ascii];
+    UErrorCode status = U_ZERO_ERROR;
+    if (t->converter == NULL) return true;
+    if (ucnv_getMaxCharSize(t->converter) != 1) return false;
+    ucnv_convert("UTF-8", t->encoding, decoded, sizeof decoded, ascii, sizeof ascii - 1, &status);
+    return U_SUCCESS(status) && memcmp(decoded, ascii, sizeof ascii) == 0;
+}
+
+/* ---- pieces of text ---- */
 
 uint64_t text_count_lines(struct bytes text)
 {
@@ -39,16 +91,6 @@ struct bytes text_trim_blanks(struct bytes text)
     return text;
 }
 
-/* ---- encodings: each decoder appends to the window and returns how many raw bytes it used ---- */
-
-static void put_code_point(struct buf *out, uint32_t code)
-{
-    static const uint8_t first_byte[] = {0x00, 0xc0, 0xe0, 0xf0};
-    unsigned more = (code >= 0x80) + (code >= 0x800) + (code >= 0x10000);
-    buf_put_u8(out, (uint8_t)(first_byte[more] | code >> (6 * more)));
-    while (more-- != 0) buf_put_u8(out, (uint8_t)(0x80 | (code >> (6 * more) & 0x3f)));
-}
-
 static size_t ascii_length(const uint8_t *p, size_t size)
 {
     size_t at = 0;
@@ -57,17 +99,13 @@ static size_t ascii_length(const uint8_t *p, size_t size)
     return at;
 }
 
-/* The length of the multi-byte sequence at p; 0 if it is invalid or incomplete (RFC 3629, section 4). */
+/* The length of the multi-byte sequence at p; 0 if it is invalid or incomplete. */
 static size_t utf8_length(const uint8_t *p, size_t size)
 {
-    size_t length = p[0] >= 0xf0 ? 4 : p[0] >= 0xe0 ? 3 : 2;
-    if (p[0] < 0xc2 || p[0] > 0xf4 || size < length) return 0;
-    uint8_t low = p[0] == 0xe0 ? 0xa0 : p[0] == 0xf0 ? 0x90 : 0x80;
-    uint8_t high = p[0] == 0xed ? 0x9f : p[0] == 0xf4 ? 0x8f : 0xbf;
-    if (p[1] < low || p[1] > high) return 0;
-    for (size_t i = 2; i < length; i++)
-        if ((p[i] & 0xc0) != 0x80) return 0;
-    return length;
+    int32_t length = 0, limit = (int32_t)MIN(size, (size_t)U8_MAX_LENGTH);
+    UChar32 character;
+    U8_NEXT(p, length, limit, character);
+    return character >= 0x80 ? (size_t)length : 0;
 }
 
 const char *text_excerpt(struct bytes text, char out[48])
@@ -85,7 +123,9 @@ const char *text_excerpt(struct bytes text, char out[48])
     return out;
 }
 
-static size_t decode_utf8(struct text *t, struct bytes raw)
+/* ---- decoding: each of these appends to the window, and returns how many raw bytes it used ---- */
+
+static size_t check_utf8(struct text *t, struct bytes raw)
 {
     size_t at = 0;
     while ((at += ascii_length(raw.p + at, raw.n - at)) < raw.n) {
@@ -95,105 +135,90 @@ static size_t decode_utf8(struct text *t, struct bytes raw)
     }
     if (at < raw.n && (t->source_ended || raw.n - at >= 4))
         error_set(&t->fault, ST_INVALID,
-                  "byte 0x%02x is not valid UTF-8: give --encoding windows-1252, or --encoding bytes to store the "
-                  "text as it is",
+                  "byte 0x%02x is not valid UTF-8: name the file's encoding, such as --encoding windows-1251, "
+                  "or give --encoding bytes to store the text as it is",
                   raw.p[at]);
     buf_put(&t->window, raw.p, at);
     return at;
 }
 
-static size_t decode_windows_1252(struct text *t, struct bytes raw)
+/* The converter keeps the start of a character that the next block completes. */
+static size_t convert(struct text *t, struct bytes raw)
 {
-    for (size_t at = 0; at < raw.n; at++) {
-        size_t ascii = ascii_length(raw.p + at, raw.n - at);
-        buf_put(&t->window, raw.p + at, ascii);
-        at += ascii;
-        if (at < raw.n) put_code_point(&t->window, raw.p[at] < 0xa0 ? windows_1252[raw.p[at] - 0x80] : raw.p[at]);
+    const char *from = (const char *)raw.p, *end = from + raw.n;
+    UErrorCode status = U_BUFFER_OVERFLOW_ERROR, written = U_ZERO_ERROR;
+    buf_clear(&t->units);
+    while (status == U_BUFFER_OVERFLOW_ERROR) {
+        size_t room = raw.n + 2;
+        buf_reserve(&t->units, room * sizeof(UChar));
+        UChar *first = (UChar *)(void *)(t->units.p + t->units.n), *to = first;
+        status = U_ZERO_ERROR;
+        ucnv_toUnicode(t->converter, &to, first + room, &from, end, NULL, (UBool)t->source_ended, &status);
+        t->units.n += (size_t)(to - first) * sizeof(UChar);
     }
+    int32_t count = (int32_t)(t->units.n / sizeof(UChar)), size = 0;
+    buf_reserve(&t->window, (size_t)count * UTF8_BYTES_PER_UNIT);
+    u_strToUTF8((char *)t->window.p + t->window.n, count * UTF8_BYTES_PER_UNIT, &size,
+                (const UChar *)(void *)t->units.p, count, &written);
+    if (U_SUCCESS(written)) t->window.n += (size_t)size;
+    if (U_FAILURE(status) || U_FAILURE(written))
+        error_set(&t->fault, ST_INVALID, "the text is not valid %.60s", t->encoding);
     return raw.n;
 }
 
-static uint32_t utf16_unit(const struct text *t, const uint8_t *p)
-{
-    return t->encoding == ENCODING_UTF16LE ? get_u16(p) : get_be16(p);
-}
-
-static size_t decode_utf16(struct text *t, struct bytes raw)
-{
-    size_t at = 0;
-    for (; at + 2 <= raw.n; at += 2) {
-        uint32_t code = utf16_unit(t, raw.p + at);
-        if (code >= 0xd800 && code < 0xe000) {
-            uint32_t second = at + 4 <= raw.n ? utf16_unit(t, raw.p + at + 2) : 0;
-            if (code >= 0xdc00 || second < 0xdc00 || second >= 0xe000) break;
-            code = 0x10000 + ((code - 0xd800) << 10) + (second - 0xdc00);
-            at += 2;
-        }
-        put_code_point(&t->window, code);
-    }
-    if (at < raw.n && (t->source_ended || raw.n - at >= 4))
-        error_set(&t->fault, ST_INVALID, "the text is not valid UTF-16");
-    return at;
-}
-
 /* Windows-1252 almost never forms a valid multi-byte sequence, so one such sequence means UTF-8. */
-static enum text_encoding guess_encoding(struct bytes raw)
+static const char *guess_encoding(struct bytes raw)
 {
     for (size_t at = 0; at < raw.n; at++)
-        if (utf8_length(raw.p + at, raw.n - at) != 0) return ENCODING_UTF8;
-    return ENCODING_WINDOWS_1252;
+        if (utf8_length(raw.p + at, raw.n - at) != 0) return TEXT_UTF8;
+    return TEXT_WINDOWS_1252;
 }
 
 static size_t decode(struct text *t, struct bytes raw)
 {
     size_t ascii = 0;
-    if (t->encoding == ENCODING_DETECT) {
+    if (has_encoding(t, TEXT_GUESSED)) {
         ascii = ascii_length(raw.p, raw.n);
         buf_put(&t->window, raw.p, ascii);
         raw = bytes_of(raw.p + ascii, raw.n - ascii);
         if (raw.n == 0 || (raw.n < GUESS_BYTES && !t->source_ended)) return ascii;
-        t->encoding = guess_encoding(bytes_of(raw.p, MIN(raw.n, GUESS_BYTES)));
+        set_encoding(t, guess_encoding(bytes_of(raw.p, MIN(raw.n, GUESS_BYTES))));
     }
-    if (t->encoding == ENCODING_UTF8 && t->keep_invalid) t->encoding = ENCODING_BYTES;
-    switch (t->encoding) {
-    case ENCODING_UTF8: return ascii + decode_utf8(t, raw);
-    case ENCODING_WINDOWS_1252: return ascii + decode_windows_1252(t, raw);
-    case ENCODING_BYTES: buf_put_bytes(&t->window, raw); return ascii + raw.n;
-    default: return decode_utf16(t, raw);
-    }
+    if (t->fault.status != ST_OK) return ascii;
+    if (t->converter != NULL) return ascii + convert(t, raw);
+    if (has_encoding(t, TEXT_UTF8) && !t->keep_invalid) return ascii + check_utf8(t, raw);
+    buf_put_bytes(&t->window, raw);
+    return ascii + raw.n;
 }
 
 /* Without a byte-order mark, UTF-16 shows by the zero half of its ASCII characters. */
-static enum text_encoding guess_utf16(struct bytes start)
+static const char *guess_utf16(struct bytes start)
 {
     size_t zeros[2] = {0}, size = MIN(start.n, 64u);
     for (size_t i = 0; i < size; i++) zeros[i % 2] += start.p[i] == 0;
-    if (zeros[1] * 4 > size && zeros[0] * 4 < zeros[1]) return ENCODING_UTF16LE;
-    if (zeros[0] * 4 > size && zeros[1] * 4 < zeros[0]) return ENCODING_UTF16BE;
-    return ENCODING_DETECT;
+    if (zeros[1] * 4 > size && zeros[0] * 4 < zeros[1]) return "UTF-16LE";
+    if (zeros[0] * 4 > size && zeros[1] * 4 < zeros[0]) return "UTF-16BE";
+    return TEXT_GUESSED;
 }
 
+/* ICU knows further marks, such as that of UTF-7, with which ordinary text may begin too. */
 static void read_byte_order_mark(struct text *t)
 {
-    static const struct {
-        const char *mark;
-        enum text_encoding encoding;
-    } marks[] = {{"\xef\xbb\xbf", ENCODING_UTF8}, {"\xff\xfe", ENCODING_UTF16LE}, {"\xfe\xff", ENCODING_UTF16BE}};
-    struct bytes start = buf_view(&t->raw);
-    if (t->encoding == ENCODING_BYTES) return;
-    if (start.n >= 4 && (get_u32(start.p) == 0xfeff || get_be32(start.p) == 0xfeff)) {
-        error_set(&t->fault, ST_UNSUPPORTED, "the text is UTF-32: convert it to UTF-8");
-        buf_clear(&t->raw);
-        return;
+    UErrorCode status = U_ZERO_ERROR;
+    int32_t size = 0;
+    if (has_encoding(t, TEXT_BYTES) || t->raw.n == 0) return;
+    const char *marked = ucnv_detectUnicodeSignature((const char *)t->raw.p, (int32_t)t->raw.n, &size, &status);
+    UConverterType named = t->converter != NULL ? ucnv_getType(t->converter) : UCNV_UTF8;
+    if (marked != NULL &&
+        (strcmp(marked, "UTF-8") == 0 || strncmp(marked, "UTF-16", 6) == 0 || strncmp(marked, "UTF-32", 6) == 0)) {
+        set_encoding(t, text_encoding_find(marked));
+        buf_consume(&t->raw, (size_t)size);
+    } else if (named == UCNV_UTF16 || named == UCNV_UTF32) {
+        error_set(&t->fault, ST_INVALID,
+                  "the text has no byte-order mark, so its encoding must name the order, as utf-16le does");
+    } else if (has_encoding(t, TEXT_GUESSED)) {
+        set_encoding(t, guess_utf16(buf_view(&t->raw)));
     }
-    for (size_t i = 0; i < ARRAY_COUNT(marks); i++) {
-        size_t size = strlen(marks[i].mark);
-        if (start.n < size || memcmp(start.p, marks[i].mark, size) != 0) continue;
-        if (t->encoding == ENCODING_DETECT || marks[i].encoding != ENCODING_UTF8) t->encoding = marks[i].encoding;
-        buf_consume(&t->raw, size);
-        return;
-    }
-    if (t->encoding == ENCODING_DETECT) t->encoding = guess_utf16(start);
 }
 
 /* ---- line ends ---- */

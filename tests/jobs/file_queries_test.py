@@ -34,7 +34,6 @@ def infers_types(sql: Sql) -> None:
                                   (b"Ada,2024-01-01\nBob,2024-01-02\n", "", "could be data"),
                                   (b"Ada,London\nBob,Paris\n", ", header => false", None),
                                   (b"name,age\nBob,7\n", "", None),
-                                  (b"name,age\nRen\xe9e,7\n", "", "Windows-1252"),
                                   (b"name,age\nRen\xe9e,7\n", ", encoding => 'latin1'", None)]:
         sql.put("/data/guess.csv", text)
         sql.connection.notices.clear()

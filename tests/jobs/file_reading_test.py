@@ -20,9 +20,9 @@ def read(content: str | bytes, options: str = "", columns: str = "") -> list[tup
     return sql.rows(f"SELECT * FROM read_csv('/data/file.csv'{options}) {columns}")
 
 
-def refused(content: str, code: str, message: str, options: str = "") -> None:
+def refused(content: str | bytes, code: str, message: str, options: str = "", columns: str = "") -> None:
     sql.put("/data/file.csv", content)
-    sql.fails(f"SELECT * FROM read_csv('/data/file.csv'{options})", code, message)
+    sql.fails(f"SELECT * FROM read_csv('/data/file.csv'{options}) {columns}", code, message)
 
 
 class CsvTest(unittest.TestCase):
@@ -35,8 +35,8 @@ class CsvTest(unittest.TestCase):
             "long title": ("Staff list " + "é" * 40 + "\n") * 40 + "\n" + clean,
             "sep": "sep=:\n" + clean.replace(",", ":"),
             "empty rows": clean.replace("\n", "\n,\n \n"),
-            "Windows-1252": ("Café\n" + clean).encode("cp1252"),
-            "UTF-16": clean.encode("utf-16-le"),
+            "UTF-16": ("Café\n" + clean).encode("utf-16"),
+            "UTF-32": clean.encode("utf-32"),
             "carriage returns": ("Staff list\n" + clean).replace("\n", "\r"),
             "padded": clean.replace(",", ", "),
             "trailing delimiters": "id,name\n" + body.replace("\n", ",,\n", 5),
@@ -47,9 +47,49 @@ class CsvTest(unittest.TestCase):
                     self.assertEqual(sorted(read(content, f", split_size => '{size}'")), rows)
                     self.assertEqual(sql.columns("read_csv('/data/file.csv')"), ["id bigint", "name text"])
 
-    def test_windows_1252_far_from_the_start(self):
-        content = ("id,name\n" + "1,plain\n" * 20000 + "2,5 €\n").encode("cp1252")
-        self.assertEqual(max(read(content, ", split_size => '64KiB'")), (2, "5 €"))
+    def test_an_encoding_is_named_and_never_guessed(self):
+        for name, codec, word in [("latin1", "cp1252", "5 €"), ("windows-1251", "cp1251", "Москва"),
+                                  ("ISO-8859-2", "iso8859-2", "Łódź"), ("shift_jis", "shift_jis", "ソ表"),
+                                  ("ibm037", "cp037", "é"), ("utf-16be", "utf-16-be", "é")]:
+            with self.subTest(name):
+                content = ("id,name\n" + "1,plain\n" * 2000 + f"2,{word}\n").encode(codec)
+                rows = read(content, f", split_size => '4KiB', encoding => '{name}'")
+                self.assertEqual(sorted(rows), [(1, "plain")] * 2000 + [(2, word)])
+                refused(content, "22021", "line 2002" if content.startswith(b"id") else "line 1")
+        self.assertEqual(read("name\né\n".encode("utf-8-sig"), ", encoding => 'latin1'"), [("é",)])
+        refused(b"name\nx\n\x81 \n", "22P04", "line 3", ", encoding => 'shift_jis'")
+        refused("name\n".encode("utf-16-le"), "22P04", "byte-order mark", ", encoding => 'utf-16'")
+        for name in ("bytes", "guessed", "", "../utf-8,x"):
+            refused("a\n", "22023", "must be", f", encoding => '{name}'")
+
+    def test_stored_text_guesses_no_encoding(self):
+        sql.put("/data/stored.csv", "id,name\n1,x\n")
+        query = "SELECT name FROM read_csv('/data/stored.csv')"
+        sql.rows(f"CREATE VIEW inferred AS {query}; CREATE VIEW declared AS {query} AS t (name text);"
+                 f"CREATE MATERIALIZED VIEW kept AS {query};"
+                 f"CREATE FUNCTION atomic() RETURNS text BEGIN ATOMIC {query}; END")
+        sql.put("/data/stored.csv", "id,name\n1,Москва\n".encode("cp1251"))
+        for use in ("TABLE inferred", "TABLE declared", "REFRESH MATERIALIZED VIEW kept", "SELECT atomic()"):
+            sql.fails(use, "22021", "line 2")
+
+    def test_the_order_of_day_and_month_is_never_guessed(self):
+        declared, march, april = "AS t (day date)", (date(2027, 3, 4),), (date(2027, 4, 3),)
+        for day in ("03/04/2027", "3-4-2027 10:00", "03/04/27", "03.04.27"):
+            refused(f"day\n{day}\n", "22007", "date_format", columns=declared)
+        refused("day\n03/04/2027\n", "22007", "date_format", """, types => '{"day": "date"}'""")
+        refused("day\n03/04/27\n13/04/27\n", "22007", "date_format", ", on_error => 'skip'", declared)
+        refused("day\n" + "2027-01-01\n" * 2000 + "03/04/2027\n", "22007", "line 2002", columns=declared)
+        self.assertEqual(read("day\n03/04/2027\n", ", date_format => 'DD/MM/YYYY'", declared), [april])
+        self.assertEqual(read("day\n03/04/27\n03/13/27\nMarch 4 2027\n", columns=declared)[::2], [march, march])
+        for last, first in (("03/13/2027", march), ("13/03/2027", april)):
+            self.assertEqual(min(read("day\n" + "03/04/2027\n" * 2000 + last, columns=declared)[:2000]), first)
+        sql.rows("SET DateStyle = 'ISO, DMY'")
+        self.addCleanup(sql.rows, "RESET DateStyle")
+        self.assertEqual(read("day\n03/04/2027\n", columns=declared), [april])
+
+    def test_a_directory_gives_no_date_of_an_open_order(self):
+        sql.put("/data/dated/day=03-04-2027/a.csv", "n\n1\n")
+        sql.fails("SELECT * FROM read_csv('/data/dated') AS t (n int, day date)", "22007", "to_date")
 
     def test_header_or_data(self):
         self.assertEqual(read("7,a\n8,b\n"), [(7, "a"), (8, "b")])

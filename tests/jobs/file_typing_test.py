@@ -83,7 +83,7 @@ class TypingTest(unittest.TestCase):
                 ("1,a\n2,b\n", "taken as data", two), ("id, v\n1, a\n2, b\n", '" a" are trimmed', two),
                 ("id,id\n1,a\n2,b\n", '"id_2"', two), ("id,v\n1,a\n2 rows\n", "line 3", []),
                 ("id,v\n1,a\n2,b,c\n", "line 3", []), ("id\n1\n\n2\n", "blank lines", [("1",), ("2",), (None,)]),
-                ('id,v\r\n1,"a\r\nb"\r\n', "", [("1", "a\r\nb")]), (b"id,v\n1,\x80\n", "Windows-1252", [("1", "€")]),
+                ('id,v\r\n1,"a\r\nb"\r\n', "", [("1", "a\r\nb")]), (b"id,v\n1,\x80\n", "encoding", []),
                 ('id\tv\n1\t"\n2\t"\n', "could be rows", [("1", "\n2\t")]),
                 (",id,v\n,1,a\nx,2,b\n", "", [("x", "2", "b"), (None, "1", "a")]),
                 ("v,n\na,1\nSum:,1\n", "looks like a total", [("Sum:", "1"), ("a", "1")])]:

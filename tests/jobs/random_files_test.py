@@ -62,9 +62,7 @@ def as_csv(rng: random.Random, names: list[str], rows: list[list]) -> tuple[byte
         lines.insert(0, ["Yearly report"])
         notices.append("Yearly report")
     csv.writer(text, delimiter=rng.choice(",;\t|"), lineterminator=rng.choice(["\n", "\r\n"])).writerows(lines)
-    encoding = rng.choice(["utf-8", "utf-8-sig", "utf-16", "cp1252"])
-    if encoding == "cp1252" and not text.getvalue().isascii():
-        notices.append("Windows-1252")
+    encoding = rng.choice(["utf-8", "utf-8-sig", "utf-16", "utf-32"])
     return text.getvalue().encode(encoding), notices
 
 

@@ -74,10 +74,30 @@ class LoadTest(unittest.TestCase):
         self.assertIn("1 record replaced an earlier one", self.load(data, "--deb822", "-"))
         self.assertEqual(hashes("package:libfoo"), [{"Package": "libfoo", "Version": "2.0"}])
 
+    def test_a_key_that_the_loader_chose_must_not_repeat(self):
+        data = b"city,year\nOslo,1\nLima,1\nOslo,2\nLima,2\n"
+        self.assertRegex(self.load(data, code=1), "line 4 repeats the key 'Oslo' .* --key")
+        self.assertEqual(hashes("Oslo"), [{"city": "Oslo", "year": "1"}])
+        self.assertIn("4 records", self.load(data, "--key", "city,year"))
+
+    def test_legacy_text_needs_its_encoding(self):
+        for encoding, word in (("cp1251", "Москва"), ("cp1250", "Łódź"), ("koi8-r", "Киев"), ("gbk", "北京")):
+            data = f"id,name\n{encoding},{word}\n".encode(encoding)
+            for options in ((), ("--sql", "legacy")):
+                self.assertRegex(self.load(data, *options, code=1), "line 2: .* --encoding")
+            self.assertEqual(hashes(encoding), [{}])
+            self.load(data, "--encoding", encoding)
+            self.assertEqual(hashes(encoding), [{"id": encoding, "name": word}])
+        self.assertIn("--encoding must be", self.load(b"", "--encoding", "klingon", code=2))
+
+    def test_an_existing_column_gets_no_date_of_an_open_order(self):
+        self.assertEqual(cairn("sql", "CREATE TABLE days (day date)").returncode, 0)
+        self.assertIn("--date-format", self.load(b"day\n03/04/27\n", "--sql", "days", code=1))
+
     def test_last_of_many_wins(self):
         redis([["SET", "many:3", "a string"]])
         records = [{"id": i % 50, f"field{i}": str(i)} for i in range(10_000)]
-        output = self.load("\n".join(map(json.dumps, records)).encode(), "--prefix", "many:")
+        output = self.load("\n".join(map(json.dumps, records)).encode(), "--prefix", "many:", "--key", "id")
         self.assertIn("10,000 records", output)
         self.assertIn("9,951 records replaced", output)
         self.assertEqual(hashes(*(f"many:{i}" for i in range(50))),
@@ -101,7 +121,8 @@ class LoadTest(unittest.TestCase):
     def test_load_survives_the_loss_of_a_node(self):
         self.assertEqual(cairn("table", "create", "bulk", "--partitions", "3").returncode, 0)
         rows = [f"{i % 9_000},{i:060}\n".encode() for i in range(12_000)]
-        command = [cluster.binary, "load", "-", "--table", "bulk", "--address", cluster.nodes[0].address]
+        command = [cluster.binary, "load", "-", "--table", "bulk", "--key", "id",
+                   "--address", cluster.nodes[0].address]
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL) as loader:
             loader.stdin.write(b"id,value\n" + b"".join(rows[:8_000]))
             loader.stdin.flush()

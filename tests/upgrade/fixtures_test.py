@@ -87,6 +87,13 @@ def check_stored_topic(node):
     assert set(must_run(node, f'cairn sql --address $address --csv "{query}"').splitlines()) == {"v", "{n: 7}", "2"}
 
 
+def check_stored_file_view(node):
+    """It names no encoding, and reads Windows-1252 as it always has."""
+    assert node.http("PUT", f"/typed/{ROUNDS[0]}.csv", "code,n\né,1\n".encode("cp1252"))[0] == 200
+    query = f"SELECT ascii(upper) FROM typed_{ROUNDS[0]}"
+    assert str(ord("É")) in must_run(node, f'cairn sql --address $address --csv "{query}"').splitlines()
+
+
 def main(binary, name):
     fixture = json.loads((FIXTURES / f"{name}.json").read_text())
     reads = fixture["reads"]
@@ -104,6 +111,8 @@ def main(binary, name):
             check_stored_view(cluster.nodes[0])
         if fixture["cluster_version"] >= 3 and not in_regions:
             check_stored_topic(cluster.nodes[0])
+        if 4 <= fixture["cluster_version"] <= 6 and not in_regions:
+            check_stored_file_view(cluster.nodes[0])
     print(f"{len(reads)} reads answer as they did at cluster version {fixture['cluster_version']}")
 
 

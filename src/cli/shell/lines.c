@@ -41,7 +41,7 @@ void lines_init(struct lines *lines, FILE *file)
     int first = getc(file);
     if (first != EOF) ungetc(first, file);
     *lines = (struct lines){.file = file, .is_utf16 = first == 0xff || first == 0xfe}; /* neither occurs in UTF-8 */
-    if (lines->is_utf16) text_init(&lines->decoder, (struct byte_source){read_file, file}, ENCODING_DETECT);
+    if (lines->is_utf16) text_init(&lines->decoder, (struct byte_source){read_file, file}, NULL);
     read_more(lines);
     struct buf *start = &lines->buffer;
     if (start->n < 5) return;

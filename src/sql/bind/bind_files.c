@@ -1,6 +1,7 @@
 /* bind_files.c - the functions in FROM that read files and lake tables.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "format/column_names.h"
+#include "format/text.h"
 #include "router/gate/gate.h"
 #include "sql/bind/bind_schemas.h"
 #include "sql/bind/owned_calls.h"
@@ -179,10 +180,27 @@ static bool infer_columns(struct binder *binder, const PgQuery__RangeFunction *s
     return true;
 }
 
+/* Text that is stored now names its encoding. So stored text that names none is from a release that guessed it, and keeps that meaning. */
+static bool settle_encoding(struct binder *binder, const PgQuery__RangeFunction *syntax, struct file_scan *scan)
+{
+    struct builder *builder = binder->builder;
+    if (scan->encoding != NULL)
+        return !file_scan_needs_named_encodings(scan) ||
+               gate_has_feature(data_gate(builder->txn->engine->options.data),
+                                (enum cluster_feature)FEATURE_NAMED_ENCODINGS) ||
+               sql_fail(builder->error, "0A000", "encoding \"%s\": not until all nodes are upgraded", scan->encoding);
+    bool has_choice = scan->format == FILE_CSV || scan->format == FILE_JSON;
+    bool is_stored = binder->is_stored || binder->view_files != NULL;
+    struct note *note = bind_note(binder, syntax);
+    scan->encoding = has_choice && is_stored ? TEXT_GUESSED : TEXT_UTF8;
+    if (note != NULL) note->adds_encoding = has_choice && !is_stored;
+    return true;
+}
+
 static bool describe_files(struct binder *binder, const PgQuery__RangeFunction *syntax, struct file_scan *scan,
                            struct source_scan *out)
 {
-    if (!infer_columns(binder, syntax, scan, &out->rows)) return false;
+    if (!settle_encoding(binder, syntax, scan) || !infer_columns(binder, syntax, scan, &out->rows)) return false;
     out->class = scan->cache ? &cached_file_source : &file_source;
     out->description = file_scan_encode(scan, binder->arena);
     if (scan->on_error == ON_ERROR_FAIL) out->sample = source_sample; /* a reader warns of the records that it skips */

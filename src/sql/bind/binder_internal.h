@@ -139,6 +139,7 @@ struct note {
     struct from_item *item;       /* a FROM item, or the one whose whole row a ColumnRef names */
     const PgQuery__Node *meaning; /* of a Node: f(t) for t.f, or the other way round; $1 for a parameter; or NULL */
     const char *file_types;       /* of a RangeFunction that reads files: its option `types`, or NULL */
+    bool adds_encoding;           /* of the same: it names no encoding, and means UTF-8 */
     size_t result_number;         /* from 1, if it is a reference to a result in ORDER BY, GROUP BY or DISTINCT ON */
     size_t value_count;           /* of the RangeVar of INSERT: how many values each row has */
 };

@@ -180,17 +180,19 @@ static void print_column_definitions(struct printer *printer, PgQuery__Node **de
     if (count != 0) print_text(printer, ")");
 }
 
-static void print_call_with_types(struct printer *printer, const PgQuery__FuncCall *call, const char *types)
+static void print_file_call(struct printer *printer, const PgQuery__FuncCall *call, const struct note *note)
 {
     print_names(printer, call->funcname, call->n_funcname, ".");
-    print_text(printer, "(");
     for (size_t i = 0; i < call->n_args; i++) {
-        if (i > 0 && strcmp(call->args[i]->named_arg_expr->name, "types") == 0) continue;
+        if (i > 0 && note->file_types != NULL && strcmp(call->args[i]->named_arg_expr->name, "types") == 0) continue;
+        print_text(printer, i == 0 ? "(" : ", ");
         print_expr(printer, call->args[i]);
-        print_text(printer, ", ");
     }
-    print_text(printer, "types => ");
-    print_string(printer, types);
+    if (note->adds_encoding) print_text(printer, ", encoding => 'utf-8'");
+    if (note->file_types != NULL) {
+        print_text(printer, ", types => ");
+        print_string(printer, note->file_types);
+    }
     print_text(printer, ")");
 }
 
@@ -214,8 +216,8 @@ static void print_function_item(struct printer *printer, const PgQuery__Node *no
         if (i > 0) print_text(printer, ", ");
         const PgQuery__Node *definitions = syntax->functions[i]->list->items[1];
         const PgQuery__Node *function = syntax->functions[i]->list->items[0];
-        if (files != NULL && files->file_types != NULL)
-            print_call_with_types(printer, function->func_call, files->file_types);
+        if (files != NULL && (files->file_types != NULL || files->adds_encoding))
+            print_file_call(printer, function->func_call, files);
         else print_from_function(printer, function);
         if (!NODE_IS(definitions, LIST)) continue;
         print_text(printer, " AS");

@@ -5,7 +5,7 @@
 #include <strings.h>
 
 #include "base/units.h"
-#include "format/records.h"
+#include "format/text.h"
 #include "sql/catalog/schema.h"
 
 enum { SPLIT_BYTES = 16 << 20, SAMPLE_BYTES = 1 << 20, SIZE_OPTION_MIN = 1 << 10 };
@@ -19,7 +19,6 @@ bool file_scan_init(struct file_scan *scan, const char *function_name)
         *scan = (struct file_scan){format,
                                    .null_text = "",
                                    .array = "",
-                                   .encoding = format == FILE_TEXT ? ENCODING_BYTES : ENCODING_DETECT,
                                    .types = {.date_format = "", .timestamp_format = ""},
                                    .header = true,
                                    .quotes = true,
@@ -71,13 +70,10 @@ static bool set_timestamp_format(struct file_scan *scan, const char *value)
     return date_format_is_valid(value);
 }
 
-/* UTF-8 is checked value by value, so that a bad byte is one malformed record. */
 static bool set_encoding(struct file_scan *scan, const char *value)
 {
-    enum text_encoding encoding = ENCODING_BYTES;
-    bool known = text_encoding_parse(value, &encoding) && encoding != ENCODING_BYTES;
-    scan->encoding = encoding == ENCODING_UTF8 ? ENCODING_BYTES : encoding;
-    return known;
+    scan->encoding = text_encoding_find(value);
+    return scan->encoding != NULL && strcmp(scan->encoding, TEXT_BYTES) != 0;
 }
 
 bool file_scan_set_option(struct file_scan *scan, const char *name, const char *value, struct sql_error *err)
@@ -115,7 +111,8 @@ bool file_scan_set_option(struct file_scan *scan, const char *name, const char *
         {"sample_size", CSV | JSON, "a size of at least 1KiB", .size = &scan->sample_bytes},
         {"delimiter", CSV, "one byte that is no quote or line end", .set = set_delimiter},
         {"on_error", CSV | JSON | TEXT, "'fail', 'skip' or 'keep'", .set = set_on_error},
-        {"encoding", CSV | JSON | TEXT, "utf-8, utf-16le, utf-16be, latin1 or windows-1252", .set = set_encoding},
+        {"encoding", CSV | JSON | TEXT, "the name of an encoding, such as 'windows-1250' or 'utf-16le'",
+         .set = set_encoding},
     };
     for (size_t i = 0; i < ARRAY_COUNT(options); i++) {
         if (strcmp(options[i].name, name) != 0 || (options[i].formats >> scan->format & 1) == 0) continue;
@@ -140,28 +137,40 @@ bool file_scan_set_option(struct file_scan *scan, const char *name, const char *
     return sql_fail(err, "42883", "%s has no option \"%s\"", function_names[scan->format], name);
 }
 
+bool file_scan_casts_any_date(const struct file_scan *scan, const struct sql_context *context)
+{
+    return context->style.date_order != ORDER_MDY || strcmp(scan->encoding, TEXT_GUESSED) == 0;
+}
+
 /* ---- the description: the fields in the order below, then the planner's conditions ---- */
+
+/* By their numbers in a description. Any other encoding has the next number, and its name follows the fixed fields. */
+static const char *const numbered_encodings[] = {TEXT_GUESSED,      "",       "utf-16le", "utf-16be",
+                                                 TEXT_WINDOWS_1252, TEXT_UTF8};
+
+static uint8_t encoding_number(const struct file_scan *scan)
+{
+    uint8_t number = 0;
+    while (number < ARRAY_COUNT(numbered_encodings) && strcasecmp(scan->encoding, numbered_encodings[number]) != 0)
+        number++;
+    return number;
+}
+
+bool file_scan_needs_named_encodings(const struct file_scan *scan)
+{
+    return encoding_number(scan) == ARRAY_COUNT(numbered_encodings);
+}
 
 struct bytes file_scan_encode(const struct file_scan *scan, struct arena *arena)
 {
     struct buf out = {0};
-    const uint8_t small[] = {(uint8_t)scan->format,
-                             scan->delimiter,
-                             (uint8_t)scan->encoding,
-                             (uint8_t)scan->on_error,
-                             scan->header,
-                             scan->quotes,
-                             scan->union_by_name,
-                             scan->cache,
-                             scan->declared,
-                             scan->quote,
-                             scan->escape,
-                             scan->comment,
-                             scan->short_rows,
-                             scan->keep_empty_rows,
-                             scan->header_stated,
-                             scan->skip_stated};
+    const uint8_t small[] = {
+        (uint8_t)scan->format, scan->delimiter,       encoding_number(scan), (uint8_t)scan->on_error,
+        scan->header,          scan->quotes,          scan->union_by_name,   scan->cache,
+        scan->declared,        scan->quote,           scan->escape,          scan->comment,
+        scan->short_rows,      scan->keep_empty_rows, scan->header_stated,   scan->skip_stated};
     buf_put(&out, small, sizeof small);
+    if (file_scan_needs_named_encodings(scan)) buf_put_lp(&out, bytes_str(scan->encoding));
     buf_put_varint(&out, scan->skip);
     buf_put_lp(&out, bytes_str(scan->types.date_format));
     buf_put_lp(&out, bytes_str(scan->types.timestamp_format));
@@ -189,7 +198,6 @@ bool file_scan_decode(struct bytes description, struct arena *arena, struct file
     reader_take(&in, small, sizeof small);
     *out = (struct file_scan){.format = small[0],
                               .delimiter = small[1],
-                              .encoding = small[2],
                               .on_error = small[3],
                               .header = small[4],
                               .quotes = small[5],
@@ -203,6 +211,8 @@ bool file_scan_decode(struct bytes description, struct arena *arena, struct file
                               .keep_empty_rows = small[13],
                               .header_stated = small[14],
                               .skip_stated = small[15]};
+    out->encoding = small[2] < ARRAY_COUNT(numbered_encodings) ? numbered_encodings[small[2]]
+                                                               : arena_string(arena, reader_lp(&in));
     out->skip = reader_varint(&in);
     out->types.date_format = arena_string(arena, reader_lp(&in));
     out->types.timestamp_format = arena_string(arena, reader_lp(&in));

@@ -8,9 +8,12 @@
 #ifndef CAIRN_SQL_FILES_FILE_SCAN_H
 #define CAIRN_SQL_FILES_FILE_SCAN_H
 
+#include "base/cluster_version.h"
 #include "format/column_type.h"
 #include "sql/plan/source_condition.h"
 #include "sql/plan/split_source.h"
+
+enum { FEATURE_NAMED_ENCODINGS = CLUSTER_VERSION_7 }; /* a scan of files can have any encoding that ICU knows */
 
 enum file_format { FILE_CSV, FILE_JSON, FILE_TEXT, FILE_PARQUET, FILE_FORMAT_COUNT };
 enum on_error { ON_ERROR_FAIL, ON_ERROR_SKIP, ON_ERROR_KEEP };
@@ -44,7 +47,7 @@ struct file_scan {
     const char *null_text, *array;
     uint8_t delimiter;              /* 0 until it is detected */
     uint8_t quote, escape, comment; /* as in struct record_options */
-    unsigned encoding;              /* enum text_encoding */
+    const char *encoding;           /* as in format/text.h; NULL until the option or the binder sets it */
     enum on_error on_error;
     bool header, quotes, union_by_name, filename, all_text, cache, short_rows, keep_empty_rows;
     bool header_stated, skip_stated; /* otherwise each file's are detected */
@@ -71,6 +74,9 @@ extern const struct split_source file_source, cached_file_source;
 bool file_scan_init(struct file_scan *scan, const char *function_name);
 /* `value` is the option's value as text. */
 bool file_scan_set_option(struct file_scan *scan, const char *name, const char *value, struct sql_error *err);
+bool file_scan_needs_named_encodings(const struct file_scan *scan); /* that feature */
+/* Whether a cast may decide between day and month: the session has chosen an order, or a stored view has always left it to the cast. */
+bool file_scan_casts_any_date(const struct file_scan *scan, const struct sql_context *context);
 /* Looks at the files to complete the columns and the options, and to estimate the rows. Checks privileges. */
 bool file_scan_infer(struct sql_txn *txn, struct arena *arena, struct file_scan *scan, double *out_rows,
                      struct sql_error *err);

@@ -63,7 +63,7 @@ static void explain_column(struct inference *inference, const struct file_column
     if (explains)
         sql_txn_notice(inference->txn, warns ? "WARNING" : "NOTICE", warns ? "01000" : "00000", "%s: column \"%s\" %s",
                        scan->path, column->name, text);
-    if (warns && scan->declared && type_category(column->type) == 'D')
+    if (warns && scan->declared && type_category(column->type) == 'D' && strcmp(scan->encoding, TEXT_GUESSED) == 0)
         sql_txn_notice(
             inference->txn, "WARNING", "01000",
             "%s: column \"%s\" is read month first, but its dates could begin with the day or the month: give "
@@ -71,14 +71,27 @@ static void explain_column(struct inference *inference, const struct file_column
             scan->path, column->name);
 }
 
-/* A declared column in plain notation is read by a cast, which takes the month first. So a stated format must apply even
- * if the sample has only ISO dates. */
-static enum notation detected_notation(const struct file_scan *scan, struct column_reading reading,
-                                       enum column_type type)
+/* A declared column in plain notation is read by a cast, which refuses dates of an open order. So a stated format must apply even
+ * if the sample has only ISO dates, and the reader must be told if the sample has shown the month first. */
+static enum notation detected_notation(const struct file_scan *scan, const struct column_survey *survey,
+                                       struct column_reading reading, enum column_type type)
 {
     if (scan->declared) reading.type = COLUMN_TEXT;
     enum notation notation = column_notation_as(reading, &scan->types, type);
-    return scan->declared && notation == NOTATION_MONTH_FIRST ? NOTATION_PLAIN : notation;
+    bool is_cast = scan->declared && notation == NOTATION_PLAIN && column_type_is_time(type);
+    return is_cast && column_shows_month_first(survey) ? NOTATION_MONTH_FIRST : notation;
+}
+
+static bool check_day_order(struct inference *inference, const struct file_column *column,
+                            const struct column_survey *survey, struct column_reading reading)
+{
+    const struct file_scan *scan = inference->scan;
+    struct sql_context context = sql_txn_local_context(inference->txn, inference->arena, inference->err);
+    bool is_excused = scan->declared ? file_scan_casts_any_date(scan, &context) : reading.doubt != DOUBT_DAY_ORDER;
+    if (is_excused || !column_order_is_open(survey, column_type_of_sql(column->type), column->notation)) return true;
+    return sql_fail(inference->err, "22007",
+                    "%s: column \"%s\": its dates could begin with the day or the month: " DAY_ORDER_ADVICE, scan->path,
+                    column->name);
 }
 
 static bool decide_column(struct inference *inference, struct file_column *column, const struct column_facts *facts)
@@ -105,7 +118,8 @@ static bool decide_column(struct inference *inference, struct file_column *colum
     if (!scan->declared) column->type = column_type_to_sql(type);
     if (!scan->declared && facts->choice == NULL && !scan->all_text && type != reading.cast_type)
         column->earlier_type = column_type_to_sql(reading.cast_type);
-    column->notation = knows_notation ? facts->choice->notation : detected_notation(scan, reading, type);
+    column->notation = knows_notation ? facts->choice->notation
+                                      : detected_notation(scan, &facts->survey, reading, type);
     if (knows_notation && column->origin != FROM_RECORD)
         return sql_fail(inference->err, "22023", "column \"%s\" comes from directories, and can't have a notation",
                         column->name);
@@ -115,6 +129,7 @@ static bool decide_column(struct inference *inference, struct file_column *colum
                       column->name);
         return sql_hint(inference->err, "Give decimal_separator => '.' or decimal_separator => ','.");
     }
+    if (!check_day_order(inference, column, &facts->survey, reading)) return false;
     explain_column(inference, column, facts, reading);
     return true;
 }
@@ -220,6 +235,17 @@ static bool sample_record(struct inference *inference, const struct text_records
     return true;
 }
 
+/* The sample for declared columns is small, but goes on while a later date may still show the order. */
+static bool wants_more(const struct inference *inference, uint64_t taken, uint64_t bytes)
+{
+    const struct file_scan *scan = inference->scan;
+    for (size_t i = 0; scan->declared && taken >= bytes && i < scan->column_count; i++)
+        if (inference->facts[i].survey.day_orders == DAY_ORDER_OPEN &&
+            column_type_is_time(column_type_of_sql(scan->columns[i].type)))
+            return taken < scan->sample_bytes;
+    return taken < bytes;
+}
+
 static bool sample_records(struct inference *inference, struct text_records *records, uint64_t bytes)
 {
     struct file_scan *scan = inference->scan;
@@ -231,7 +257,7 @@ static bool sample_records(struct inference *inference, struct text_records *rec
     if (scan->delimiter == 0) scan->delimiter = records->csv.layout.dialect.delimiter;
     for (size_t i = 0; adds && i < records->csv.columns; i++)
         if (column_named(inference, records->csv.names[i], i) == NULL) return false;
-    for (unsigned count = 1; records->bytes_taken < records->head_bytes + bytes; count++) {
+    for (unsigned count = 1; wants_more(inference, records->bytes_taken - records->head_bytes, bytes); count++) {
         struct record record;
         enum record_step step = text_records_next(records, &record, inference->err);
         if (step == RECORD_END) break;

@@ -84,6 +84,26 @@ static bool columns_differ(struct sql_error *err, const char *name, bool is_miss
     return sql_hint(err, "Give union_by_name => true to read files whose columns differ.");
 }
 
+/* A cast would take the month first, although nothing has shown that order. */
+static bool would_guess_order(const struct sql_context *context, const struct file_scan *scan,
+                              const struct file_column *column, struct bytes text)
+{
+    bool is_date = column->type == TYPE_DATE || column->type == TYPE_TIMESTAMP || column->type == TYPE_TIMESTAMPTZ;
+    return is_date && column->notation == NOTATION_PLAIN && day_order_of(text) == DAY_ORDER_OPEN &&
+           !file_scan_casts_any_date(scan, context);
+}
+
+static bool read_directory_value(struct sql_context *context, const struct file_scan *scan,
+                                 const struct file_column *column, struct value *value)
+{
+    if (would_guess_order(context, scan, column, value_view(*value)))
+        return sql_fail(
+            context->error, "22007",
+            "column \"%s\": the date could begin with the day or the month: read it as text, and use to_date",
+            column->name);
+    return value_from_text(context, column->type, column->typmod, value_view(*value), value);
+}
+
 bool file_path_values(struct sql_context *context, const struct file_scan *scan, const struct input *input,
                       struct value *out)
 {
@@ -99,7 +119,7 @@ bool file_path_values(struct sql_context *context, const struct file_scan *scan,
             found = names_match(scan, column->name, bytes_str(key));
         if (!found) out[i] = value_null();
         if ((!found && !scan->union_by_name && !columns_differ(context->error, column->name, true)) ||
-            (!out[i].null && !value_from_text(context, column->type, column->typmod, value_view(out[i]), &out[i])))
+            (!out[i].null && !read_directory_value(context, scan, column, &out[i])))
             return input_blame(input, 0, context->error);
     }
     return true;
@@ -255,6 +275,8 @@ static bool apply_notation(struct split_reader *reader, const struct file_column
     struct value_reading found = notation_read(column->notation, &reader->scan.types, text, &reader->plain);
     struct bytes plain = found.type != COLUMN_TEXT && !is_plain ? buf_view(&reader->plain) : field->value;
     bool declared = reader->scan.declared, is_time = column->notation >= NOTATION_DAY_FIRST;
+    if (found.type == COLUMN_TEXT && declared && column->notation == NOTATION_MONTH_FIRST)
+        return true;                          /* as the cast reads it */
     if (found.type == COLUMN_TEXT && is_time) /* an ISO date means the same in any column */
         found = notation_read(NOTATION_PLAIN, &reader->scan.types, text, NULL);
     if (!declared && column->type == TYPE_FLOAT8 && (found.type == COLUMN_BIGINT || found.type == COLUMN_NUMERIC) &&
@@ -329,15 +351,19 @@ static bool convert_record(struct split_reader *reader, struct sql_context *cont
         if (column->type == TYPE_INT8 && field->kind != FIELD_STRING && bytes_to_i64(field->value, &out->i))
             continue; /* alike in every notation */
         struct record_field plain = *field;
+        if (would_guess_order(context, scan, column, field->value))
+            return sql_fail(context->error, "22007",
+                            "column \"%s\": the date could begin with the day or the month: " DAY_ORDER_ADVICE,
+                            column->name);
         if (apply_notation(reader, column, &plain, context->error) && convert_field(context, column, &plain, out))
             continue;
         struct sql_error cause = *context->error;
         sql_error_set(context->error, cause.sqlstate, "column \"%s\": %s", column->name, cause.message);
         if (strcmp(cause.sqlstate, "22021") == 0 && memchr(field->value.p, 0, field->value.n) != NULL)
-            return sql_hint(context->error,
-                            "Text can't hold a zero byte. Give on_error => 'skip' to leave out such records.");
-        if (strcmp(cause.sqlstate, "22021") == 0)
-            return sql_hint(context->error, "Give the file's encoding, such as encoding => 'latin1'.");
+            return sql_hint(
+                context->error,
+                "Text can't hold a zero byte. If the file is UTF-16, give encoding => 'utf-16le' or 'utf-16be'. Otherwise on_error => 'skip' leaves out such records.");
+        if (strcmp(cause.sqlstate, "22021") == 0) return sql_hint(context->error, ENCODING_HINT);
         return sql_hint(context->error,
                         "List the columns with their types, as in AS t (name text, ...), or give on_error => 'skip'.");
     }
@@ -377,7 +403,8 @@ static bool read_records(struct split_reader *reader, struct sql_context *contex
     if (row == 0 && reader->skipped != 0)
         runtime_notice(reader->runtime, "WARNING", "01000", "skipped %" PRIu64 " malformed record%s, first %s",
                        reader->skipped, reader->skipped == 1 ? "" : "s", reader->first_skipped);
-    if (reader->scan.encoding == ENCODING_DETECT && reader->records.text.encoding == ENCODING_WINDOWS_1252)
+    if (strcmp(reader->scan.encoding, TEXT_GUESSED) == 0 &&
+        strcmp(reader->records.text.encoding, TEXT_WINDOWS_1252) == 0)
         notices_add(&reader->records.notices, NOTICE_WINDOWS_1252, 0, BYTES_LIT(""));
     tell_notices(reader, &reader->records.notices);
     *out_count = row;

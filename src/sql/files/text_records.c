@@ -68,7 +68,7 @@ static bool more_text(struct text_records *records, struct sql_error *err)
     return text_more(&records->text, &cause) == ST_OK || format_failed(records, &cause, err);
 }
 
-static bool begin_range(struct text_records *records, uint64_t start, uint64_t end, enum text_encoding encoding,
+static bool begin_range(struct text_records *records, uint64_t start, uint64_t end, const char *encoding,
                         struct sql_error *err)
 {
     struct byte_source source = {read_range, records};
@@ -85,13 +85,9 @@ static bool begin_range(struct text_records *records, uint64_t start, uint64_t e
         return format_failed(records, &cause, err);
     text_init(&records->text, start == 0 ? (struct byte_source){read_decompressed, records} : source, encoding);
     records->text.line_ends = LINE_ENDS_LF; /* carriage returns stay as they are, in every split alike */
-    records->text.keep_invalid = true;      /* UTF-8 is checked value by value */
-    records->text.started = start != 0;     /* only the start of the file can have a byte-order mark */
-    if (!more_text(records, err)) return false;
-    struct bytes head = text_peek(&records->text);
-    if (start == 0 && head.n >= 3 && memcmp(head.p, "\xef\xbb\xbf", 3) == 0) text_consume(&records->text, 3, 0);
-    records->text.consumed = 0;
-    return true;
+    records->text.keep_invalid = true; /* UTF-8 is checked value by value, so that a bad byte is one malformed record */
+    records->text.started = start != 0; /* only the start of the file can have a byte-order mark */
+    return more_text(records, err);
 }
 
 static void consume(struct text_records *records, size_t size, uint64_t lines)
@@ -341,8 +337,7 @@ static bool read_csv_head(struct text_records *records, struct sql_error *err)
     if (records->csv.columns > RELATION_COLUMNS_MAX)
         return sql_fail(err, "54011", "the file has more than %d columns", RELATION_COLUMNS_MAX);
     for (size_t i = 0; i < records->csv.columns; i++)
-        if (!sql_check_utf8(records->csv.names[i], err))
-            return sql_hint(err, "Give the file's encoding, such as encoding => 'latin1'.");
+        if (!sql_check_utf8(records->csv.names[i], err)) return sql_hint(err, ENCODING_HINT);
     return true;
 }
 
@@ -365,10 +360,6 @@ static bool read_head(struct text_records *records, struct sql_error *err)
     const struct file_scan *scan = records->scan;
     uint64_t size = records->input->file.size;
     if (!begin_range(records, 0, size, scan->encoding, err)) return false;
-    struct bytes head = text_peek(&records->text);
-    bool is_utf16 = scan->encoding == ENCODING_BYTES && head.n >= 2 &&
-                    (get_u16(head.p) == 0xfeff || get_u16(head.p) == 0xfffe);
-    if (is_utf16 && !begin_range(records, 0, size, ENCODING_DETECT, err)) return false;
     if (scan->format == FILE_JSON) {
         records->json_lines = scan->array[0] == 0 && is_json_lines(text_peek(&records->text));
         records->json = json_reader_new(FORMAT_JSONL, scan->array[0] != 0 ? scan->array : NULL, &records->notices);
@@ -383,10 +374,10 @@ bool text_records_open(struct text_records *records, struct sql_runtime *runtime
                                      .lines_before = UINT64_MAX};
     if (!read_head(records, err)) return text_records_blame(records, err);
     if (start != 0) records->notices = (struct notices){0}; /* the first split tells of the head */
-    enum text_encoding encoding = records->text.encoding;
+    const char *encoding = records->text.encoding;
     if (start == 0 && end == input->file.size) return true;
-    if (decompressor_name(records->decompressor) != NULL || encoding == ENCODING_UTF16LE ||
-        encoding == ENCODING_UTF16BE || (scan->format == FILE_JSON && !records->json_lines)) {
+    if (decompressor_name(records->decompressor) != NULL || !text_is_splittable(&records->text) ||
+        (scan->format == FILE_JSON && !records->json_lines)) {
         if (start != 0) records->start = records->end;
         return true;
     }

@@ -3,7 +3,7 @@
  *
  * Purpose:    a split is a range of bytes. Its two ends are moved forward to where a record begins, by a rule that
  *             depends on the file alone, so neighbours agree. A file that can't be entered in the middle (compressed,
- *             UTF-16, one JSON document) belongs to its first split as a whole.
+ *             a multi-byte encoding other than UTF-8, one JSON document) belongs to its first split as a whole.
  * Threading:  the session's fiber.
  * Invariants: if a boundary falls inside a quoted CSV value after all, the split before it fails. No row is ever wrong. */
 #ifndef CAIRN_SQL_FILES_TEXT_RECORDS_H
@@ -12,6 +12,9 @@
 #include "format/csv_table.h"
 #include "sql/files/file_scan.h"
 #include "sql/files/inputs.h"
+
+#define ENCODING_HINT    "Give the file's encoding, such as encoding => 'windows-1252', 'windows-1251' or 'utf-16le'."
+#define DAY_ORDER_ADVICE "give date_format or timestamp_format, such as 'DD/MM/YYYY'"
 
 enum record_step { RECORD_READ, RECORD_MALFORMED, RECORD_END, RECORD_FAILED };
 
