@@ -95,6 +95,9 @@ def jobs_are_denied():
 
     load = "INSERT INTO loaded SELECT * FROM read_csv('/vault/closed/a.csv') AS (x text)"
     deny("GetObject", user="root", NotIpAddress={"aws:SourceIp": "127.0.0.0/8"})
+    assert b"policy" in ending(*submit(type="sql", sql=load))
+    deny("GetObject", user="root", NotIpAddress={"aws:SourceIp": "127.0.0.0/8"},
+         StringNotEquals={"aws:username": "root"})
     assert b"succeeded" in ending(*submit(type="sql", sql=load))
     deny("GetObject", user="root")
     assert b"policy" in ending(*submit(type="sql", sql=load))

@@ -292,7 +292,8 @@ static bool holds(struct s3_matcher *m, const struct s3_condition *c)
 
 bool s3_conditions_hold(struct s3_matcher *m, const struct s3_condition *list)
 {
-    while (list != NULL && holds(m, list)) list = list->next;
+    while (list != NULL && ((m->facts->is_job && strcmp(list->key->name, "aws:SourceIp") == 0) || holds(m, list)))
+        list = list->next;
     return list == NULL;
 }
 

@@ -223,7 +223,6 @@ enum s3_verdict s3_policy_judge(const struct s3_policy *policy, const struct s3_
     buf_printf(&resource, "%s%s%s", facts->bucket, facts->key[0] != 0 ? "/" : "", facts->key);
     buf_put_u8(&resource, 0);
     for (const struct statement *s = policy->statements; s != NULL && verdict != S3_POLICY_DENIES; s = s->next) {
-        if (facts->is_job && s3_conditions_use_key(s->conditions, "aws:SourceIp")) continue;
         if (covers_user(&s->principals, facts->user) &&
             covers(&m, &s->actions, facts->action, MATCH_WILDCARDS | MATCH_ANY_CASE) &&
             covers(&m, &s->resources, (const char *)resource.p, MATCH_WILDCARDS) &&

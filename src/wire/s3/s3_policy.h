@@ -27,7 +27,8 @@ struct s3_facts {
     const char *user, *source_ip, *referer, *user_agent;
     const char *version_id, *prefix, *delimiter, *max_keys, *copy_source, *acl;
     bool is_secure;
-    bool is_job; /* it has no client, so statements about the client's address do not apply */
+    bool
+        is_job; /* its submitter's address is not known, so it meets every condition on addresses. Only denials count for it */
     uint64_t now_ms;
     struct bytes headers, existing_tags, request_tags; /* pairs */
 };
