@@ -100,7 +100,8 @@ class DeltaTest(unittest.TestCase):
         table.commit(table.add("b", parquet_table(STORED[:1], [(2,)]), partitionValues={"at": "2020-01-01 10:00:00"}))
         call = upload(table)
         query = f"SELECT id FROM {call}%s) WHERE at = '2020-01-01 09:00+00' ORDER BY 1"
-        self.assertIn('"2020-01-01 10:00:00" have no time zone', sql.told(query % "", [(1,)]))
+        for start in ("", "CREATE VIEW zoneless AS "):
+            sql.fails(start + query % "", "22007", '"2020-01-01 10:00:00" have no time zone')
         self.assertEqual(sql.told(query % ", version => 0", [(1,)]), "")
         self.assertEqual(sql.told(query % ", time_zone => 'Europe/Oslo'", [(1,), (2,)]), "")
         refused(call, "22023", "time_zone", ", time_zone => 'Nowhere'")
@@ -149,9 +150,9 @@ class DeltaTest(unittest.TestCase):
         self.addCleanup(sql.rows, "RESET TimeZone")
         sql.rows("SET TimeZone = 'Asia/Tokyo'")
         for where in ["at = '2020-01-01 19:00'", "id < 10"]:
-            self.assertEqual(sql.rows(f"SELECT id, at::text FROM {call}) WHERE {where}"),
+            self.assertEqual(sql.rows(f"SELECT id, at::text FROM {call}, time_zone => 'UTC') WHERE {where}"),
                              [(1, "2020-01-01 19:00:00+09")])
-        sql.fails(f"SELECT * FROM {call}) WHERE id <= 10", "58P01", "lost does not exist")
+        sql.fails(f"SELECT * FROM {call}, time_zone => 'UTC') WHERE id <= 10", "58P01", "lost does not exist")
 
     def test_checkpoints(self):
         table = delta("v2Checkpoint")

@@ -180,6 +180,8 @@ static bool infer_columns(struct binder *binder, const PgQuery__RangeFunction *s
     return true;
 }
 
+static bool is_stored_call(const struct binder *binder) { return binder->is_stored || binder->view_files != NULL; }
+
 /* Text that is stored now names its encoding. So stored text that names none is from a release that guessed it, and keeps that meaning. */
 static bool settle_encoding(struct binder *binder, const PgQuery__RangeFunction *syntax, struct file_scan *scan)
 {
@@ -190,7 +192,7 @@ static bool settle_encoding(struct binder *binder, const PgQuery__RangeFunction 
                                 (enum cluster_feature)FEATURE_NAMED_ENCODINGS) ||
                sql_fail(builder->error, "0A000", "encoding \"%s\": not until all nodes are upgraded", scan->encoding);
     bool has_choice = scan->format == FILE_CSV || scan->format == FILE_JSON;
-    bool is_stored = binder->is_stored || binder->view_files != NULL;
+    bool is_stored = is_stored_call(binder);
     struct note *note = bind_note(binder, syntax);
     scan->encoding = has_choice && is_stored ? TEXT_GUESSED : TEXT_UTF8;
     if (note != NULL) note->adds_encoding = has_choice && !is_stored;
@@ -211,6 +213,7 @@ static bool describe_lake(struct binder *binder, struct lake_scan *scan, struct 
                           struct source_scan *out)
 {
     if (shown->declared) return sql_unsupported(binder->builder->error, "a list of columns for a lake table");
+    scan->may_assume_utc = is_stored_call(binder);
     if (!lake_scan_prepare(binder->builder->txn, binder->arena, scan, &out->rows, binder->builder->error)) return false;
     out->class = &lake_source;
     out->sample = source_sample;

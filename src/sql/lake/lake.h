@@ -39,7 +39,8 @@ struct lake_scan {
     int64_t version;       /* MOMENT_VERSION: Delta's version, or Iceberg's snapshot id */
     int64_t time_ms;       /* MOMENT_TIME: since 1970 */
     const char *ref;       /* MOMENT_REF: a tag or a branch */
-    const char *time_zone; /* Delta: of partition values that have none; NULL: not stated, so UTC */
+    const char *time_zone; /* Delta: of partition values that have none; NULL: not stated */
+    bool may_assume_utc;   /* without time_zone; only stored text may, which has always been read so */
     bool newest_metadata;
     bool filename; /* a column with the file's path follows the shown fields */
     uint64_t split_bytes;

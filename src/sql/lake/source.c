@@ -131,6 +131,15 @@ static struct bytes copy_bytes(struct arena *arena, struct bytes data)
     return bytes_of(arena_copy(arena, data.p, data.n), data.n);
 }
 
+static bool check_zone_is_known(const struct lake_load *load, struct sql_error *err)
+{
+    if (load->zoneless_column == NULL || load->scan->may_assume_utc) return true;
+    return sql_fail(err, "22007",
+                    "%s: column \"%s\": partition values such as \"%s\" have no time zone: give the writer's, such as "
+                    "time_zone => 'UTC'",
+                    load->scan->path, load->zoneless_column, load->zoneless_value);
+}
+
 static void tell_notices(struct sql_txn *txn, const struct lake_load *load)
 {
     if (load->empty_checkpoint != NULL)
@@ -158,7 +167,7 @@ bool lake_scan_prepare(struct sql_txn *txn, struct arena *arena, struct lake_sca
     struct lake_load load = {&context, &store.store, scan};
     lake_arena_init(&context, &metadata);
     cluster_store_open(&store, &txn->runtime);
-    bool ok = load_table(&load);
+    bool ok = load_table(&load) && check_zone_is_known(&load, err);
     if (ok) {
         tell_notices(txn, &load);
         scan->path = arena_strdup(arena, scan->path);
