@@ -124,6 +124,7 @@ def check_editing(shell):
     shell.type("SELECT 11 -- times\r\t* 11;\r", "| 121", PROMPT)
     shell.type(UP + "\r", "| 121", PROMPT)
     shell.type("SELECT 'my password';\r", "(1 row)", PROMPT)
+    shell.type("SELECT 'cairn.register_bucket';\r", "(1 row)", PROMPT)
 
 
 with Cluster(sys.argv[1]) as cluster:
@@ -138,6 +139,7 @@ with Cluster(sys.argv[1]) as cluster:
     check_editing(terminal)
     terminal.quit(CONTROL_D)
     history = cluster.directory / ".cairn_sql_history"
+    assert "register_bucket" not in history.read_text()
     assert "password" not in history.read_text() and history.stat().st_mode & 0o077 == 0
 
     terminal = Terminal(sql, cluster.directory)

@@ -65,7 +65,7 @@ static bool may_hold_secret(const char *text)
 {
     const char *url = strstr(text, "://");
     return strcasestr(text, "password") != NULL || strcasestr(text, "secret") != NULL ||
-           (url != NULL && strchr(url, '@') != NULL);
+           strcasestr(text, "register_bucket") != NULL || (url != NULL && strchr(url, '@') != NULL);
 }
 
 /* The file is read again before it is written, so that it keeps the entries of other sessions. */
