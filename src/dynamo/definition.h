@@ -65,7 +65,7 @@ struct dynamo_table {
     struct dynamo_index expiry; /* by the TTL attribute alone, without a slot; key_count is 0 while TTL is off */
     bool on_demand, deletion_protected;
     bool infrequent_access; /* its class, which changes nothing */
-    bool wants_encryption;  /* it gets none, and its description says so */
+    bool wants_encryption;  /* it gets no key of its own, and its description says so */
     struct dynamo_stream stream;
     struct dynamo_tag *tags;
     size_t tag_count;

@@ -7,6 +7,8 @@
 
 #include "base/cluster_version.h"
 #include "dynamo/dynamo_streams.h"
+#include "env/file_cipher.h"
+#include "model/catalog/catalog_encryption.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/privileges.h"
 
@@ -121,6 +123,16 @@ static bool check_version(struct dynamo_request *request, const struct dynamo_ta
            dynamo_invalid(request->err, "%s", failure.text);
 }
 
+/* Tables are encrypted exactly if all disks are. So a request for encryption changes nothing, and is refused unless it is met already. */
+static bool check_encryption(struct dynamo_request *request, const struct dynamo_table *table)
+{
+    const struct catalog *catalog = gate_catalog(data_gate(request->engine->data));
+    uint64_t node;
+    return !table->wants_encryption ||
+           (data_key_in_use() && catalog != NULL && catalog_encryption(catalog, &node) == DISKS_ENCRYPTED) ||
+           dynamo_invalid(request->err, "SSESpecification needs --encryption-key-file on every node");
+}
+
 static void stamp(struct dynamo_request *request, struct dynamo_table *table)
 {
     uint8_t random[16];
@@ -175,7 +187,8 @@ bool dynamo_create_table(struct dynamo_request *request)
     static const struct index built;
     struct dynamo_table table;
     struct table_statement statement = {&table};
-    if (!definition_read(&request->context, request->parameters, &table) || !check_version(request, &table))
+    if (!definition_read(&request->context, request->parameters, &table) || !check_version(request, &table) ||
+        !check_encryption(request, &table))
         return false;
     stamp(request, &table);
     /* Another client may create this table, or the table of tokens, in between. */
@@ -227,6 +240,7 @@ static bool change_definition(struct dynamo_request *request, void *ctx)
     if (!privileges_check_database(request->txn, MAY_ADMINISTER, request->err) || !open_table(request, &current) ||
         !definition_read_stored(&request->context, bytes_str(current->relation->comment), &changed) ||
         !change->apply(request, &changed) || !check_version(request, &changed) ||
+        (!current->wants_encryption && !check_encryption(request, &changed)) ||
         !catalog_lock(request->txn, current->relation, DATA_EXCLUSIVE, request->err))
         return false;
     struct relation *relation = object_copy(current->relation);

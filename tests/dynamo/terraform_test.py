@@ -34,13 +34,17 @@ with shared_cluster(sys.argv[1]) as cluster:
     plain = Plain(cluster.port, keep_alive=False)
     call("CreateTable", BillingMode="PAY_PER_REQUEST", KeySchema=key_schema("id"),
          AttributeDefinitions=declared(id="S"),
-         SSESpecification={"Enabled": True}, OnDemandThroughput={"MaxReadRequestUnits": 5},
+         OnDemandThroughput={"MaxReadRequestUnits": 5},
          TableClass="STANDARD_INFREQUENT_ACCESS")
-    same({name: table()[name] for name in ("WarmThroughput", "OnDemandThroughput", "SSEDescription",
-                                           "TableClassSummary")},
-         {"WarmThroughput": warm(12000, 4000), "SSEDescription": {"Status": "DISABLED"},
+    same({name: table()[name] for name in ("WarmThroughput", "OnDemandThroughput", "TableClassSummary")},
+         {"WarmThroughput": warm(12000, 4000),
           "OnDemandThroughput": {"MaxReadRequestUnits": 5, "MaxWriteRequestUnits": -1},
           "TableClassSummary": {"TableClass": "STANDARD_INFREQUENT_ACCESS"}})
+    refused("--encryption-key-file", SSESpecification={"Enabled": True})
+    error, answer = plain.call("CreateTable", {
+        "TableName": "secrets", "BillingMode": "PAY_PER_REQUEST", "KeySchema": key_schema("id"),
+        "AttributeDefinitions": declared(id="S"), "SSESpecification": {"Enabled": True}})
+    assert error == "ValidationException" and "--encryption-key-file" in answer["message"], answer
     refused("does not encrypt", SSESpecification={"Enabled": True, "SSEType": "KMS", "KMSMasterKeyId": "mine"})
     refused("ReadUnitsPerSecond", WarmThroughput={"ReadUnitsPerSecond": 0})
 

@@ -2,6 +2,7 @@
 
 A node without a key joins such a cluster only on purpose."""
 # SPDX-License-Identifier: Apache-2.0
+import json
 import os
 import sys
 
@@ -79,6 +80,12 @@ with Cluster(sys.argv[1], 0) as cluster:
     for rule in "", "<Rule/>", "<Rule><ApplyServerSideEncryptionByDefault/></Rule>":
         xml = f"<ServerSideEncryptionConfiguration>{rule}</ServerSideEncryptionConfiguration>"
         assert b"MalformedXML" in request(cluster.nodes[0], "PUT", "/secrets?encryption", xml)[2]
+
+    table = {"TableName": "secrets", "BillingMode": "PAY_PER_REQUEST", "SSESpecification": {"Enabled": True},
+             "KeySchema": [{"AttributeName": "id", "KeyType": "HASH"}],
+             "AttributeDefinitions": [{"AttributeName": "id", "AttributeType": "S"}]}
+    assert request(cluster.nodes[1], "POST", "/", json.dumps(table), {
+        "X-Amz-Target": "DynamoDB_20120810.CreateTable", "Content-Type": "application/x-amz-json-1.0"})[0] == 200
 
     a_node_without_a_key_is_refused()
     assert has(s3.put_object(**FILE, **AES, Body=b"text"), AES)
