@@ -22,7 +22,7 @@ struct share_options {
     SHARE_OPTION_ROWS(share), \
     {"connections", CLI_TEXT, &(share).connections, "N", "of all protocols, on a node; 0: no limit"}, \
     {"spill", CLI_TEXT, &(share).spill, "SIZE", "of temporary files on a node; 0: no limit"}, \
-    {"branch-stored", CLI_TEXT, &(share).branch_stored, "SIZE", "of each branch's data; 0: branches count for --stored"}
+    {"branch-stored", CLI_TEXT, &(share).branch_stored, "SIZE", "of each branch's data; 0: --stored for all branches together"}
 /* clang-format on */
 #define SHARE_OPTION_NAMES         "weight long-statements memory stored"
 #define PROJECT_SHARE_OPTION_NAMES SHARE_OPTION_NAMES " connections spill branch-stored"

@@ -18,7 +18,9 @@ struct stored_objects;
 struct account {
     _Atomic uint64_t connections, spill_bytes; /* on this node */
     _Atomic uint64_t live_bytes, held_bytes;   /* in the cluster, as this node has last measured them */
-    _Atomic unsigned measurings_due;           /* of a branch with a limit of its own: see share_take_measuring */
+    /* Of a branch without a share: the live bytes that count toward its share_branch_limit, and see share_take_measuring. */
+    _Atomic uint64_t limited_bytes;
+    _Atomic unsigned measurings_due;
 };
 
 /* What only higher layers can do. Each gets the default project's `ctx` of the calling shard. */

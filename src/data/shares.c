@@ -74,7 +74,14 @@ uint64_t share_id_of_project(const struct data *d, uint32_t project)
 uint64_t share_branch_limit(const struct data *d, uint32_t project)
 {
     const struct project *own = policy_project(policy_of(d), project);
-    return own != NULL && own->share.weight == 0 ? project_limits_of(policy_of(d), project).branch_stored_bytes : 0;
+    const struct project *origin = own != NULL ? policy_project(policy_of(d), project_family(own)) : NULL;
+    if (origin == NULL || origin == own || own->share.weight != 0) return 0;
+    return origin->limits.branch_stored_bytes != 0 ? origin->limits.branch_stored_bytes : origin->share.stored_bytes;
+}
+
+bool share_branch_limit_is_common(const struct data *d, uint32_t project)
+{
+    return share_branch_limit(d, project) != 0 && project_limits_of(policy_of(d), project).branch_stored_bytes == 0;
 }
 
 uint64_t share_stored_limit_of(const struct data *d, uint32_t project)
@@ -298,7 +305,7 @@ static enum status check_storage(struct data *d, struct share *share, uint64_t b
     if (branch_limit != 0) {
         holder.kind = "branch";
         limit = branch_limit;
-        stored = d->account->live_bytes;
+        stored = d->account->limited_bytes;
         if (d->account->measurings_due != MEASURINGS_AFTER_USE) d->account->measurings_due = MEASURINGS_AFTER_USE;
     } else {
         note_use(share);
@@ -308,11 +315,12 @@ static enum status check_storage(struct data *d, struct share *share, uint64_t b
     share->refusals++;
     if (limit % 1024 == 0) format_size(limit, shown, sizeof shown);
     else snprintf(shown, sizeof shown, "%" PRIu64 " bytes", limit);
+    bool is_common = branch_limit != 0 && share_branch_limit_is_common(d, d->project);
     return error_set(err, ST_QUOTA,
                      stored < limit ? "%s \"%s\" may store %s, and this write alone is larger"
                                     : "%s \"%s\" has reached its limit of %s of stored data: only deletes and drops "
-                                      "are accepted until it stores less",
-                     holder.kind, holder.name, shown);
+                                      "are accepted until it stores less%s",
+                     holder.kind, holder.name, shown, is_common ? " (the project's other branches count too)" : "");
 }
 
 enum status share_check_storage(struct data *d, struct principal principal, uint64_t bytes, struct error *err)

@@ -54,8 +54,10 @@ struct share_holder {
 };
 struct share_holder share_holder_of(const struct data *d, uint64_t share_id);
 uint64_t share_id_of_project(const struct data *d, uint32_t project); /* a branch without a share has its origin's */
-/* The limit on the stored bytes of a branch that has one by its origin's branch_stored_bytes, and so counts apart; else 0. */
+/* The limit on the stored bytes of a branch without a share; else 0. No branch counts toward its origin's limit, so none can stop that
+ * one's writes. Unless the origin gives each a limit, its branches together may store as much as it may itself. */
 uint64_t share_branch_limit(const struct data *d, uint32_t project);
+bool share_branch_limit_is_common(const struct data *d, uint32_t project);
 uint64_t share_stored_limit_of(const struct data *d, uint32_t project); /* that one, or else its share's */
 
 bool share_stored_bytes(struct data *d, uint64_t share_id, uint64_t *out); /* false: it has not been measured */

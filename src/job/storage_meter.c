@@ -16,6 +16,7 @@
 #include "blob/rows.h"
 #include "data/access/implied_connect.h"
 #include "data/access/project.h"
+#include "data/access/project_life.h"
 #include "data/account.h"
 #include "data/bulk/transfer.h"
 #include "data/cancel.h"
@@ -322,29 +323,11 @@ const struct project *storage_meter_project_after(const struct data *d, uint32_t
     return NULL;
 }
 
-static enum status measure_with_branches(struct meter *m, struct data *d, uint64_t share_id)
+static enum status measure_share_of_project(struct meter *m, struct data *d, const struct project *project)
 {
-    const struct project *project;
-    enum status st = ST_OK;
-    buf_put(&m->accounts, &(struct storage_account){share_id, .has_everything = true}, sizeof(struct storage_account));
-    for (uint32_t id = 0; st == ST_OK && (project = storage_meter_project_after(d, id)) != NULL;) {
-        id = project->id;
-        if (project->state == PROJECT_OPEN && share_id_of_project(d, id) == share_id && share_branch_limit(d, id) == 0)
-            st = measure_project(m, data_of_project(d, id));
-    }
-    return st;
-}
-
-enum status storage_meter_with_copy(struct data *d, uint32_t family, uint32_t copied, uint64_t *out_bytes,
-                                    struct error *err)
-{
-    struct meter m = {0};
-    enum status st = measure_with_branches(&m, d, SHARE_OF_PROJECT | family);
-    if (st == ST_OK) st = measure_project(&m, data_of_project(d, copied));
-    *out_bytes = accounts_of(&m)->bytes;
-    buf_deinit(&m.accounts);
-    buf_deinit(&m.chosen);
-    return st == ST_OK ? ST_OK : error_set(err, st, "%s", m.err.text);
+    buf_put(&m->accounts, &(struct storage_account){SHARE_OF_PROJECT | project->id, .has_everything = true},
+            sizeof(struct storage_account));
+    return project->state == PROJECT_OPEN ? measure_project(m, data_of_project(d, project->id)) : ST_OK;
 }
 
 enum status storage_meter_measure(struct data *d, struct data_session *asker, struct stored_objects *objects,
@@ -362,16 +345,63 @@ enum status storage_meter_measure(struct data *d, struct data_session *asker, st
     return st == ST_OK ? ST_OK : error_set(err, st, "%s", m.err.text);
 }
 
-/* A full one is measured without a request too, because its space may be freed through another node. */
-static void measure_branch(struct data *d, uint32_t id, uint64_t limit)
+/* The next open branch of `family` among those that have one limit together; 0 after the last. */
+static uint32_t common_branch_after(struct data *d, uint32_t family, uint32_t id)
 {
-    struct data *branch = data_of_project(d, id);
+    for (const struct project *project; (project = storage_meter_project_after(d, id)) != NULL;) {
+        id = project->id;
+        if (project->state == PROJECT_OPEN && project_family(project) == family &&
+            share_branch_limit_is_common(d, id) && data_of_project(d, id) != NULL)
+            return id;
+    }
+    return 0;
+}
+
+static enum status measure_live_bytes(struct data *project, uint64_t *sum, struct error *err)
+{
+    data_ref(project);
+    enum status st = storage_meter_measure(project, NULL, NULL, err);
+    *sum += data_account(project)->live_bytes;
+    data_unref(project);
+    return st;
+}
+
+enum status storage_meter_common_branches(struct data *d, uint32_t family, uint64_t *out_bytes, struct error *err)
+{
+    uint64_t bytes = 0;
+    for (uint32_t id = 0; (id = common_branch_after(d, family, id)) != 0;) {
+        enum status st = measure_live_bytes(data_of_project(d, id), &bytes, err);
+        if (st != ST_OK) return st;
+    }
+    for (uint32_t id = 0; (id = common_branch_after(d, family, id)) != 0;)
+        data_account(data_of_project(d, id))->limited_bytes = bytes;
+    *out_bytes = bytes;
+    return ST_OK;
+}
+
+/* A full one is measured without a request too, because its space may be freed through another node. `measured` has the families whose
+ * branches this pass has measured together. */
+static void measure_branch(struct data *d, const struct project *project, struct map *measured)
+{
+    uint32_t family = project_family(project);
+    struct data *branch = data_of_project(d, project->id);
     struct account *account = branch != NULL ? data_account(branch) : NULL;
-    struct error err;
-    if (account == NULL || (account->measurings_due == 0 && account->live_bytes < limit)) return;
+    if (account == NULL ||
+        (account->measurings_due == 0 && account->limited_bytes < share_branch_limit(d, project->id)))
+        return;
     if (account->measurings_due != 0) account->measurings_due--; /* only the node's meter lowers it */
-    if (storage_meter_measure(branch, NULL, NULL, &err) != ST_OK && !data_stopping(d))
-        diag(DIAG_INFO, "share.unmeasured why=\"%s\"", err.text);
+    struct error err;
+    uint64_t bytes = 0;
+    enum status st = ST_OK;
+    data_ref(branch);
+    if (!share_branch_limit_is_common(d, project->id)) {
+        st = measure_live_bytes(branch, &bytes, &err);
+        if (st == ST_OK) account->limited_bytes = bytes;
+    } else if (map_set(measured, family, d) == NULL) {
+        st = storage_meter_common_branches(d, family, &bytes, &err);
+    }
+    data_unref(branch);
+    if (st != ST_OK && !data_stopping(d)) diag(DIAG_INFO, "share.unmeasured why=\"%s\"", err.text);
 }
 
 static void run_pass(struct meter *m, struct data_session *s)
@@ -379,12 +409,13 @@ static void run_pass(struct meter *m, struct data_session *s)
     struct data *d = data_of(s);
     bool leads = data_leads_first_partition(d, TABLE_DEFAULT), has_turn = leads && m->passes++ % PASSES_PER_TURN == 0;
     const struct project *project;
+    struct map families = {0};
     if (leads) open_accounts_of_roles(m, policy_of(d));
     if (account_count(m) != 0) close_accounts(m, s, measure_project(m, d));
     for (uint32_t id = 0; !data_stopping(d) && (project = storage_meter_project_after(d, id)) != NULL;) {
         id = project->id;
         if (project->state == PROJECT_OPEN && share_branch_limit(d, id) != 0) {
-            measure_branch(d, id, share_branch_limit(d, id));
+            measure_branch(d, project, &families);
             continue;
         }
         if (project->share.stored_bytes == 0 || project->state == PROJECT_PURGING) continue;
@@ -394,9 +425,10 @@ static void run_pass(struct meter *m, struct data_session *s)
         has_turn = has_turn && !is_in_turn;
         if (share_take_measuring(d, &project->share) || is_in_turn ||
             (leads && !share_stored_bytes(d, SHARE_OF_PROJECT | id, &known)))
-            close_accounts(m, s, measure_with_branches(m, d, SHARE_OF_PROJECT | id));
+            close_accounts(m, s, measure_share_of_project(m, d, project));
     }
     if (has_turn) m->last_in_turn = 0;
+    map_deinit(&families);
 }
 
 static void run(void *of_default)

@@ -1,7 +1,7 @@
 /* storage_meter.h - measures what the users of each share store, for the shares that have a limit on it (data/shares.h).
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   a project's share stores all that the project and its branches have. A role's share stores its SQL objects
+ * Purpose:   a project's share stores all that the project has. A role's share stores its SQL objects
  *            (sql/session/stored_charges.h). Key-value tables, MongoDB's databases, buckets and topics have no owner, so they count for
  *            each share that may add data to them. Sizes are those of live data before compression and replication, so a delete frees
  *            its bytes with the next measuring, long before the disk has them back.
@@ -19,9 +19,8 @@ struct project;
 struct stored_objects;
 
 void storage_meter_start(struct data *of_default);
-/* What the share of the project `family` would store with one more copy of the project `copied`. Blocks; on any shard. */
-enum status storage_meter_with_copy(struct data *d, uint32_t family, uint32_t copied, uint64_t *out_bytes,
-                                    struct error *err);
+/* What those branches of the project `family` store that have one limit together (share_branch_limit). Blocks; on any shard. */
+enum status storage_meter_common_branches(struct data *d, uint32_t family, uint64_t *out_bytes, struct error *err);
 /* Notes the project's live bytes in its account, and lists what has them in `objects`, which may be NULL. A cancel of `asker`, which may
  * be NULL too, ends it. Blocks; on any shard. */
 enum status storage_meter_measure(struct data *d, struct data_session *asker, struct stored_objects *objects,

@@ -111,24 +111,29 @@ def branches(shop, other):
     node = cluster.nodes[0]
     change_projects(node, "share", name="shop", stored_bytes=13 * PART, memory_bytes=0)
     node.login = shop.user, shop.password
-    change_projects(node, "branch", name="fits", project="shop")
+    fits = Project.from_answer(change_projects(node, "branch", name="fits", project="shop"))
+    change_projects(node, "branch", name="second", project="shop")
     assert b"no branch was made" in node.http("POST", "/api/projects/branch", '{"name": "trial", "project": "shop"}')[1]
-    change_projects(node, "drop-branch", name="fits")
     node.login = None
-    wait_until(lambda: shown("stored_bytes") < 6 * PART, "the dropped branch does not count")
-    change_projects(node, "share", name="shop", stored_bytes=8 * PART)
+    insert = "INSERT INTO small SELECT min(n) - 1 FROM small"
+    must(fits, f"CREATE TABLE grown AS SELECT repeat(md5(i::text), 30) FROM generate_series(1, {PART // 200}) i")
+    wait_until(lambda: "other branches count too" in sql(fits, insert), "the branches are full together")
+    must(shop, insert)
+    assert shown("stored_bytes") < 6 * PART, "no branch counts for its parent"
+    change_projects(node, "drop-branch", name="second")
+    wait_until(lambda: sql(fits, insert) == [], "the dropped branch does not count")
+    change_projects(node, "drop-branch", name="fits")
+    change_projects(node, "share", name="shop", stored_bytes=4 * PART)
     answer = change_projects(node, "branch", name="trial", project="shop")
-    assert "reaches its limit" in str(answer["notices"])
+    assert "reach their limit" in str(answer["notices"])
     trial = Project.from_answer(answer)
     assert sql(trial, "SELECT role, weight FROM cairn.shares()") == [("~shop", 3)]
-    wait_until(lambda: shown("stored_bytes") > 10 * PART, "the branch is counted")
-    assert 'project "shop" has reached its limit' in sql(trial, "INSERT INTO small VALUES (3)")
+    wait_until(lambda: 'branch "trial" has reached its limit' in sql(trial, insert), "the branch is measured")
     change_projects(node, "share", name="trial")
     must(trial, "INSERT INTO small VALUES (3)")
-    wait_until(lambda: shown("stored_bytes") < 6 * PART, "a branch with a share counts apart")
     change_projects(node, "drop", name="shop", purge=True)
     wait_until(lambda: b'"shop"' not in node.http("GET", "/api/projects")[1], "the parent is purged")
-    assert sql(trial, "SELECT length(line), (SELECT sum(n) FROM small) FROM read_text('/files/f')") == [(PART, 5)]
+    assert sql(trial, "SELECT length(line), (SELECT sum(n) FROM small WHERE n > 1) FROM read_text('/files/f')") == [(PART, 5)]
 
 
 def main():

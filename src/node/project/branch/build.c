@@ -180,37 +180,27 @@ static enum status refuse_or_warn(struct branch_build *build, const char *text)
     return ST_OK;
 }
 
-static enum status check_branch_has_room(struct branch_build *build, uint64_t limit)
+/* The cluster's administrator is only warned, being able to give the branch a share of its own. Measuring fails if another branch is
+ * dropped meanwhile, which is no reason to refuse this one. */
+static enum status check_branch_has_room(struct branch_build *build)
 {
-    struct data *parent = data_ref(data_of_project(build->request->data, build->origin.parent));
+    struct data *d = build->request->data;
+    const struct project *root = policy_project(access_cluster_policy(data_access(d)), build->origin.family);
+    if (!project_has_servers(root)) return ST_OK;
+    bool is_common = root->limits.branch_stored_bytes == 0;
+    uint64_t limit = is_common ? root->share.stored_bytes : root->limits.branch_stored_bytes, others = 0;
+    struct data *parent = data_ref(data_of_project(d, build->origin.parent));
     struct error ignored;
-    bool is_full = parent != NULL && storage_meter_measure(parent, NULL, NULL, &ignored) == ST_OK &&
-                   data_account(parent)->live_bytes >= limit;
+    bool is_full = limit != 0 && parent != NULL && storage_meter_measure(parent, NULL, NULL, &ignored) == ST_OK &&
+                   (!is_common || storage_meter_common_branches(d, build->origin.family, &others, &ignored) == ST_OK) &&
+                   others + data_account(parent)->live_bytes >= limit;
     data_unref(parent);
     if (!is_full) return ST_OK;
-    return refuse_or_warn(build, "the project stores more than a branch may, so the branch refuses writes: raise "
-                                 "--branch-stored with 'cairn project share'");
-}
-
-/* A new branch must not stop its parent's writes. The cluster's administrator is only warned, being able to give it a share of its own.
- * Measuring fails if another branch is dropped meanwhile, which is no reason to refuse this one. */
-static enum status check_share_has_room(struct branch_build *build)
-{
-    const struct branch_request *request = build->request;
-    const struct project *root = policy_project(access_cluster_policy(data_access(request->data)),
-                                                build->origin.family);
-    if (project_has_servers(root) && root->limits.branch_stored_bytes != 0)
-        return check_branch_has_room(build, root->limits.branch_stored_bytes);
-    uint64_t bytes, limit = project_has_servers(root) ? root->share.stored_bytes : 0;
-    struct error ignored;
-    if (limit == 0 ||
-        storage_meter_with_copy(request->data, root->id, build->origin.parent, &bytes, &ignored) != ST_OK ||
-        bytes < limit)
-        return ST_OK;
-    const char *text =
-        "with this branch the project reaches its limit of stored data, and refuses writes: drop a branch, "
-        "or make room with 'cairn project share'";
-    return refuse_or_warn(build, text);
+    return refuse_or_warn(build, is_common
+                                     ? "with this branch the project's branches reach their limit of stored data, and "
+                                       "refuse writes: drop a branch, or make room with 'cairn project share'"
+                                     : "the project stores more than a branch may, so the branch refuses writes: raise "
+                                       "--branch-stored with 'cairn project share'");
 }
 
 static enum status run(struct branch_build *build, enum status (*plan)(struct branch_build *build))
