@@ -217,7 +217,50 @@ def test_mask():
     command("create", "older", "--project", "masked", "--at", began, by=copy, refusal="did not exist at that time")
     sql(copy, "ALTER MATERIALIZED VIEW names SET (sinks = on)", "SELECT cairn.produce('events', 'k', 'new')")
     assert "secret" not in str(wait_until(lambda: sql(copy, RECORDS.format("names")), "the sink writes"))
-    wait_until(lambda: sql(copy, "TABLE seen") == [(4,)], "a view goes on in the emptied topic")
+    wait_until(lambda: sql(copy, "TABLE seen") == [(1,)], "a view goes on in the emptied topic")
+
+
+def test_script_forgets_nothing():
+    clinic = create_project(node, "clinic")
+    sql(clinic, "CREATE TABLE people AS SELECT 'secret' AS name", "CREATE TABLE audit (old text)",
+        "CREATE MATERIALIZED VIEW stored AS TABLE people",
+        "CREATE FUNCTION record() RETURNS trigger LANGUAGE plpgsql AS "
+        "'BEGIN INSERT INTO audit VALUES (OLD.name); RETURN NULL; END'",
+        "CREATE TRIGGER record AFTER UPDATE OF name ON people FOR EACH ROW EXECUTE FUNCTION record()", database="cairn")
+    script = "UPDATE people SET name = 'masked';"
+    command("create", "ward", "--project", "clinic", mask_option(script), refusal='added rows to the table "audit"')
+    script += "TRUNCATE audit;"
+    copy = branch("ward", mask_option(script), parent="clinic")
+    sql(copy, "DROP TABLE people CASCADE", database="cairn")
+    command("reset", "ward")
+    assert sql(copy, "TABLE stored UNION ALL TABLE audit", database="cairn") == [("masked",)]
+    for change, refusal in (("ALTER TABLE people ADD phone text DEFAULT 'secret'", '"phone" is newer than the mask'),
+                            ("CREATE TABLE cards AS SELECT 1", "public.cards of database cairn: it is newer"),
+                            ("SELECT cairn.insert_document('d', 'notes', '{}')", "collection d.notes: it is newer")):
+        sql(clinic, change, database="cairn")
+        command("reset", "ward", refusal=refusal)
+        command("reset", "ward", mask_option(script), refusal=refusal)
+        script += "UPDATE people SET phone = NULL;"
+        command("reset", "ward", mask_option(script))
+    command("reset", "ward")
+    assert sql(copy, "TABLE people", database="cairn") == [("masked", None)]
+
+
+def test_later_policies():
+    bank = create_project(node, "bank")
+    tables = "same", "enabled", "narrowed", "restricted", "gone"
+    sql(bank, "SELECT cairn.set_retention('1 hour')", "CREATE ROLE clerk",
+        *(f"CREATE TABLE {table} AS SELECT generate_series(1, 3) AS n; GRANT SELECT ON {table} TO clerk"
+          for table in tables),
+        *(f"ALTER TABLE {table} ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON {table} USING (n < 3)"
+          for table in tables if table != "enabled"), database="cairn")
+    then = sql(bank, "SELECT pg_sleep(0.1)", "SELECT now()::text", database="cairn")[0][0]
+    sql(bank, "ALTER TABLE enabled ENABLE ROW LEVEL SECURITY", "ALTER POLICY p ON narrowed USING (n = 1)",
+        "CREATE POLICY q ON restricted AS RESTRICTIVE USING (n = 1)", "DROP TABLE gone", database="cairn")
+    copy = branch("before", "--at", then, parent="bank")
+    counts = "SELECT " + ", ".join(f"(SELECT count(*) FROM {table})" for table in tables)
+    assert sql(copy, "SET ROLE clerk", counts, database="cairn") == [(2, 0, 0, 0, 2)]
+    assert sql(copy, counts, database="cairn") == [(3, 3, 3, 3, 3)]
 
 
 def test_branch_of_branch():
@@ -243,7 +286,7 @@ def test_failures():
                             ("\\c absent", "does not exist"), ("COPY pause FROM STDIN", "COPY FROM STDIN"),
                             ("\n", "is empty")):
         command("create", "failed", "--project", "small", mask_option(script), refusal=refusal)
-    command("create", "failed", "--project", "small", mask_option(CONFLICTING_VIEW), refusal="in 5 attempts")
+    command("create", "failed", "--project", "small", mask_option(CONFLICTING_VIEW), refusal="materialized view public.v")
     copy = branch("kept", mask_option("SELECT pg_sleep(seconds) FROM pause"), parent="small")
     keys(copy).set("own", 1)
     sql(small, "UPDATE pause SET seconds = 3600", database="cairn")
@@ -294,5 +337,7 @@ with Cluster(sys.argv[1], 1, PATIENT, aged=False) as cluster:
     fill(shop)
     test_copy_and_reset()
     test_mask()
+    test_script_forgets_nothing()
+    test_later_policies()
     test_branch_of_branch()
     test_failures()

@@ -419,7 +419,8 @@ def check_listed_values(copy):
 def test_list():
     copy, notices = branch("masked", mask_option(MASK + "table public.absent\n"), by=shop)
     for notice in ("topic emails is the sink", "of_file of database store is left empty", "lists table public.absent",
-                   "recent of database store loses its option start_at"):
+                   "recent of database store loses its option start_at", "drop settings:private has 1 match in keys default",
+                   "replace user:* has 2 matches", "replace avatars/* has 1 match in bucket uploads", "keep 8 has 1 match"):
         assert notice in notices, notices
     assert "loses the effect" not in notices, notices
     check_listed_values(copy)
@@ -490,7 +491,7 @@ def test_refusals():
     small = create_project(node, "small")
     sql(small, "CREATE TABLE a (id int PRIMARY KEY, twice int GENERATED ALWAYS AS (2 * id) STORED)",
         "CREATE TABLE b (id int REFERENCES a)", "INSERT INTO a VALUES (1); INSERT INTO b VALUES (1)",
-        "SELECT cairn.add_to_list('default', 'l', 1)", database="cairn")
+        "SELECT cairn.add_to_list('default', 'l', 1), cairn.set_key('default', 'l:token', 1)", database="cairn")
     for text, refusal in {
             "keep id": "line 2 of the mask", "table a": "write table SCHEMA.NAME", "UPDATE a": "write keep, replace",
             'topic "a': "write topic NAME", "topic a\nkeep time": "key, value or headers",
@@ -499,19 +500,69 @@ def test_refusals():
             "table public.b\nkeep id": 'foreign key "b_id_fkey" no longer holds',
             "table public.a\ndrop id": '"id" is NOT NULL', "table public.a\nkeep id\ndrop twice": "is generated",
             "table public.a\nreplace id with 1 / 0": "division by zero",
-            "keys default\nreplace * with 1": "matches a list"}.items():
+            "keys default\nreplace * with 1": "matches a list",
+            "keys default\nkeep *\ndrop token:*": '"token:*" can\'t match, because "*" in line 3',
+            "keys default\nkeep [a-z]?*\nreplace t[12]:* with 1": "matches first",
+            "keys default\nkeep l*\ndrop *:token\nkeep *": '"l*" in line 3 keeps what "*:token" in line 4 is to hide',
+            **{f"keys default\ndrop {pattern}\nkeep *": "can't match what it means"
+               for pattern in ("token:%", "token:.*", "^token", "token:")},
+            "bucket b\ndrop /private/*": "does not begin with /", "bucket b\ndrop private/": "add *"}.items():
         command("create", "failed", "--project", "small", mask_option("mask list\n" + text), refusal=refusal)
     assert "open" not in states("failed")
+    copy, _ = branch("narrow", mask_option("mask list\nkeys default\nkeep l:token\ndrop *:token, 5\\%\ndrop *"),
+                     parent="small")
+    assert keys(copy).keys() == ["l:token"]
 
 
-def test_script_warns():
-    _, notices = branch("scripted", mask_option("\\c store\nREFRESH MATERIALIZED VIEW later"))
-    for notice in ("public.people of database store has triggers", "public.earlier of database store was not refreshed",
-                   "files in /uploads/public/emails", "materialized view of CQL", "draft-mask",
-                   "looked_up of database store has the values that it looked up",
-                   "careful of database store has the records that it set aside"):
-        assert notice in notices, notices
-    assert "public.later" not in notices
+def test_draft_of_keys():
+    """No key keeps its value, unless a sequence gave it. Keys stay distinct, and foreign keys hold."""
+    cards, number = create_project(node, "cards"), 4111111111110000
+    keys_of_types = {"int8": f"{number} + i", "numeric(16)": f"{number} + i", "int": "123450000 + i", "int2": "4000 + i",
+                     "date": "date '1970-01-01' + i", "uuid": "md5(i::text)::uuid", "bytea": "i::text::bytea",
+                     "timestamptz": "to_timestamp(i)"}
+    for at, (name, value) in enumerate(keys_of_types.items()):
+        sql(cards, f"CREATE TABLE p{at} (k {name} PRIMARY KEY, id serial UNIQUE, address inet UNIQUE)",
+            f"CREATE TABLE c{at} (id int REFERENCES p{at} (id), k {name} NOT NULL REFERENCES p{at})",
+            f"INSERT INTO p{at} SELECT {value}, i, '10.0.0.0'::inet + i FROM generate_series(1, 100) i",
+            f"INSERT INTO c{at} SELECT id, k FROM p{at}", database="cairn")
+    cql_types = {"bigint": number, "int": 123450000, "varint": number, "date": "'1970-01-02'", "timestamp": 1000}
+    cql(cards, cql_client.KEYSPACE.format("wide"),
+        f"CREATE TABLE wide.t ({', '.join(f'k_{name} {name}' for name in cql_types)}, "
+        f"PRIMARY KEY ({', '.join(f'k_{name}' for name in cql_types)}))",
+        f"INSERT INTO wide.t ({', '.join(f'k_{name}' for name in cql_types)}) "
+        f"VALUES ({', '.join(map(str, cql_types.values()))})")
+    with mongo(cards) as client:
+        client.app.cards.insert_one({"_id": number})
+    dynamo = aws(cards, "dynamodb")
+    dynamo.create_table(TableName="cards", BillingMode="PAY_PER_REQUEST",
+                        KeySchema=[{"AttributeName": "N", "KeyType": "HASH"}, {"AttributeName": "B", "KeyType": "RANGE"}],
+                        AttributeDefinitions=[{"AttributeName": each, "AttributeType": each} for each in "NB"])
+    dynamo.put_item(TableName="cards", Item={"N": {"N": str(number)}, "B": {"B": b"card"}})
+
+    copy, _ = branch("hashed", mask_option(command("draft-mask", "--project", "cards").stdout), parent="cards")
+    for at in range(len(keys_of_types)):
+        before, after = (sql(each, f"SELECT id, k::text, address FROM p{at} JOIN c{at} USING (id, k) ORDER BY id",
+                             database="cairn") for each in (cards, copy))
+        assert [row[0] for row in after] == list(range(1, 101)) and not any(row[2] for row in after), after
+        assert sum(old[1] == new[1] for old, new in zip(before, after)) <= 2, after  # 100 of 32,749 may meet by chance
+    [[before]], [[after]] = cql(cards, "SELECT * FROM wide.t"), cql(copy, "SELECT * FROM wide.t")
+    assert all(old != new for old, new in zip(before, after)), after
+    with mongo(copy) as client:
+        assert isinstance(found := client.app.cards.find_one()["_id"], int) and found != number
+    [item] = aws(copy, "dynamodb").scan(TableName="cards")["Items"]
+    assert item["N"]["N"] != str(number) and item["B"]["B"] != b"card", item
+
+
+def test_script_renews_derived_data():
+    script = """\\c store
+        ALTER EVENT TRIGGER every_change DISABLE; UPDATE people SET note = NULL; UPDATE unlisted SET email = 'masked'"""
+    command("create", "scripted", "--project", "shop", mask_option('DELETE FROM wide."t$rows"'), refusal='CQL view "by_v"')
+    copy, _ = branch("scripted", mask_option(script))
+    assert sql(copy, "SELECT DISTINCT email FROM unlisted_view") == [("masked",)]
+    for derived in ("seen", "looked_up", "resumed", "cairn.set_aside_rows('careful')"):
+        assert MARKER in str(sql(shop, query := f"SELECT t::text FROM {derived} t"))
+        assert sql(copy, query) == [], derived
+    assert "Contents" not in aws(copy, "s3").list_objects_v2(Bucket="uploads", Prefix="public/emails/")
 
 
 with Cluster(sys.argv[1], by_tier(1, 3), [*PATIENT, "--split-keys", "150"], aged=False) as cluster:
@@ -524,6 +575,7 @@ with Cluster(sys.argv[1], by_tier(1, 3), [*PATIENT, "--split-keys", "150"], aged
     masked = test_list()
     test_draft()
     test_new_column(masked)
-    test_script_warns()
+    test_draft_of_keys()
+    test_script_renews_derived_data()
     test_refusals()
     test_kill_in_the_middle(masked)

@@ -234,7 +234,8 @@ static enum status add_row(struct blob_client *c, struct filling *f, const struc
     size_t path_at = f->from.n;
     bool is_current = row->key.p[0] == ROW_FILE || row->key.p[0] == ROW_LISTING;
     if (f->copy->wants_file != NULL &&
-        !(is_current && f->copy->wants_file(f->copy->ctx, bytes_of(row->key.p + path_at, row->key.n - path_at))))
+        !(is_current && f->copy->wants_file(f->copy->ctx, bytes_of(row->key.p + path_at, row->key.n - path_at),
+                                            row->key.p[0] == ROW_LISTING)))
         return data_yield(f->copy->caller, &c->err);
     buf_put_varint(&f->rows, f->to.n + row->key.n - path_at);
     buf_put_bytes(&f->rows, buf_view(&f->to));

@@ -17,7 +17,7 @@ struct bucket_copy {
     struct data_session *reader; /* in a transaction at the moment, and in the source's project */
     struct data_session *caller; /* the filling ends early if that one is cancelled */
     /* May be NULL. Otherwise only the files that it wants are copied, and no old versions. */
-    bool (*wants_file)(const void *ctx, struct bytes path);
+    bool (*wants_file)(const void *ctx, struct bytes path, bool is_repeat); /* each is asked for twice */
     const void *ctx;
 };
 

@@ -167,7 +167,7 @@ static enum status import_wanted(const struct export_reader *from, uint32_t to, 
     struct buf wanted = {0};
     struct key_record record;
     for (struct reader in = reader_of(records); key_record_get(&in, &record);)
-        if (from->wants_key(from->ctx, record.key)) key_record_put(&record, &wanted);
+        if (from->wants_key(from->ctx, record.key, record.head.n == 0)) key_record_put(&record, &wanted);
     enum status st = wanted.n != 0 ? import_page(from, to, buf_view(&wanted), err) : ST_OK;
     buf_deinit(&wanted);
     return st;

@@ -30,7 +30,8 @@ struct export_reader {
     uint32_t table;
     hlc_t moment;        /* 0: each page shows the newest state */
     struct bytes prefix; /* in an ordered table: only the keys that begin with it. It is shorter than POINT_UNIT_MAX */
-    bool (*wants_key)(const void *ctx, struct bytes key); /* only data_copy_records asks it; NULL: all are copied */
+    /* Only data_copy_records asks it; NULL: all are copied. All but one of the calls for a large key are repeats. */
+    bool (*wants_key)(const void *ctx, struct bytes key, bool is_repeat);
     const void *ctx;
 
     struct partitioner by;

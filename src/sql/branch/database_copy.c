@@ -11,6 +11,7 @@
 #include "model/catalog/catalog.h"
 #include "router/gate/gate.h"
 #include "sql/branch/branch_internal.h"
+#include "sql/branch/later_policies.h"
 #include "sql/branch/row_copy.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/database_registry.h"
@@ -42,6 +43,7 @@ struct database_copy {
     struct buf views;  /* the stored continuous views, each lp */
     struct buf granted; /* in a branch of the past, the other objects that can have grants, each lp */
     struct later_grants later;
+    struct later_policies policies;
     struct data_session *present; /* for reads outside the branch's moment, also during a scan */
     struct buf aliases;           /* the source's, if that is a branch */
     bool has_locale, has_subscriptions, has_public;
@@ -69,8 +71,8 @@ static void note_placement(struct database_copy *copy, const struct placement *p
 
 static void note_object(struct database_copy *copy, const struct relation *object)
 {
-    /* What waits for a sink after a list was computed from masked rows, and a view that stores no rows has it nowhere else. */
-    bool keeps_sinks = !is_masked(copy) || copy->branching->purpose == COPY_AFTER_LIST;
+    /* What waits for a sink after a mask was computed from masked rows, and a view that stores no rows has it nowhere else. */
+    bool keeps_sinks = !copy_is_before_mask(copy->branching->purpose);
     const uint32_t ids[] = {object->storage_id, object->move.storage_id, object->cache_id, object->continuous.state_id,
                             keeps_sinks ? object->continuous.sinks.state_id : 0};
     for (size_t i = 0; i < ARRAY_COUNT(ids); i++) note_storage(copy, ids[i]);
@@ -99,6 +101,11 @@ static enum status take_object(struct database_copy *copy, struct bytes stored, 
     if (copy->branching->is_of_the_past && !object->temporary && privileges_all_on(object->kind) != 0) {
         later_grants_want(&copy->later, object->oid);
         if (*out_is_copied) buf_put_lp(&copy->granted, stored);
+        *out_is_copied = false;
+    }
+    if (copy->branching->is_of_the_past && !object->temporary && object->kind == OBJECT_POLICY) {
+        later_policies_note(&copy->policies, object, stored);
+        buf_put_lp(&copy->granted, stored);
         *out_is_copied = false;
     }
     object_unref(object);
@@ -318,7 +325,7 @@ static enum status copy_table(struct database_copy *copy, uint32_t home_oid, uin
     st = branching_create_table(b, source, definition, &rows, &is_cloned);
     if (st != ST_OK) return st;
     if (home_oid == 0) return copy_own_rows(copy, rows, is_cloned);
-    if (b->purpose == COPY_AFTER_LIST) {
+    if (copy_is_after_mask(b->purpose)) {
         copy->kind = (enum placement_kind)(uintptr_t)map_get(&copy->kinds, home_oid);
         rows.filter = copy->kind != PLACED_IN_DATABASE ? filter_placed_row : NULL;
         rows.ctx = copy;
@@ -365,15 +372,20 @@ static void take_original_public(struct database_copy *copy)
     object_unref(public);
 }
 
-/* Levels on the database have no history, so nothing tells whether one is newer than the branch's moment. */
-static void warn_of_newer_policies(struct database_copy *copy, const struct relation *then)
+/* The present policies may name columns and functions that did not exist then. So a table whose policies have changed gets none, and
+ * with that it shows its rows to nobody whom policies bind. */
+static void secure_as_now(struct database_copy *copy, struct relation *then)
 {
     const struct relation *now = later_grants_form(&copy->later, then->oid);
-    if (now != NULL && now->row_security && !then->row_security)
-        sql_txn_notice(copy->branching->txn, "WARNING", "01000",
-                       "table \"%s\" had no row-level security at that time, so in the branch a user with the grant "
-                       "'read' on the database sees all its rows",
-                       then->name);
+    if (now == NULL || !now->row_security) return;
+    if (!then->row_security || later_policies_differ(&copy->policies, then->oid))
+        sql_txn_notice(
+            copy->branching->txn, "NOTICE", "00000",
+            "the row-level security of table \"%s\" has changed since that time, so the branch hides its rows "
+            "from ordinary users until you create policies there",
+            then->name);
+    then->row_security = true;
+    then->forces_row_security |= now->forces_row_security;
 }
 
 /* A branch of the past takes these as they are now, so that it gives no access that was taken away since. */
@@ -387,18 +399,21 @@ static enum status put_present_defaults(struct database_copy *copy, enum default
                                         : st;
 }
 
-/* They lose the grants that were revoked after the branch's moment. */
+/* They lose the grants that were revoked after the branch's moment, and the row policies that were changed since. */
 static enum status put_granted_objects(struct database_copy *copy)
 {
     struct branching *b = copy->branching;
     if (b->is_of_the_past && !copy->has_public) take_original_public(copy);
     enum status st = later_grants_read(&copy->later, copy->present, copy->from, b->branch->moment, copy->err);
+    if (st == ST_OK && b->is_of_the_past)
+        st = later_policies_read(&copy->policies, copy->present, copy->from, copy->err);
     for (struct reader in = reader_of(buf_view(&copy->granted)); st == ST_OK && reader_left(&in) != 0;) {
         struct bytes stored = reader_lp(&in);
         struct relation *object = object_decode(stored);
         later_grants_apply(&copy->later, object);
-        warn_of_newer_policies(copy, object);
-        st = put_object(copy, object, compatible_since(stored));
+        if (object->kind == OBJECT_TABLE) secure_as_now(copy, object);
+        if (object->kind != OBJECT_POLICY || !later_policies_differ(&copy->policies, object->namespace_oid))
+            st = put_object(copy, object, compatible_since(stored));
         object_unref(object);
         if (st == ST_OK) st = data_yield(branching_caller(b), copy->err);
     }
@@ -413,9 +428,9 @@ static enum status start_view(struct database_copy *copy, struct bytes stored)
     const char *schema = map_get(&copy->schemas, view->namespace_oid);
     const char *name = arena_printf(&work->arena, "%s.%s", schema != NULL ? schema : "public", view->name);
     later_grants_apply(&copy->later, view);
-    if (!is_of_whole_project(copy) || copy->branching->purpose == COPY_FOR_SCRIPT)
+    if (!is_of_whole_project(copy) || copy->branching->purpose == COPY_BEFORE_SCRIPT)
         view->continuous.sinks.are_off = view->continuous.sinks.state_id != 0;
-    if (copy->branching->purpose == COPY_BEFORE_LIST && view->continuous.sinks.files != NULL)
+    if (copy_is_before_mask(copy->branching->purpose) && view->continuous.sinks.files != NULL)
         buf_put(&copy->branching->sink_directories,
                 &(const char *){arena_strdup(&work->arena, view->continuous.sinks.files)}, sizeof(const char *));
     enum status st = gate_require_version(branch_work_gate(work), FEATURE_BRANCHES, "a template with a continuous view",
@@ -528,6 +543,7 @@ enum status database_copy(struct branching *b, struct branch_part *part)
     buf_deinit(&copy.views);
     buf_deinit(&copy.granted);
     later_grants_deinit(&copy.later);
+    later_policies_deinit(&copy.policies);
     data_session_close(copy.present);
     buf_deinit(&copy.aliases);
     return st;

@@ -17,7 +17,7 @@ static struct data_session *copier(const struct branching *b)
 enum status branching_create_like(struct branching *b, uint32_t source, struct table_definition definition,
                                   uint32_t *out_table)
 {
-    return b->purpose == COPY_AFTER_LIST
+    return copy_is_after_mask(b->purpose)
                ? data_create_like_without_keys(copier(b), source, definition, out_table, &b->work->err)
                : data_create_like(copier(b), source, definition, out_table, &b->work->err);
 }
@@ -29,7 +29,7 @@ enum status branching_create_table(struct branching *b, const struct catalog_tab
     uint32_t from = source->id, family = clone_family(&source->is, source->id);
     bool is_base = catalog_colocated(gate_catalog(gate), source, NULL) != NULL;
     /* A clone has the boundaries of its source. */
-    bool may_clone = b->purpose != COPY_AFTER_LIST && !b->so_far->clone_has_failed &&
+    bool may_clone = !copy_is_after_mask(b->purpose) && !b->so_far->clone_has_failed &&
                      data_may_clone(data_of(b->reader), from);
     *out = (struct range_copy){from, b->branch->moment, b->load};
     *out_is_cloned = false;

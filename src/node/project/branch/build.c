@@ -129,9 +129,9 @@ static enum status mask_and_copy(struct branch_build *build, struct draft_projec
     bool is_list = mask_is_packed_list(build->origin.mask);
     enum status st = draft_take_users(build, scratch);
     if (st == ST_OK) st = (is_list ? mask_apply_list : mask_run_script)(build, scratch);
-    if (st == ST_OK) st = copy_project(build, scratch->id, 0, is_list ? COPY_AFTER_LIST : COPY_FOR_SCRIPT, out);
-    if (st == ST_OK && is_list) st = draft_take_users(build, out);
-    return st == ST_OK && is_list ? mask_analyze(build, out) : st;
+    if (st == ST_OK) st = copy_project(build, scratch->id, 0, is_list ? COPY_AFTER_LIST : COPY_AFTER_SCRIPT, out);
+    if (st == ST_OK) st = draft_take_users(build, out);
+    return st == ST_OK ? mask_analyze(build, out) : st;
 }
 
 static enum status fill_and_open(struct branch_build *build)
@@ -140,7 +140,7 @@ static enum status fill_and_open(struct branch_build *build)
     bool has_mask = build->mask.n != 0;
     enum copy_purpose purpose = !has_mask                                 ? COPY_WHOLE
                                 : mask_is_packed_list(build->origin.mask) ? COPY_BEFORE_LIST
-                                                                          : COPY_FOR_SCRIPT;
+                                                                          : COPY_BEFORE_SCRIPT;
     enum status st = copy_project(build, build->origin.parent, build->request->moment, purpose, &first);
     build->origin.moment = first.moment;
     if (st == ST_OK && has_mask) st = mask_and_copy(build, &first, &masked);
@@ -210,7 +210,8 @@ static enum status run(struct branch_build *build, enum status (*plan)(struct br
     env_timer_start(&build->cancel_timer, CANCEL_CHECK_NS);
     enum status st = prepare(build->request, build->err);
     if (st == ST_OK) st = plan(build);
-    if (st == ST_OK && build->replaced == 0) st = check_share_has_room(build);
+    if (st == ST_OK) st = mask_check_patterns(build);
+    if (st == ST_OK && build->replaced == 0) st = check_branch_has_room(build);
     if (st == ST_OK) st = project_login_make(data_access(d), &build->login, build->err);
     if (st == ST_OK) project_purger_relieve(d);
     if (st == ST_OK) st = fill_and_open(build);

@@ -73,9 +73,9 @@ enum status copy_all_topics(struct branching *b, uint32_t from)
 {
     struct error *err = &b->work->err;
     struct buf ranges = {0};
-    enum topic_parts parts = b->purpose == COPY_FOR_SCRIPT   ? TOPICS_EMPTY
-                             : b->purpose == COPY_AFTER_LIST ? TOPICS_WITH_RECORDS
-                                                             : TOPICS_WITH_GROUPS;
+    enum topic_parts parts = b->purpose == COPY_BEFORE_SCRIPT || b->purpose == COPY_AFTER_SCRIPT ? TOPICS_EMPTY
+                             : b->purpose == COPY_AFTER_LIST                                     ? TOPICS_WITH_RECORDS
+                                                                                                 : TOPICS_WITH_GROUPS;
     enum status st = topics_live_ranges(b->reader, parts, &b->work->arena, &ranges, err);
     if (st == ST_OK && parts != TOPICS_EMPTY) st = topics_copy_attached(b->reader, b->publisher, err);
     if (st == ST_OK) st = copy_ranges(b, from, &ranges);

@@ -8,6 +8,7 @@
 #include <zstd.h>
 
 #include "model/kv/kv.h"
+#include "sql/branch/project/mask_pattern.h"
 
 #define BLANKS " \t\r"
 enum { PACKED_HEAD_BYTES = 5, COMPRESSION_LEVEL = 3 };
@@ -141,7 +142,7 @@ static enum status add_rule(struct parser *p, struct mask_rule rule)
 
 static enum status parse_names(struct parser *p, enum mask_verb verb)
 {
-    const char *word = verb == MASK_KEEP ? "keep" : "drop";
+    const char *word = mask_verb_word(verb);
     do {
         const char *name = take_name(p, BLANKS ",\"");
         enum status st = name != NULL ? add_rule(p, (struct mask_rule){verb, name, .line = p->line})
@@ -285,6 +286,32 @@ const struct mask_rule *mask_rule_matching(const struct mask_entry *entry, struc
     return NULL;
 }
 
+bool mask_has_patterns(const struct mask_entry *entry) { return kinds[entry->object.kind].has_patterns; }
+
+/* "keep a:*" before "drop *" is an exception to the second. Before "drop *:token" it is none, and nothing says which is to win. */
+const struct mask_rule *mask_apply_patterns(const struct mask_entry *entry, struct bytes name)
+{
+    const struct mask_rule *first = mask_rule_matching(entry, name);
+    if (first == NULL) return NULL;
+    struct mask_rule *rule = &entry->rules[first - entry->rules];
+    rule->matches++;
+    while (first->verb == MASK_KEEP && ++rule < entry->rules + entry->rule_count) {
+        if (!kv_glob(bytes_str(rule->name), name)) continue;
+        if (rule->verb != MASK_KEEP && !mask_pattern_covers(rule->name, first->name)) rule->overruled_by = first;
+        if (rule->verb != MASK_KEEP) break;
+    }
+    return first;
+}
+
+void mask_forget_matches(const struct mask_list *list)
+{
+    for (const struct mask_entry *entry = list->entries; entry < list->entries + list->count; entry++)
+        for (struct mask_rule *rule = entry->rules; rule < entry->rules + entry->rule_count; rule++) {
+            rule->matches = 0;
+            rule->overruled_by = NULL;
+        }
+}
+
 /* ---- printing ---- */
 
 static void put_name(const char *name, const char *stops, struct buf *out)
@@ -296,6 +323,11 @@ static void put_name(const char *name, const char *stops, struct buf *out)
         buf_put_u8(out, *c == '\n' ? '?' : (uint8_t)*c); /* a name must not begin another rule */
     }
     if (!is_plain) buf_put_u8(out, '"');
+}
+
+const char *mask_verb_word(enum mask_verb verb)
+{
+    return verb == MASK_KEEP ? "keep" : verb == MASK_DROP ? "drop" : "replace";
 }
 
 void mask_put_name(const char *name, struct buf *out) { put_name(name, BLANKS ",\"", out); }

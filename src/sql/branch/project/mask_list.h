@@ -31,6 +31,9 @@ struct mask_rule {
     const char *name;       /* of a column or a field; or a pattern of keys, paths or oids */
     const char *expression; /* SQL; only of MASK_REPLACE */
     unsigned line;
+    /* What mask_apply_patterns has noted. */
+    uint64_t matches;
+    const struct mask_rule *overruled_by; /* a rule that has kept a name which this one was to hide; or NULL */
 };
 
 /* The parts that a kind does not have are NULL or empty. */
@@ -64,15 +67,20 @@ bool mask_is_packed_list(struct bytes stored);
 enum status mask_list_unpack(struct bytes stored, struct arena *arena, struct mask_list *out, struct error *err);
 
 struct mask_entry *mask_list_find(const struct mask_list *list, struct mask_object object); /* NULL: it is unlisted */
+bool mask_has_patterns(const struct mask_entry *entry);
 /* The entry may be NULL. Both return the first rule that applies, or NULL. */
 const struct mask_rule *mask_rule_named(const struct mask_entry *entry, struct bytes name);
 const struct mask_rule *mask_rule_matching(const struct mask_entry *entry, struct bytes name);
+/* As mask_rule_matching, and notes the match in the rules. Call it once for each name. */
+const struct mask_rule *mask_apply_patterns(const struct mask_entry *entry, struct bytes name);
+void mask_forget_matches(const struct mask_list *list);
 static inline enum mask_verb mask_verb_of(const struct mask_rule *rule)
 {
     return rule != NULL ? rule->verb : MASK_DROP;
 }
 
-/* These append what the parser reads back. The second is the line that begins an entry, without its end. */
+/* These append what the parser reads back. The last is the line that begins an entry, without its end. */
+const char *mask_verb_word(enum mask_verb verb);
 void mask_put_name(const char *name, struct buf *out);
 void mask_put_object(struct mask_object object, struct buf *out);
 

@@ -1,7 +1,7 @@
 /* origin.c - see origin.h.
  * SPDX-License-Identifier: Apache-2.0
  *
- * family u32 | format u8 | parent u32 | moment u64 | lifetime_ms u64 | mask lp
+ * family u32 | format u8 | parent u32 | moment u64 | lifetime_ms u64 | mask lp | known names lp, unless there are none
  *
  * The family comes first, because project_family reads it too. */
 #include "sql/branch/project/origin.h"
@@ -17,6 +17,7 @@ void branch_origin_encode(const struct branch_origin *origin, struct buf *out)
     buf_put_u64(out, origin->moment);
     buf_put_u64(out, origin->lifetime_ms);
     buf_put_lp(out, origin->mask);
+    if (origin->known_names.n != 0) buf_put_lp(out, origin->known_names);
 }
 
 bool branch_origin_decode(struct bytes stored, struct branch_origin *out)
@@ -28,7 +29,9 @@ bool branch_origin_decode(struct bytes stored, struct branch_origin *out)
     out->moment = reader_u64(&in);
     out->lifetime_ms = reader_u64(&in);
     out->mask = reader_lp(&in);
-    return reader_done(&in) && format == FORMAT && out->mask.n <= MASK_BYTES_MAX;
+    out->known_names = reader_left(&in) != 0 ? reader_lp(&in) : (struct bytes){0};
+    return reader_done(&in) && format == FORMAT && out->mask.n <= MASK_BYTES_MAX &&
+           out->known_names.n % KNOWN_NAME_BYTES == 0;
 }
 
 static bool is_blank(uint8_t c) { return c == ' ' || c == '\t' || c == '\r' || c == '\n'; }

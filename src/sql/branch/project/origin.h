@@ -6,10 +6,14 @@
 #define CAIRN_SQL_BRANCH_PROJECT_ORIGIN_H
 
 #include "base/bytes.h"
+#include "base/cluster_version.h"
 #include "base/hlc.h"
 #include "base/status.h"
 
-enum { MASK_BYTES_MAX = 32 << 10 };
+enum { MASK_BYTES_MAX = 32 << 10, KNOWN_NAME_BYTES = 4, KNOWN_NAMES_BYTES_MAX = 32 << 10 };
+enum {
+    FEATURE_KNOWN_NAMES = CLUSTER_VERSION_7
+}; /* a branch records the columns that its mask script was written for */
 
 struct branch_origin {
     uint32_t family; /* the project whose share it counts against: the first ancestor that is no branch */
@@ -17,6 +21,8 @@ struct branch_origin {
     hlc_t moment;
     uint64_t lifetime_ms; /* from its creation or its last reset; 0: it does not expire */
     struct bytes mask;    /* borrowed: a script, or a packed list (mask_list.h); empty: it has none */
+    struct bytes
+        known_names; /* borrowed: sorted hashes of the columns and objects that a script was written for; may be empty */
 };
 
 void branch_origin_encode(const struct branch_origin *origin, struct buf *out);

@@ -13,6 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         branch_origin_encode(&origin, &stored);
         ASSERT(branch_origin_decode(buf_view(&stored), &again));
         ASSERT(again.parent == origin.parent && bytes_equal(again.mask, origin.mask));
+        ASSERT(bytes_equal(again.known_names, origin.known_names));
         buf_deinit(&stored);
     }
     struct mask_section section;

@@ -101,13 +101,14 @@ struct listed_files {
     const struct mask_entry *entry;
 };
 
-static bool is_file_listed(const void *ctx, struct bytes path)
+static bool is_file_wanted(const void *ctx, struct bytes path, bool is_repeat)
 {
     const struct listed_files *files = ctx;
     const struct buf *directories = &files->branching->sink_directories;
     for (size_t i = 0; i < BUF_COUNT(*directories, const char *); i++)
         if (lies_in_directory(BUF_ITEMS(*directories, const char *)[i], files->bucket, path)) return false;
-    return mask_verb_of(mask_rule_matching(files->entry, path)) != MASK_DROP;
+    if (files->branching->purpose == COPY_BEFORE_SCRIPT) return true;
+    return mask_verb_of((is_repeat ? mask_rule_matching : mask_apply_patterns)(files->entry, path)) != MASK_DROP;
 }
 
 static enum status copy_bucket(struct branching *b, struct branch_part *part)
@@ -115,9 +116,9 @@ static enum status copy_bucket(struct branching *b, struct branch_part *part)
     struct blob_client client = {data_servers(data_of(b->publisher))->files, b->publisher};
     struct bucket_copy copy = {part->source, part->name, b->branch->id, b->reader, b->txn->data};
     struct listed_files files = {b, part->source};
-    if (b->purpose == COPY_BEFORE_LIST) {
+    if (copy_is_before_mask(b->purpose)) {
         files.entry = mask_list_find(b->list, (struct mask_object){MASK_BUCKET, .name = part->source});
-        copy.wants_file = is_file_listed;
+        copy.wants_file = is_file_wanted;
         copy.ctx = &files;
     }
     enum status st = bucket_copy_check_source(&client, &copy);
@@ -130,9 +131,9 @@ static enum status copy_bucket(struct branching *b, struct branch_part *part)
 
 /* ---- key-value tables ---- */
 
-static bool is_key_listed(const void *entry, struct bytes key)
+static bool is_key_listed(const void *entry, struct bytes key, bool is_repeat)
 {
-    return mask_verb_of(mask_rule_matching(entry, key)) != MASK_DROP;
+    return mask_verb_of((is_repeat ? mask_rule_matching : mask_apply_patterns)(entry, key)) != MASK_DROP;
 }
 
 /* The copy is hidden while it is filled, so that the import does not count as a restore. */
@@ -352,15 +353,15 @@ static enum status copy_parts(struct branching *b, const struct buf *parts)
     return st;
 }
 
-/* Under a list the databases come first, because their views say which files are derived. */
+/* Before a mask the databases come first, because their views say which files are derived. */
 static enum status copy_all(struct branching *b)
 {
     struct buf parts = {0}, databases = {0};
-    bool is_listed = b->purpose == COPY_BEFORE_LIST;
+    bool is_before_mask = copy_is_before_mask(b->purpose);
     enum status st = choose_moment(b, &parts);
     if (st == ST_OK) st = list_databases(b, &databases);
-    if (st == ST_OK) st = copy_parts(b, is_listed ? &databases : &parts);
-    if (st == ST_OK) st = copy_parts(b, is_listed ? &parts : &databases);
+    if (st == ST_OK) st = copy_parts(b, is_before_mask ? &databases : &parts);
+    if (st == ST_OK) st = copy_parts(b, is_before_mask ? &parts : &databases);
     buf_deinit(&parts);
     buf_deinit(&databases);
     if (st == ST_OK) st = drop_hold(b, KEYS_HOLD);
@@ -388,6 +389,7 @@ enum status project_copy(struct project_copy *copy, struct error *err)
                           .across = data_session_open(data_of_default_project(copy->target), PRINCIPAL_NODE),
                           .purpose = copy->purpose,
                           .list = copy->list};
+    if (copy->purpose == COPY_BEFORE_LIST) mask_forget_matches(copy->list); /* of an earlier attempt */
     enum status st = copy_all(&b);
     if (st != ST_OK) error_set(err, st, "%s", work.err.text);
     copy->moment = branch.moment;

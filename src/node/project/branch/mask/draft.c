@@ -1,8 +1,10 @@
 /* draft.c - writes a first list for a project.
  * SPDX-License-Identifier: Apache-2.0
  *
- * The draft names every object and every column, and keeps as little as lets the rows exist: numbers and other non-textual values that are
- * keys, booleans, and enums. Text that is required becomes a salted hash. One salt serves the whole draft, so equal values stay equal. */
+ * The draft names every object and every column, and keeps as little as lets the rows exist: booleans, enums, the numbers that a sequence has
+ * given, and what chooses a partition. Other keys, and text that is required, become a salted hash. One salt serves the whole draft, so
+ * equal values stay equal. */
+#include "base/hash.h"
 #include "blob/files/files.h"
 #include "blob/rows.h"
 #include "cql/exec/cql_catalog.h"
@@ -23,7 +25,8 @@ enum {
     SAMPLED_FIELDS_MAX = 200,
     HASH_CHARACTERS = 32,
     VARCHAR_HEADER = 4,
-    SALT_CHARACTERS = 16
+    SALT_CHARACTERS = 16,
+    REFERENCES_MAX = 32
 };
 
 #define INTRODUCTION                                                                                                 \
@@ -51,10 +54,9 @@ static void put_entry(struct masking *m, struct mask_object object, const char *
 /* Without an expression the verb is keep or drop. A name with a line break is left out, as no rule can name it. */
 static void put_rule(struct masking *m, enum mask_verb verb, const char *name, const char *expression)
 {
-    static const char *const verbs[] = {[MASK_DROP] = "drop", [MASK_KEEP] = "keep", [MASK_REPLACE] = "replace"};
     struct buf *out = draft_of(m)->out;
     if (name[0] == 0 || strchr(name, '\n') != NULL) return;
-    buf_printf(out, "    %s ", verbs[verb]);
+    buf_printf(out, "    %s ", mask_verb_word(verb));
     mask_put_name(name, out);
     buf_printf(out, "%s%s\n", verb == MASK_REPLACE ? " with " : "", verb == MASK_REPLACE ? expression : "");
 }
@@ -62,6 +64,49 @@ static void put_rule(struct masking *m, enum mask_verb verb, const char *name, c
 static const char *hash_of(struct masking *m, const char *value)
 {
     return arena_printf(&m->arena, "md5('%s' || %s)", draft_of(m)->salt, value);
+}
+
+/* A bigint of 60 bits. */
+static const char *number_hash_of(struct masking *m, const char *text)
+{
+    return arena_printf(&m->arena, "('x' || left(%s, 15))::bit(60)::int8", hash_of(m, text));
+}
+
+/* A hash of so few bits would repeat, so this permutes the numbers below a prime, which is a little under a power of two. Anyone can guess
+ * the values of some columns, and so their constants. Therefore `name` gives each column others. */
+static const char *permutation_of(struct masking *m, const char *number, const char *name, uint32_t prime)
+{
+    uint32_t constants[4];
+    for (size_t i = 0; i < ARRAY_COUNT(constants); i++)
+        constants[i] = 1 + (uint32_t)(hash64(bytes_str(name), hash64(bytes_str(draft_of(m)->salt), i)) % (prime - 1));
+    return arena_printf(&m->arena, "((%s::int8 * %u + %u) %% %u # %u) * %u %% %u", number, constants[0], constants[1],
+                        prime, constants[2], constants[3], prime);
+}
+
+/* A replacement for a key of this type, which keeps distinct values apart. NULL if the type has none. */
+static const char *key_replacement(struct masking *m, uint32_t type, const char *value, const char *name)
+{
+    const char *text = arena_printf(&m->arena, "%s::text", value);
+    switch (type) {
+    case TYPE_INT2: return permutation_of(m, value, name, 32749);
+    case TYPE_INT4: return permutation_of(m, value, name, INT32_MAX);
+    case TYPE_INT8:
+    case TYPE_FLOAT8: return number_hash_of(m, text);
+    case TYPE_NUMERIC: return number_hash_of(m, arena_printf(&m->arena, "trim_scale(%s)::text", value));
+    case TYPE_UUID: return arena_printf(&m->arena, "%s::uuid", hash_of(m, text));
+    case TYPE_BYTEA:
+        return arena_printf(&m->arena, "decode(%s, 'hex')",
+                            hash_of(m, arena_printf(&m->arena, "encode(%s, 'hex')", value)));
+    case TYPE_DATE:
+        return arena_printf(
+            &m->arena, "date '0001-01-01' + (%s)::int",
+            permutation_of(m, arena_printf(&m->arena, "(%s - date '0001-01-01')", value), name, 1048573));
+    case TYPE_TIMESTAMP:
+    case TYPE_TIMESTAMPTZ:
+        return arena_printf(&m->arena, "timestamptz '2000-01-01 +00' + %s %% 1000000000000 * interval '1 ms'",
+                            number_hash_of(m, arena_printf(&m->arena, "extract(epoch FROM %s)::text", value)));
+    default: return NULL;
+    }
 }
 
 /* ---- tables ---- */
@@ -112,6 +157,42 @@ static const char *neutral_value(struct masking *m, const struct column *column)
     }
 }
 
+/* Follows foreign keys to the column whose values these are. Both sides must be masked alike. */
+static const struct relation *referenced_column(struct masking *m, const struct relation *table, int *position)
+{
+    for (unsigned count = 0; count < REFERENCES_MAX; count++) {
+        const struct relation *parent = NULL;
+        for (const struct constraint *c = table->constraints; c < table->constraints + table->constraint_count; c++)
+            for (size_t i = 0; parent == NULL && c->kind == CONSTRAINT_FOREIGN && i < c->column_count; i++) {
+                if (c->columns[i] != *position) continue;
+                parent = schema_object(mask_names(m), c->parent_oid);
+                *position = relation_column_by_number(parent, c->parent_numbers[i]);
+            }
+        if (parent == NULL) break;
+        table = parent;
+    }
+    return table;
+}
+
+static bool is_numbered(const struct column *column)
+{
+    return column->identity != 0 || (column->default_sql != NULL && strstr(column->default_sql, "nextval(") != NULL);
+}
+
+static void draft_key(struct masking *m, const struct relation *table, int position)
+{
+    const struct column *column = &table->columns[position];
+    table = referenced_column(m, table, &position);
+    const struct column *first = &table->columns[position];
+    const char *replacement = key_replacement(m, first->type, mask_identifier(m, column->name),
+                                              arena_printf(&m->arena, "%u.%s", table->oid, first->name));
+    int modifier = first->typmod - VARCHAR_HEADER, digits = (modifier >> 16) - (modifier & 0x7ff);
+    if (first->type == TYPE_NUMERIC && modifier > 0)
+        replacement = arena_printf(&m->arena, "%s %% 1e%d", replacement, digits);
+    bool is_kept = is_numbered(first) || chooses_partition(table, position);
+    put_rule(m, is_kept ? MASK_KEEP : replacement != NULL ? MASK_REPLACE : MASK_DROP, column->name, replacement);
+}
+
 static void draft_column(struct masking *m, const struct relation *table, int position)
 {
     const struct column *column = &table->columns[position];
@@ -120,8 +201,10 @@ static void draft_column(struct masking *m, const struct relation *table, int po
     bool is_key = is_in_key(table, position);
     if (column->generated_sql != NULL) return;
     if (column->type == TYPE_BOOL || (type != NULL && type->kind == OBJECT_ENUM) || column->identity != 0 ||
-        chooses_partition(table, position) || (is_key && !is_text)) {
+        chooses_partition(table, position)) {
         put_rule(m, MASK_KEEP, column->name, NULL);
+    } else if (is_key && !is_text) {
+        draft_key(m, table, position);
     } else if (is_text && (is_key || column->not_null)) {
         const char *hash = hash_of(m, mask_identifier(m, column->name));
         int length = modifier_below_domains(mask_names(m), column->typmod) - VARCHAR_HEADER;
@@ -133,15 +216,25 @@ static void draft_column(struct masking *m, const struct relation *table, int po
     }
 }
 
+/* A timeuuid is one that the database or a driver has generated. */
 static void draft_cql_table(struct masking *m, const struct cql_table *table)
 {
+    static const uint32_t sql_types[CQL_TUPLE + 1] = {
+        [CQL_SMALLINT] = TYPE_INT2,  [CQL_INT] = TYPE_INT4,        [CQL_BIGINT] = TYPE_INT8,
+        [CQL_VARINT] = TYPE_NUMERIC, [CQL_DECIMAL] = TYPE_NUMERIC, [CQL_DOUBLE] = TYPE_FLOAT8,
+        [CQL_UUID] = TYPE_UUID,      [CQL_DATE] = TYPE_DATE,       [CQL_TIMESTAMP] = TYPE_TIMESTAMPTZ};
     for (size_t i = 0; i < table->column_count; i++) {
-        const char *name = table->columns[i].name;
+        const struct cql_type *type = table->columns[i].type;
+        const char *name = table->columns[i].name, *value = mask_identifier(m, name);
+        const char *replacement = cql_is_string(type) ? hash_of(m, value)
+                                                      : key_replacement(m, sql_types[type->kind], value, name);
+        bool is_kept = type->kind == CQL_BOOLEAN || type->kind == CQL_TINYINT || type->kind == CQL_TIMEUUID;
         put_rule(m,
-                 i >= table->key_count                   ? MASK_DROP
-                 : cql_is_string(table->columns[i].type) ? MASK_REPLACE
-                                                         : MASK_KEEP,
-                 name, hash_of(m, mask_identifier(m, name)));
+                 i >= table->key_count ? MASK_DROP
+                 : is_kept             ? MASK_KEEP
+                 : replacement != NULL ? MASK_REPLACE
+                                       : MASK_DROP,
+                 name, replacement);
     }
 }
 
@@ -151,8 +244,11 @@ static void draft_dynamo_table(struct masking *m, const struct relation *table)
     bool is_read = mask_read_dynamo_table(m, table, &items);
     ASSERT(is_read);
     for (const struct dynamo_key *key = items.primary.keys; key < items.primary.keys + items.primary.key_count; key++)
-        put_rule(m, key->type == ATTRIBUTE_STRING ? MASK_REPLACE : MASK_KEEP, arena_string(&m->arena, key->name),
-                 hash_of(m, "value"));
+        put_rule(m, MASK_REPLACE, arena_string(&m->arena, key->name),
+                 key->type == ATTRIBUTE_STRING ? hash_of(m, "value")
+                 : key->type == ATTRIBUTE_NUMBER
+                     ? number_hash_of(m, "value")
+                     : arena_printf(&m->arena, "jsonb_build_object('B', %s)", hash_of(m, "value")));
 }
 
 /* No schedule runs in a branch, and a hash is no valid schedule. */
@@ -190,14 +286,15 @@ struct sample {
     struct arena *arena;
     const char *fields[SAMPLED_FIELDS_MAX];
     size_t field_count, document_count;
-    bool has_plain_ids; /* each is a number or an ObjectId */
+    bool has_object_ids, has_number_ids; /* each is one */
 };
 
 static bool note_fields(void *ctx, struct bson document)
 {
     struct sample *sample = ctx;
     struct bson id = bson_get(document, "_id");
-    sample->has_plain_ids = sample->has_plain_ids && (id.type == BSON_OBJECT_ID || bson_is_number(id));
+    sample->has_object_ids = sample->has_object_ids && id.type == BSON_OBJECT_ID;
+    sample->has_number_ids = sample->has_number_ids && bson_is_number(id);
     for (struct bson_field field = bson_fields(document);
          sample->field_count < SAMPLED_FIELDS_MAX && bson_next(&field);) {
         size_t i = 0;
@@ -219,13 +316,14 @@ static bool is_unique_field(const struct collection *collection, const char *fie
 static bool draft_collection(struct masking *m, uint32_t table, struct mask_object object)
 {
     struct doc_context context = {.session = data_session_open(m->project, PRINCIPAL_NODE)};
-    struct sample sample = {&m->arena, .has_plain_ids = true};
+    struct sample sample = {&m->arena, .has_object_ids = true, .has_number_ids = true};
     txn_begin(context.session, (struct txn_options){TXN_REPEATABLE_READ});
     struct collection *collection = collection_open(&context, table, object.scope, object.name, false);
     if (doc_ok(&context) && collection->exists && !collection->is_view) {
         collection_scan(collection, filter_parse(&context, BSON_NONE), &(struct scan_place){0}, note_fields, &sample);
         put_entry(m, object, "");
-        put_rule(m, sample.has_plain_ids ? MASK_KEEP : MASK_REPLACE, "_id", hash_of(m, "value"));
+        put_rule(m, sample.has_object_ids ? MASK_KEEP : MASK_REPLACE, "_id",
+                 (sample.has_number_ids ? number_hash_of : hash_of)(m, "value"));
         for (size_t i = 0; i < sample.field_count; i++)
             put_rule(m, is_unique_field(collection, sample.fields[i]) ? MASK_REPLACE : MASK_DROP, sample.fields[i],
                      hash_of(m, "value"));

@@ -68,6 +68,11 @@ static bool mask_other_models(struct masking *m)
 static bool mask_tables_of_database(struct masking *m) { return run_without_triggers(m, mask_tables); }
 static bool rebuild_views_of_database(struct masking *m) { return run_without_triggers(m, mask_rebuild_views); }
 
+bool mask_renew_derived_data(struct masking *m)
+{
+    return mask_each_database(m, rebuild_views_of_database) && mask_remove_file_versions(m);
+}
+
 static void warn_of_absent_objects(struct masking *m)
 {
     const struct mask_list *list = &m->build->list;
@@ -77,7 +82,7 @@ static void warn_of_absent_objects(struct masking *m)
                         mask_describe(m, entry->object));
 }
 
-static enum status end_masking(struct masking *m, bool ok)
+enum status mask_end(struct masking *m, bool ok)
 {
     enum status st = ok ? ST_OK
                         : error_set(m->build->err, ST_INVALID, "the mask fails for %.150s%.63s: %.300s (SQLSTATE %s)",
@@ -96,10 +101,9 @@ enum status mask_apply_list(struct branch_build *build, const struct draft_proje
     project_await_nodes(m.project); /* they may run parts of the queries */
     bool ok = mask_each_database(&m, mask_tables_of_database);
     if (ok) m.database = SQL_DEFAULT_DATABASE;
-    ok = ok && run_without_triggers(&m, mask_other_models) && mask_each_database(&m, rebuild_views_of_database) &&
-         mask_remove_file_versions(&m);
+    ok = ok && mask_report_matches(&m) && run_without_triggers(&m, mask_other_models) && mask_renew_derived_data(&m);
     if (ok) warn_of_absent_objects(&m);
-    return end_masking(&m, ok);
+    return mask_end(&m, ok);
 }
 
 static bool analyze_database(struct masking *m)
@@ -113,5 +117,5 @@ enum status mask_analyze(struct branch_build *build, const struct draft_project 
 {
     struct masking m = {build, masked->data};
     project_await_nodes(m.project);
-    return end_masking(&m, mask_each_database(&m, analyze_database));
+    return mask_end(&m, mask_each_database(&m, analyze_database));
 }

@@ -8,6 +8,7 @@
 
 #include "node/project/branch/build_internal.h"
 
+enum status mask_check_patterns(struct branch_build *build); /* of build->list, before anything is copied */
 /* The drafts have their users. */
 enum status mask_run_script(struct branch_build *build, const struct draft_project *scratch);
 enum status mask_apply_list(struct branch_build *build, const struct draft_project *scratch);

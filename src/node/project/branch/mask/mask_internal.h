@@ -87,7 +87,16 @@ bool mask_plan_cql_table(struct masking *m, const struct cql_table *table, const
                          const char **out_query, const struct cql_refill **out);
 bool mask_refill_cql_table(struct masking *m, const struct cql_refill *refill, const char *staged);
 
+/* ---- list.c ---- */
+
+bool mask_renew_derived_data(struct masking *m);  /* the last step of a list and of a script */
+enum status mask_end(struct masking *m, bool ok); /* frees what `m` has, and turns its error into the build's */
+
 /* ---- the other steps ---- */
+
+bool mask_report_matches(struct masking *m);
+/* Fails if the script of a reset was written before the project got one of its columns. Sets origin.known_names. */
+enum status mask_check_script_is_current(struct branch_build *build, struct data *scratch);
 
 bool mask_each_collection(struct masking *m,
                           bool (*visit)(struct masking *m, uint32_t table, struct mask_object object));

@@ -201,7 +201,7 @@ static bool note_unlisted_object(void *ctx, const struct sql_result_shape *shape
 {
     struct large_page *page = ctx;
     if (!bytes_to_u64(value_view(values[0]), &page->last)) return sql_fail(err, "XX000", "an oid is no number");
-    if (mask_verb_of(mask_rule_matching(page->entry, value_view(values[0]))) == MASK_DROP)
+    if (mask_verb_of(mask_apply_patterns(page->entry, value_view(values[0]))) == MASK_DROP)
         buf_printf(&page->statements, "SELECT pg_catalog.lo_unlink(%" PRIu64 "::oid);", page->last);
     return true;
 }
