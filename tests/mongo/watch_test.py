@@ -142,10 +142,6 @@ def check_whole_subdocuments(node, first, second):
         return [(each["updateDescription"]["updatedFields"], each["updateDescription"]["removedFields"])
                 for each in take(stream, count)]
 
-    c.update_one({}, {"$set": {"address": {"city": "Oslo"}}})
-    same(described(), [({"address.city": "Oslo"}, ["address.zip"])])
-    subprocess.run([node.binary, "settings", "set", "mongo-whole-subdocuments", "yes", "--address", node.address],
-                   check=True)
     c.update_one({}, {"$set": {"address": {"city": "Bern"}, "a.b": {"x": 2}, "a.y": 2}})
     resume_after = stream.resume_token
     whole = {"address": {"city": "Bern"}, "a.b": {"x": 2}, "a.y": 2}
@@ -160,6 +156,10 @@ def check_whole_subdocuments(node, first, second):
     same(described(4), [({"address": {"city": "Linz"}}, []), ({"address.city": "Graz"}, []), ({"n": 1}, []),
                         ({"address": {"city": "B"}}, ["next"])])
     same(brief(take(stream, 1)), [("replace", "c", 1)])
+    subprocess.run([node.binary, "settings", "set", "mongo-whole-subdocuments", "no", "--address", node.address],
+                   check=True)
+    c.update_one({}, {"$set": {"address": {"town": "Oslo"}}})
+    same(described(), [({"address.town": "Oslo"}, ["address.city"])])
 
 
 def check_a_death(cluster, clients):
