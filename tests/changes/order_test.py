@@ -52,6 +52,11 @@ WRITES = [
     "SELECT pg_logical_emit_message(true, 'alone', 'text')",
     "BEGIN; SELECT pg_logical_emit_message(true, 'undone', ''), pg_logical_emit_message(false, 'kept', ''); ROLLBACK;"
     "INSERT INTO t VALUES (4); SELECT pg_logical_emit_message(true, 'in', '\\x00ff'::bytea); INSERT INTO t VALUES (3)",
+    "INSERT INTO child VALUES (5, 4); DROP TABLE child",
+    "INSERT INTO spread VALUES (61), (60); INSERT INTO t VALUES (60); TRUNCATE spread; INSERT INTO spread VALUES (62);"
+    "DROP TABLE spread",
+    "UPDATE parted SET v = 'last' WHERE id = 1; DELETE FROM low; DROP TABLE low",
+    "INSERT INTO fresh VALUES (7); DROP TABLE fresh",
 ]
 
 
@@ -92,6 +97,8 @@ LIMITED_WRITES = [
     "ALTER TABLE whole RENAME kind TO sort; UPDATE whole SET sort = NULL WHERE id = 1", "TRUNCATE whole",
     "INSERT INTO parted VALUES (1, 'a'), (2, 'b')",
     "INSERT INTO loose VALUES (1, 1), (2, 0); INSERT INTO keyless VALUES (1, 1)",
+    "BEGIN; INSERT INTO whole VALUES (4, 'in'), (5, 'out'); DROP TABLE whole; COMMIT;"
+    "CREATE TABLE whole (id int, sort text)",
 ]
 LIMITED_CHANGES = [
     "UPDATE loose SET n = 2", "DELETE FROM keyless", "ALTER TABLE a DROP v", "ALTER TABLE loose DROP n",

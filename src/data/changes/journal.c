@@ -108,6 +108,8 @@ enum status journal_add(struct data_session *s, uint32_t scope, const struct jou
     return add(s->txn, scope, ORIGIN_CHANGE, entry, err);
 }
 
+void journal_insist(struct data_session *s) { s->txn->journal.is_needless = false; }
+
 enum status journal_add_message(struct data_session *s, uint32_t scope, struct bytes key, struct bytes detail,
                                 struct error *err)
 {

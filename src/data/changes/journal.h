@@ -29,6 +29,7 @@ struct journal_entry {
 
 uint64_t journal_position(const struct data_session *s); /* does not block */
 enum status journal_add(struct data_session *s, uint32_t scope, const struct journal_entry *entry, struct error *err);
+void journal_insist(struct data_session *s); /* the entries so far are stored, even a single plain one */
 
 /* Neither of these two can be found in the writes later, so they are called whether or not the journal is kept. */
 

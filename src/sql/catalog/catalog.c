@@ -22,6 +22,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/access/draft.h"
+#include "data/changes/journal.h"
 #include "data/txn/compatible.h"
 #include "data/txn/read_guards.h"
 #include "data/txn/retake.h"
@@ -643,6 +644,8 @@ bool catalog_store(struct sql_txn *txn, struct relation *object, struct sql_erro
 
 bool catalog_remove(struct sql_txn *txn, const struct relation *object, struct sql_error *err)
 {
+    /* No definition will tell a stream of the storage that this transaction may have given the table. */
+    if (object->kind == OBJECT_TABLE && object->version == DATA_OWN_VERSION) journal_insist(txn->data);
     return change(txn, object->oid, NULL, 0, err);
 }
 

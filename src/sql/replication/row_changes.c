@@ -10,6 +10,7 @@
  *   brought back        -                             a truncation, as a subscriber still has its rows; then its rows
  *   truncated           left out                      the truncation, then its rows
  *   loaded while empty  given                         its rows
+ *   dropped             given                         nothing
  *   rewritten           given                         nothing: storage/writer.c refuses changes that follow a rewrite
  *
  * A journal has the truncations and all rows in their places, so it needs none of that. The exception is a table whose columns the
@@ -86,6 +87,33 @@ static bool changes_schema(struct row_changes *c, hlc_t ts, bool *out, struct sq
 
 static bool has_rows(const struct relation *object) { return object != NULL && object->kind == OBJECT_TABLE; }
 
+static bool is_dropped(const struct row_changes *c, uint32_t oid)
+{
+    return c->before != NULL && schema_view_object(c->view, oid) == NULL;
+}
+
+/* Only the schema before the transaction has a dropped table's publications, types and policies. Undo it by see_present. */
+static void see_schema_of(struct row_changes *c, const struct relation *table)
+{
+    if (is_dropped(c, table->oid)) c->txn->names.view = c->before;
+}
+
+static void see_present(struct row_changes *c) { c->txn->names.view = c->view; }
+
+static bool is_wanted(struct row_changes *c, const struct relation *table)
+{
+    see_schema_of(c, table);
+    bool wants = c->sink.wants(c->sink.ctx, table);
+    see_present(c);
+    return wants;
+}
+
+/* Its last definition that a stream can know; NULL if the transaction has both created and dropped it. */
+static const struct relation *find_table(const struct row_changes *c, uint32_t oid)
+{
+    return schema_view_object(is_dropped(c, oid) ? c->before : c->view, oid);
+}
+
 static bool add_home(struct row_changes *c, const struct relation *table, struct buf *homes, struct sql_error *err)
 {
     uint32_t home;
@@ -109,11 +137,11 @@ static bool adopt_schema(struct row_changes *c, bool *out_reopened, struct sql_e
     buf_put(&homes, &c->txn->database->table, sizeof(uint32_t));
     const struct schema_view *listed = c->before != NULL ? c->before : c->view;
     for (table_pointer old = schema_view_next(listed, 0); ok && old != NULL; old = schema_view_next(listed, old->oid)) {
-        const struct relation *now = has_rows(old) ? schema_view_object(c->view, old->oid) : NULL;
+        const struct relation *now = has_rows(old) ? find_table(c, old->oid) : NULL;
         const struct relation *table = now != NULL && now->storage_id == old->storage_id ? now : old;
-        bool is_wanted = now != NULL && c->sink.wants(c->sink.ctx, table);
-        if (is_wanted && now->truncations == old->truncations) map_set(&c->tables, table->storage_id, (void *)table);
-        ok = (!is_wanted || add_home(c, table, &homes, err)) && sql_txn_poll(c->txn, err);
+        bool is_given = now != NULL && is_wanted(c, table);
+        if (is_given && now->truncations == old->truncations) map_set(&c->tables, table->storage_id, (void *)table);
+        ok = (!is_given || add_home(c, table, &homes, err)) && sql_txn_poll(c->txn, err);
     }
     *out_reopened = ok && !bytes_equal(buf_view(&homes), buf_view(&c->homes));
     if (*out_reopened) {
@@ -193,7 +221,10 @@ static bool give_row(struct row_changes *c, const struct relation *table, const 
     struct changed_row row = {table, .origin = v->origin, .flags = flags, .key = v->key};
     if (v->existed) row.before = v->before;
     if (v->exists) row.after = v->after;
-    return c->sink.row(c->sink.ctx, c->open_ts, &row, err);
+    see_schema_of(c, table);
+    bool ok = c->sink.row(c->sink.ctx, c->open_ts, &row, err);
+    see_present(c);
+    return ok;
 }
 
 static bool malformed(struct sql_error *err)
@@ -217,9 +248,9 @@ static bool take_row_entry(struct row_changes *c, const struct data_version *v, 
     unsigned flags = reader_u8(&in);
     uint32_t oid = reader_be32(&in), storage_id = reader_be32(&in);
     uint64_t layout = reader_be64(&in);
-    const struct relation *table = schema_view_object(c->view, oid);
+    const struct relation *table = find_table(c, oid);
     if (!reader_done(&in)) return malformed(err);
-    if (!has_rows(table) || !c->sink.wants(c->sink.ctx, table) || map_get(&c->unreadable, oid) != NULL) return true;
+    if (!has_rows(table) || !is_wanted(c, table) || map_get(&c->unreadable, oid) != NULL) return true;
     if (c->before != NULL) {
         table = definition_for(c, table, storage_id, layout);
         map_set(table != NULL ? &c->journaled : &c->unreadable, oid, c);
@@ -229,16 +260,20 @@ static bool take_row_entry(struct row_changes *c, const struct data_version *v, 
 
 static bool take_truncation(struct row_changes *c, struct reader in, struct sql_error *err)
 {
-    struct buf tables = {0};
+    struct buf tables = {0}, dropped = {0};
     struct map listed = {0};
     unsigned options = reader_u8(&in);
     while (!in.failed && reader_left(&in) != 0) {
-        const struct relation *table = schema_view_object(c->view, reader_be32(&in));
+        const struct relation *table = find_table(c, reader_be32(&in));
         if (!has_rows(table) || map_set(&listed, table->oid, c) != NULL) continue;
         map_set(&c->journaled, table->oid, c);
-        buf_put(&tables, &table, sizeof(table_pointer));
+        buf_put(is_dropped(c, table->oid) ? &dropped : &tables, &table, sizeof(table_pointer));
     }
-    bool ok = in.failed ? malformed(err) : give_truncation(c, &tables, options, err);
+    if (dropped.n != 0) see_schema_of(c, BUF_ITEMS(dropped, table_pointer)[0]);
+    bool ok = in.failed ? malformed(err) : give_truncation(c, &dropped, options, err);
+    see_present(c);
+    ok = ok && give_truncation(c, &tables, options, err);
+    buf_deinit(&dropped);
     map_deinit(&listed);
     buf_deinit(&tables);
     return ok;
