@@ -26,6 +26,7 @@ enum {
 #define SPACING_NS      (5 * NS_PER_MS) /* between reads, under load */
 #define TURN_NS         (NS_PER_MS / 2) /* between looks at whether another fiber's read has ended */
 #define READ_TIMEOUT_NS (10 * NS_PER_S)
+#define CUT_OFF_NS      (60 * NS_PER_S) /* after so long without a read, the log no longer has what it had then */
 
 /* Reads one database's log for the listeners of one shard. */
 struct follower {
@@ -106,6 +107,14 @@ static void lose(struct listener_state *listener, const char *sqlstate, const ch
     listener->session->frontend->terminate(listener->session->frontend_ctx, &cause);
 }
 
+static void lose_all(struct follower *follower, const char *why)
+{
+    for (struct link *link = list_first(&follower->listeners); link != NULL;
+         link = list_next(&follower->listeners, link))
+        lose(CONTAINER_OF(link, struct listener_state, link), "57P01", why);
+    follower->reader.snapshot = 0;
+}
+
 static void on_row(void *ctx, struct bytes value)
 {
     struct follower *follower = ctx;
@@ -138,11 +147,7 @@ static enum status catch_up(struct follower *follower, struct data_session *data
     st = notification_log_read(data, &follower->reader, err);
     follower->reading = false;
     if (st == ST_OK) follower->read_completed = follower->reads_begun;
-    if (st != ST_SESSION_LOST) return st;
-    for (struct link *link = list_first(&follower->listeners); link != NULL;
-         link = list_next(&follower->listeners, link))
-        lose(CONTAINER_OF(link, struct listener_state, link), "57P01", err->text);
-    follower->reader.snapshot = 0;
+    if (st == ST_SESSION_LOST) lose_all(follower, err->text);
     return st;
 }
 
@@ -172,9 +177,16 @@ static void follow(void *ctx)
     struct data_session *session = data_session_open(data, PRINCIPAL_NODE);
     struct wakeup *wakeup = wakeup_new(data);
     struct error err;
+    uint64_t failing_since_ns = 0;
     while (follower->references > 1 && !data_stopping(data)) {
+        uint64_t began_ns = env_now_ns(follower->engine->env);
         data_set_deadline(session, READ_TIMEOUT_NS);
         bool has_read = read_listed(follower, session, wakeup) || catch_up(follower, session, &err) == ST_OK;
+        if (has_read || failing_since_ns == 0) failing_since_ns = has_read ? 0 : began_ns;
+        if (!has_read && !follower->reading && env_now_ns(follower->engine->env) > failing_since_ns + CUT_OFF_NS) {
+            lose_all(follower, "this node has been unable to read them for a minute");
+            failing_since_ns = 0;
+        }
         wakeup_reset(wakeup, SPACING_NS);
         if (has_read) notification_log_await(&follower->reader, wakeup);
         data_set_deadline(session, 0);

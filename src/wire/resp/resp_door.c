@@ -14,6 +14,7 @@
 #include "wire/resp/resp_peers.h"
 #include "wire/resp/resp_projects.h"
 #include "wire/resp/resp_pubsub.h"
+#include "wire/resp/resp_sequence.h"
 #include "wire/resp/resp_stats.h"
 #include "wire/resp/resp_txn.h"
 #include "wire/resp/tracking/tracking.h"
@@ -213,6 +214,7 @@ static void tick(struct resp_door *d)
         resp_conn_late(CONTAINER_OF(k, struct resp_conn, late));
     }
     sentinel_tick(d);
+    resp_sequence_tick(d);
     resp_cluster_tick(d);
     resp_flush_tick(d);
     tracking_tick(d);
@@ -252,6 +254,7 @@ void resp_door_free(struct resp_door *d)
     else unchain(d);
     resp_stats_free(d->counts);
     resp_pubsub_free(d);
+    resp_sequence_free(d);
     resp_scripts_free(d->scripts);
     map_deinit(&d->askings);
     buf_deinit(&d->flush_leases);

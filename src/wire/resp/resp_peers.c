@@ -7,6 +7,8 @@
 #include "data/projects.h"
 #include "env/fiber.h"
 #include "mesh/mesh.h"
+#include "wire/resp/resp_pubsub.h"
+#include "wire/resp/resp_sequence.h"
 
 #define ANSWER     0
 #define HEAD_BYTES 9u
@@ -23,6 +25,7 @@ static void (*const answerers[PEERS_QUESTIONS])(struct resp_door *d, struct read
     [PEERS_SCRIPT_KILL] = script_answer_kill,
     [PEERS_MONITOR_WANTED] = stats_answer_monitor_wanted,
     [PEERS_FLUSH_HOLD] = flush_answer_hold,
+    [PEERS_MISSED] = pubsub_answer_missed,
     [PEERS_STATS] = stats_answer,
     [PEERS_STATS_RESET] = stats_answer_reset,
     [PEERS_SLOWLOG] = stats_answer_slowlog,
@@ -64,6 +67,12 @@ static enum status send_to(struct resp_door *d, uint64_t node, uint16_t shard, u
     /* Not the urgent lane: a burst of large messages must not delay heartbeats. */
     return project_send(d->config.mesh, d->project, node, shard, MESH_BULK, MESH_REDIS, bytes_of(head, sizeof head),
                         body);
+}
+
+void resp_peers_tell(struct resp_door *d, uint64_t node, uint16_t shard, enum peers_question question,
+                     struct bytes body)
+{
+    (void)!send_to(d, node, shard, (uint8_t)question, 0, body);
 }
 
 static void finish_if_answered(struct asking *a)
@@ -125,7 +134,13 @@ static void visit_start(struct resp_door *d, struct visit how, struct bytes body
 static void ask_nodes(struct resp_door *d, enum peers_question question, struct bytes body, struct asking *a)
 {
     struct gate_map map;
+    struct buf numbered = {0};
     gate_map(d->gate, d->of_default->config.table, &map);
+    if (question == PEERS_PUBLISH && map.node_count > 1 && body.p[0] != TOPIC_MONITOR &&
+        resp_sequence_number(d, body, &numbered)) {
+        question = PEERS_NUMBERED;
+        body = buf_view(&numbered);
+    }
     for (const struct gate_node *n = map.nodes; n < map.nodes + map.node_count; n++) {
         uint64_t round_trip_ns;
         if (n->self) continue;
@@ -133,6 +148,7 @@ static void ask_nodes(struct resp_door *d, enum peers_question question, struct 
         if (send_to(d, n->node_id, 0, (uint8_t)question, awaited ? a->number : 0, body) == ST_OK && awaited)
             map_set(&a->pending_nodes, n->node_id, a);
     }
+    buf_deinit(&numbered);
 }
 
 void resp_peers_ask(struct resp_door *d, enum peers_question question, struct bytes body,
@@ -154,6 +170,20 @@ void resp_peers_ask(struct resp_door *d, enum peers_question question, struct by
     visit_start(d, (struct visit){.question = (uint8_t)question, .asking = a}, body);
 }
 
+static void take_question(struct resp_door *d, struct visit how, struct reader body)
+{
+    if (how.question == PEERS_CONFIRMED) {
+        resp_sequence_confirm(d, how.from_node, &body);
+        return;
+    }
+    if (d->parts_out >= d->config.commands_max) return;
+    if (how.question == PEERS_NUMBERED) {
+        if (!resp_sequence_receive(d, how.from_node, how.from_shard, &body)) return;
+        how.question = PEERS_PUBLISH;
+    }
+    visit_start(d, how, reader_bytes(&body, reader_left(&body)));
+}
+
 void resp_door_deliver(struct resp_door *d, const struct mesh_frame *f)
 {
     struct reader r = reader_of(f->body);
@@ -164,7 +194,7 @@ void resp_door_deliver(struct resp_door *d, const struct mesh_frame *f)
     if (question != ANSWER) {
         struct visit how = {
             .question = question, .from_node = f->from_node, .from_shard = f->from_shard, .number = number};
-        if (d->parts_out < d->config.commands_max) visit_start(d, how, body);
+        take_question(d, how, reader_of(body));
         return;
     }
     struct asking *a = map_get(&d->askings, number);

@@ -27,7 +27,10 @@ enum peers_question {
     PEERS_SCRIPT_KILL,
     PEERS_MONITOR_WANTED,
     PEERS_FLUSH_HOLD,  /* from cluster version 3 */
+    PEERS_NUMBERED,    /* from cluster version 7, in place of PEERS_PUBLISH: see resp_sequence.c */
+    PEERS_CONFIRMED,   /* likewise */
     PEERS_CLUSTER_END, /* those below stay on the node */
+    PEERS_MISSED,
     PEERS_STATS,
     PEERS_STATS_RESET,
     PEERS_SLOWLOG,
@@ -40,6 +43,7 @@ enum peers_question {
 /* What one front end does for a question. The body may be any bytes. */
 #define PEERS_ANSWER(name) void name(struct resp_door *d, struct reader *body, struct buf *out)
 PEERS_ANSWER(pubsub_answer_publish);
+PEERS_ANSWER(pubsub_answer_missed);
 PEERS_ANSWER(pubsub_answer_receivers);
 PEERS_ANSWER(pubsub_answer_topics);
 PEERS_ANSWER(pubsub_answer_subscribers);
@@ -62,6 +66,10 @@ void resp_peers_ask(struct resp_door *d, enum peers_question question, struct by
                     void (*done)(void *ctx, struct bytes answers), void *ctx);
 /* The same from a fiber, which waits. The answers are appended to out. */
 void resp_peers_ask_waiting(struct resp_door *d, enum peers_question question, struct bytes body, struct buf *out);
+
+/* Sends to one front end, and wants no answer. It may be lost. */
+void resp_peers_tell(struct resp_door *d, uint64_t node, uint16_t shard, enum peers_question question,
+                     struct bytes body);
 
 /* Runs the command that is being executed, a barrier, as one question. `reply` gets the question's body again. */
 typedef void (*peers_reply)(struct resp_conn *c, struct bytes body, struct bytes answers, struct buf *out);

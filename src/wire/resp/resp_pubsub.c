@@ -9,6 +9,7 @@
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/cmd/cmd_sentinel.h"
 #include "wire/resp/resp_peers.h"
+#include "wire/resp/resp_sequence.h"
 
 #define SUBSCRIPTION_BYTES 256u /* about what one takes beside its name */
 
@@ -37,6 +38,7 @@ struct subscription {
     struct link of_topic, of_conn;
     struct topic *topic;
     struct resp_conn *conn;
+    uint64_t since_ns;
 };
 
 struct resp_subscriber {
@@ -123,7 +125,7 @@ static void subscribe(struct resp_conn *c, enum topic_kind kind, struct bytes na
     if (t == NULL) t = topic_new(c->door, kind, name);
     if (map_get(&c->subscriber->by_topic, t->id) != NULL) return;
     struct subscription *s = mem_alloc(sizeof *s);
-    *s = (struct subscription){.topic = t, .conn = c};
+    *s = (struct subscription){.topic = t, .conn = c, .since_ns = env_now_ns(c->door->env)};
     map_set(&c->subscriber->by_topic, t->id, s);
     list_push_back(&c->subscriber->subscriptions[kind], &s->of_conn);
     list_push_back(&t->subscriptions, &s->of_topic);
@@ -158,6 +160,33 @@ void resp_pubsub_drop(struct resp_conn *c)
     mem_free(c->subscriber);
     c->subscriber = NULL;
 }
+
+/* Invalidations come from this node, and tracking has its own answer to a loss. */
+static bool is_of_tracking(struct bytes channel) { return bytes_equal(channel, BYTES_LIT("__redis__:invalidate")); }
+
+static void disconnect_from_topic(const struct topic *t, uint64_t sent_ns)
+{
+    for (struct link *k = list_first(&t->subscriptions); k != NULL; k = list_next(&t->subscriptions, k)) {
+        const struct subscription *s = CONTAINER_OF(k, struct subscription, of_topic);
+        if (s->since_ns > sent_ns || s->conn->kill) continue;
+        diag(DIAG_WARN, "resp.subscriber_missed_messages client=%llu", (unsigned long long)s->conn->id);
+        s->conn->kill = true;
+        resp_conn_wake(s->conn);
+    }
+}
+
+void resp_pubsub_disconnect(struct resp_door *d, uint64_t sent_ns)
+{
+    for (enum topic_kind kind = 0; d->pubsub != NULL && kind < TOPIC_MONITOR; kind++) {
+        const struct list *all = &d->pubsub->kinds[kind].all;
+        for (struct link *k = list_first(all); k != NULL; k = list_next(all, k)) {
+            const struct topic *t = CONTAINER_OF(k, struct topic, link);
+            if (!is_of_tracking(t->name)) disconnect_from_topic(t, sent_ns);
+        }
+    }
+}
+
+PEERS_ANSWER(pubsub_answer_missed) { resp_pubsub_disconnect(d, reader_u64(body)); }
 
 bool resp_pubsub_refuses(struct resp_conn *c, const struct command *command)
 {
@@ -201,6 +230,11 @@ static void confirm_count(struct resp_conn *c, enum topic_kind kind)
 void cmd_subscribe(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     enum topic_kind kind = kind_of(argv[0], strlen("subscribe"));
+    if (resp_sequence_is_cut_off(c->door) && (argc > 2 || !is_of_tracking(argv[1]))) {
+        resp_put_errorf(resp_conn_out(c),
+                        "CLUSTERDOWN this node is cut off from most others, and would miss their messages");
+        return;
+    }
     for (size_t i = 1; i < argc; i++) {
         subscribe(c, kind, argv[i]);
         sentinel_note_subscription(c->door, argv[i]);

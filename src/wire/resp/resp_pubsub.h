@@ -3,6 +3,7 @@
  *
  * Purpose:    a front end knows the subscriptions of its own connections. A message visits all front ends (resp_peers.h), so one
  *             that is published after SUBSCRIBE has answered finds the subscriber, wherever the two are connected.
+ *             A subscriber that may have missed a message is disconnected (resp_sequence.h).
  * Bounds:     a subscriber with more than config.subscriber_bytes_max unsent is disconnected. Subscriptions count as its memory.
  * Threading:  the front end's shard. */
 #ifndef CAIRN_WIRE_RESP_RESP_PUBSUB_H
@@ -27,6 +28,8 @@ size_t resp_pubsub_topics(const struct resp_door *d, enum topic_kind kind);
 bool resp_pubsub_subscribed(const struct resp_conn *c); /* to a channel, pattern or shard channel */
 /* A subscriber that speaks RESP2 may use only a few commands. True: this is none of them, and the error is written. */
 bool resp_pubsub_refuses(struct resp_conn *c, const struct command *command);
+/* Disconnects the clients that were subscribed at that time, as they may have missed a message. */
+void resp_pubsub_disconnect(struct resp_door *d, uint64_t sent_ns);
 void resp_pubsub_drop(struct resp_conn *c); /* ends all its subscriptions */
 void resp_pubsub_free(struct resp_door *d);
 
