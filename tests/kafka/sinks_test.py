@@ -163,9 +163,10 @@ def warnings(client, query):
 
 def test_readers_of_a_stopped_view_are_told(client):
     client.sql(f"""CREATE TABLE texts (t text); INSERT INTO texts VALUES ('1');
-                   CREATE MATERIALIZED VIEW numbers WITH ({FAST}) AS SELECT t::int AS n FROM texts;
+                   CREATE MATERIALIZED VIEW numbers WITH ({FAST}, when_stopped = 'warn') AS
+                   SELECT t::int AS n FROM texts;
                    CREATE VIEW plain AS TABLE numbers;
-                   CREATE MATERIALIZED VIEW above WITH ({FAST}, when_stopped = 'fail') AS SELECT sum(n) FROM plain""")
+                   CREATE MATERIALIZED VIEW above WITH ({FAST}) AS SELECT sum(n) FROM plain""")
     assert warnings(client, "TABLE numbers") == ""
     client.sql("INSERT INTO texts VALUES ('hidden')")
     wait_until(lambda: '"numbers" has stopped: invalid input' in warnings(client, "TABLE plain"), "readers are warned")

@@ -318,7 +318,7 @@ def sql_reads(client, port):
     client.call(DeleteTopicsRequest[1](["sales"], 0))
     client.create("sales", 3)
     send(range(3))
-    rows("REFRESH MATERIALIZED VIEW totals")
+    rows("CALL cairn.refresh_view('totals', accept_loss => true)")
     send(range(3, 6))
     wait_until(lambda: sorted(rows("SELECT * FROM totals")) == [("k0", 6), ("k1", 9)], "the view has begun anew")
 

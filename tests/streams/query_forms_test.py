@@ -190,27 +190,16 @@ def check_functions_run_as_the_owner(client: Client) -> None:
         client.sql(statement)
     client.expect("TABLE late", [(2,)])
 
-    def warnings() -> str:
-        client.sql("TABLE early")
-        return "".join(client.cursor.connection.notices)
-
     client.expect("TABLE early", [(2,)])  # a view from before the first user goes on
     client.sql("REVOKE EXECUTE ON FUNCTION f FROM PUBLIC")
     client.sql("ALTER MATERIALIZED VIEW early OWNER TO ann")
     client.sql("INSERT INTO t VALUES (2)")
-    wait_until(lambda: "permission denied for function f" in warnings(), "the owner's grants apply")
+    client.expect_stop("early", "permission denied for function f")
     client.sql("GRANT EXECUTE ON FUNCTION f TO ann")
     client.expect("TABLE early", [(2,), (3,)])
 
 
 def check_indirect_code_runs_as_the_owner(client: Client) -> None:
-    def expect_stop(view: str, cause: str) -> None:
-        def has_stopped() -> bool:
-            client.cursor.connection.notices.clear()
-            client.sql(f"TABLE {view}")
-            return cause in "".join(client.cursor.connection.notices)
-        wait_until(has_stopped, f"{view} has stopped with: {cause}")
-
     client.sql("""
         CREATE TABLE source (n int); CREATE TABLE secret (n int); CREATE SEQUENCE counter; CREATE TABLE log (n int);
         CREATE FUNCTION peek(int) RETURNS bool IMMUTABLE LANGUAGE sql AS 'SELECT count(*) = 0 FROM secret';
@@ -231,7 +220,7 @@ def check_indirect_code_runs_as_the_owner(client: Client) -> None:
     client.sql("CREATE INDEX ON v0 (peek(n))")
     client.sql("INSERT INTO source VALUES (1)")
     for number, cause in enumerate(causes.values()):
-        expect_stop(f"v{number}", cause)
+        client.expect_stop(f"v{number}", cause)
     assert "denied for table secret" in client.refusal("REFRESH MATERIALIZED VIEW v1")
     client.sql("GRANT SELECT ON secret TO ann")
     for number in range(len(peeking)):

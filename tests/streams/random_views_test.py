@@ -196,7 +196,7 @@ class Upkeep:
 
     def alter(self, number: int) -> None:
         change = self.pick(["SET (spread_rows = 1)", "RESET (spread_rows)", "SET (checkpoint_interval = '100 ms')",
-                            "SET (on_error = 'skip', on_lost_input = 'fail')", "RESET (on_error, on_lost_input)"])
+                            "SET (on_error = 'skip', on_lost_input = 'warn')", "RESET (on_error, on_lost_input)"])
         self.client.sql(f"ALTER MATERIALIZED VIEW v{number} {change}")
 
     def replace(self, number: int) -> None:

@@ -62,14 +62,37 @@ class Client:
         return [fields for _, fields in self.redis.xrange(key)]
 
     def expect(self, query: str, rows: Iterable[Row]) -> None:
-        """Waits until the query gives these rows, in any order."""
+        """Waits until the query gives these rows, in any order. A view may still be stopped by a mended error."""
         wanted = Counter(rows)
+
+        def has_rows() -> bool:
+            try:
+                return Counter(self.sql(query)) == wanted
+            except psycopg2.Error as error:
+                if "has stopped" not in str(error):
+                    raise
+                return False
+
         try:
-            wait_until(lambda: Counter(self.sql(query)) == wanted, f"{query} has the expected rows")
+            wait_until(has_rows, f"{query} has the expected rows")
         except AssertionError:
             found = Counter(self.sql(query))
             print("missing:", list(wanted - found)[:20], "extra:", list(found - wanted)[:20], file=sys.stderr)
             raise
+
+    def expect_stop(self, view: str, cause: str) -> None:
+        def has_stopped() -> bool:
+            try:
+                self.sql(f"TABLE {view}")
+            except psycopg2.Error as error:
+                return error.pgcode == "55000" and "has stopped" in str(error) and cause in str(error)
+            return False
+
+        wait_until(has_stopped, f"{view} has stopped with: {cause}")
+
+    def alerts(self, name: str) -> list[Any]:
+        return [found for found in json.loads(self.node.http("GET", "/api/alerts")[1])
+                if found["labels"]["alertname"] == name]
 
     def command(self, *arguments: str) -> "subprocess.CompletedProcess[str]":
         return subprocess.run([str(self.node.binary), "job", "--address", self.node.address, *arguments],

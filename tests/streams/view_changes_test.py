@@ -182,7 +182,7 @@ def test_dump_keeps_the_options(client: Client) -> None:
     original = Client(client.node, "original")
     for number, start in enumerate(["latest", "2020-01-01 12:00+01", '{"it\'\'s": "5-1"}']):
         original.sql(f"""CREATE MATERIALIZED VIEW v{number} WITH (continuous, watermark = '1 s', idle_timeout = '1 min',
-                             start_at = '{start}', on_error = 'skip', on_lost_input = 'fail', paused) AS
+                             start_at = '{start}', on_error = 'skip', on_lost_input = 'warn', paused) AS
                          SELECT window_end FROM read_stream('it''s') AS s (at timestamp), tumble(at, '1 hour')""")
     address = ["-h", "127.0.0.1", "-p", str(client.node.port), "-U", "cairn"]
     dump = subprocess.check_output(["pg_dump", *address, "original"])
@@ -190,7 +190,7 @@ def test_dump_keeps_the_options(client: Client) -> None:
                    check=True)
     assert Client(client.node, "restored").sql(options) == original.sql(options)
     assert original.sql(options)[1][0][3:] == ["idle_timeout=60000 ms", "start_at=2020-01-01 11:00:00+00",
-                                               "on_error=skip", "on_lost_input=fail", "paused=true"]
+                                               "on_error=skip", "on_lost_input=warn", "paused=true"]
 
 
 def test_refusals(client: Client) -> None:

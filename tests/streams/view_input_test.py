@@ -1,9 +1,7 @@
 #!/usr/bin/python3
 """What a continuous view makes of its input: lagging partitions, bad records, lost records, and where it starts."""
 # SPDX-License-Identifier: Apache-2.0
-import json
 import sys
-from typing import Any
 
 from cluster import Cluster, wait_until
 from stream_client import ALONE_AND_SPREAD, FAST, OPTIONS, Client, notices, progress, send
@@ -23,20 +21,15 @@ def test_a_lagging_partition(client: Client) -> None:
                          "LEFT JOIN sides ON column1 = _partition) " +
                          counts.format("j", "at::timestamp")}
     options = f"{FAST}, watermark = '1 minute'"
-    assert "idle_timeout" in notices(client, f"CREATE MATERIALIZED VIEW shared WITH ({options}) AS {sources['direct']}")
     views = []
     for name, query in sources.items():
         for mode, option in ALONE_AND_SPREAD:
             views.append(f"{name}_{mode}")
-            told = notices(client, f"CREATE MATERIALIZED VIEW {views[-1]} "
-                                   f"WITH ({options}, idle_timeout = '1 hour'{option}) AS {query}")
-            assert "idle_timeout" not in told, told
+            client.sql(f"CREATE MATERIALIZED VIEW {views[-1]} WITH ({options}{option}) AS {query}")
     for partition in 0, 1:
         send_minutes(client, "lag", partition, 0, 59)
-        client.expect(progress("input_rows", "shared"), [(60 * (partition + 1),)])
         for view in views:
             client.expect(f"SELECT sum(count) FROM {view}", [(60 * (partition + 1),)])
-    client.expect(progress("late_rows", "shared"), [(58,)])
     send_minutes(client, "lag", 0, 60, 99)
     for view in views:
         client.expect(f"SELECT sum(count) FROM {view}", [(160,)])
@@ -51,7 +44,7 @@ def test_a_lagging_partition(client: Client) -> None:
 
 def test_a_lagging_input_of_a_union(client: Client) -> None:
     both = " UNION ALL ".join(f"SELECT * FROM read_stream('{name}') AS s (at timestamp)" for name in ("east", "west"))
-    client.sql(f"""CREATE MATERIALIZED VIEW coasts WITH ({FAST}, watermark = '0', idle_timeout = '1 hour') AS
+    client.sql(f"""CREATE MATERIALIZED VIEW coasts WITH ({FAST}, watermark = '0') AS
                    SELECT window_start, count(*) FROM ({both}) b, tumble(at, '1 minute') GROUP BY 1""")
     for name, minutes, total in ("east", 30, 30), ("west", 20, 50):
         client.add(name, [{"at": f"2020-01-01 00:{minute}"} for minute in range(minutes)])
@@ -130,7 +123,7 @@ def test_bad_rows_of_a_table_leave_the_list(client: Client) -> None:
 def test_refresh_behind_a_trimmed_stream(client: Client) -> None:
     query = "SELECT sum(n) FROM read_stream('trimmed') AS s (n int) LEFT JOIN (VALUES (0)) other (n) USING (n)"
     client.add_and_trim("trimmed", [{"n": 1000}] + [{"n": 10}] * 10, keep=10)
-    client.sql(f"CREATE MATERIALIZED VIEW total WITH ({FAST}, on_lost_input = 'fail') AS {query}")
+    client.sql(f"CREATE MATERIALIZED VIEW total WITH ({FAST}) AS {query}")
     assert not notices(client, "REFRESH MATERIALIZED VIEW total"), "it has never read the entry that is gone"
     client.redis.xtrim("trimmed", 1, approximate=False)
     for statement in ("REFRESH MATERIALIZED VIEW total", "REFRESH MATERIALIZED VIEW total WITH NO DATA",
@@ -140,7 +133,7 @@ def test_refresh_behind_a_trimmed_stream(client: Client) -> None:
     assert client.sql("TABLE total") == [(100,)]
     assert not notices(client, "CALL cairn.refresh_view('total', accept_loss => true)")
     assert client.sql("TABLE total") == [(10,)]
-    client.sql("ALTER MATERIALIZED VIEW total RESET (on_lost_input)")
+    client.sql("ALTER MATERIALIZED VIEW total SET (on_lost_input = 'warn')")
     client.add_and_trim("trimmed", [{"n": 1}], keep=1)
     client.expect("TABLE total", [(11,)])
     warning = notices(client, "REFRESH MATERIALIZED VIEW total")
@@ -150,8 +143,11 @@ def test_refresh_behind_a_trimmed_stream(client: Client) -> None:
 def test_refresh_behind_a_trimmed_topic(client: Client) -> None:
     records = "read_topic('brief') AS t (_value int)"
     client.sql("""SELECT cairn.create_topic('brief', 1, '{"retention.ms": 1000}')""")
-    client.sql(f"CREATE MATERIALIZED VIEW brief WITH ({FAST}, on_lost_input = 'fail') "
+    client.sql(f"CREATE MATERIALIZED VIEW brief WITH ({FAST}, on_lost_input = 'warn') "
                f"AS SELECT count(*) FROM {records}")
+    for mode, option in ALONE_AND_SPREAD:
+        client.sql(f"CREATE MATERIALIZED VIEW absent_{mode} WITH ({FAST}{option}) AS SELECT count(*) FROM {records}")
+        client.sql(f"ALTER MATERIALIZED VIEW absent_{mode} SET (paused)")
 
     def has_read_one() -> bool:
         send(client, "brief", "1")
@@ -159,9 +155,26 @@ def test_refresh_behind_a_trimmed_topic(client: Client) -> None:
 
     wait_until(has_read_one, "the view has read a record")
     client.expect(f"SELECT count(*) FROM {records}", [(0,)])
+    client.sql("ALTER MATERIALIZED VIEW brief RESET (on_lost_input)")
     assert 'topic "brief" no longer has' in client.refusal("REFRESH MATERIALIZED VIEW brief")
+    for view in (f"absent_{mode}" for mode, _ in ALONE_AND_SPREAD):
+        client.sql(f"ALTER MATERIALIZED VIEW {view} RESET (paused)")
+        client.expect_stop(view, 'topic "brief" has lost records before the view read them')
+        assert "accept_loss" in client.refusal(f"REFRESH MATERIALIZED VIEW {view}")
+        client.sql(f"CALL cairn.refresh_view('{view}', accept_loss => true)")
+        assert client.sql(f"TABLE {view}") == [(0,)]
     client.sql("CALL cairn.refresh_view('brief', accept_loss => true)")
     assert not notices(client, "REFRESH MATERIALIZED VIEW brief")
+
+
+def test_a_stream_that_is_trimmed_unread(client: Client) -> None:
+    client.sql(f"CREATE MATERIALIZED VIEW cut WITH ({FAST}) AS SELECT sum(n) FROM read_stream('cut') AS s (n int)")
+    client.add_and_trim("cut", [{"n": 15}] * 4, keep=1)
+    client.expect_stop("cut", 'stream "cut" has lost records before the view read them: 3')
+    assert "accept_loss" in client.refusal("REFRESH MATERIALIZED VIEW cut")
+    wait_until(lambda: client.alerts("JobFailing"), "the alert fires")
+    client.sql("ALTER MATERIALIZED VIEW cut SET (on_lost_input = 'warn')")
+    client.expect(f"SELECT sum, skipped_rows FROM cut, ({progress('*', 'cut')}) p", [(15, 3)])
 
 
 def test_start_at(client: Client) -> None:
@@ -179,7 +192,7 @@ def test_start_at(client: Client) -> None:
     starts = [("earliest", 31), ("latest", 0), (between, 24), ('{"since": [1]}', 30), (f'{{"since": "{first}"}}', 31),
               (f'{{"since": [2, 1], "since": "{second}"}}', 16)]
     for number, (start, total) in enumerate(starts):
-        client.sql(f"""CREATE MATERIALIZED VIEW since{number} WITH ({FAST}, start_at = '{start}', on_lost_input = 'fail'
+        client.sql(f"""CREATE MATERIALIZED VIEW since{number} WITH ({FAST}, start_at = '{start}'
                        {ALONE_AND_SPREAD[number % 2][1]}) AS {query} {'WITH NO DATA' if start == 'latest' else ''}""")
     send(client, "since", '{"n": 32}')
     client.add("since", [{"n": 64}])
@@ -202,11 +215,8 @@ def test_start_at(client: Client) -> None:
 
 def test_late_rows_raise_an_alert(client: Client) -> None:
     """The late rows are those of the first test."""
-    def alert() -> Any:
-        return [found for found in json.loads(client.node.http("GET", "/api/alerts")[1])
-                if found["labels"]["alertname"] == "LateRows"]
-
-    assert "cairn.public." in wait_until(alert, "the alert fires")[0]["annotations"]["detail"]
+    alert = wait_until(lambda: client.alerts("LateRows"), "the alert fires")[0]
+    assert "cairn.public." in alert["annotations"]["detail"]
     wait_until(lambda: client.node.metric("cairn_view_late_rows_total") ==
                client.sql("SELECT sum(late_rows) FROM cairn.continuous_views")[0][0], "the metric counts them")
 

@@ -135,7 +135,8 @@ def test_malformed_entries(client: Client) -> None:
 def test_entries_that_are_trimmed_unread(client: Client) -> None:
     progress = "SELECT sum, skipped_rows FROM kept, cairn.continuous_views WHERE name = 'kept'"
     client.add_and_trim("short", [{"n": 100}, {"n": 1}], keep=1)
-    client.sql(f"CREATE MATERIALIZED VIEW kept WITH ({FAST}) AS SELECT sum(n) FROM read_stream('short') AS s (n int)")
+    client.sql(f"CREATE MATERIALIZED VIEW kept WITH ({FAST}, on_lost_input = 'warn') AS "
+               "SELECT sum(n) FROM read_stream('short') AS s (n int)")
     client.add_and_trim("short", [{"n": 2}], keep=1)
     client.expect(progress, [(3, 0)])
     client.add_and_trim("short", [{"n": 100}, {"n": 100}, {"n": 4}], keep=1)
@@ -173,6 +174,7 @@ def test_errors_of_rows_that_exist_only_in_passing(client: Client) -> None:
     client.sql("UPDATE item SET units = 0")
     job = client.job_of("passing0")
     wait_until(lambda: "division by zero" in client.job(job)["error"], "an error that stays stops the view")
+    client.sql("ALTER MATERIALIZED VIEW passing0 SET (when_stopped = 'warn')")
     assert client.sql("TABLE passing0") == [(5,)]
     client.sql("DROP TABLE item, sale CASCADE")
 

@@ -339,6 +339,8 @@ struct feed_sharing flow_sharing(struct flow_operator *op);
 bool flow_push_page(struct flow_operator *op, const struct value **page, const struct position *positions,
                     size_t count);
 struct record_tracking flow_tracking(struct flow_operator *op);
+/* So many records have left a stream or a topic unread. Fails, or only counts them, as the option on_lost_input says. */
+bool flow_note_missed(struct flow_operator *source, uint64_t count);
 struct stream_name flow_stream_name(const struct flow_operator *stream);
 
 /* The positions in the table of the columns that are given. */

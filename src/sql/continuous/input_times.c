@@ -5,16 +5,19 @@
  * window's event time is traced down through joins and groups, and computed at the last operator before them.
  *
  * An input is idle if it gave no row for the time-out. That is measured by the times at which records arrived, so a backlog or a
- * pause makes no input idle. A window follows the oldest of its inputs that are not idle. If all are, it follows the newest, and one
- * side of an interval join follows the other. When input returns after all inputs were idle, each gets the whole time-out again:
- * producers that start together never do so at quite the same moment.
+ * pause makes no input idle. A window follows the oldest of its inputs that are not idle. If all are, it follows the newest. One
+ * side of an interval join then follows the other, but only if the user has chosen a time-out, because its later rows may be late.
+ * When input returns after all inputs were idle, each gets the whole time-out again: producers that start together never do so at
+ * quite the same moment.
  *
  *   key     the spaces of the window and of the source (2 bytes each, big-endian)
  *   value   for each partition: its newest event time, and when it last gave a row (varints) */
 #include "sql/continuous/input_times.h"
 
 #include "data/changes/wakeup.h"
+#include "router/gate/gate.h"
 #include "scalar/value/datetime.h"
+#include "sql/continuous/view_defaults.h"
 #include "sql/distribute/team.h"
 
 #define NO_TIME       INT64_MIN
@@ -143,16 +146,32 @@ bool input_times_plan(struct dataflow *flow)
     return sql_hint(flow->state.err, "Compute the time in a continuous view of its own, and let this one read that.");
 }
 
-bool input_times_would_help(struct dataflow *flow)
+static bool has_several_inputs(const struct input_times *times)
 {
-    const struct input_times *times = trace_windows(flow);
-    for (size_t i = 0; times != NULL && i < times->track_count; i++) {
+    for (size_t i = 0; i < times->track_count; i++) {
         const struct track *track = &times->tracks[i];
         if ((track->source->log != NULL && track->source->log->is_topic) ||
             (i != 0 && track[-1].window == track->window))
             return true;
     }
     return false;
+}
+
+void input_times_plan_default(struct dataflow *flow)
+{
+    if (flow->input_times != NULL || flow->view->continuous.watermark_us < 0 ||
+        !gate_has_feature(data_gate(data_of(flow->state.txn->data)), FEATURE_VIEW_WATERMARKS))
+        return;
+    struct input_times *times = trace_windows(flow);
+    if (times == NULL || !has_several_inputs(times)) return;
+    flow->input_times = times;
+    flow->has_origins = true;
+}
+
+int64_t input_times_timeout_us(const struct dataflow *flow)
+{
+    int64_t chosen_us = flow->view->continuous.reading.idle_timeout_us;
+    return chosen_us == 0 && flow->input_times != NULL ? IDLE_TIMEOUT_DEFAULT_US : chosen_us;
 }
 
 /* ---- noting the times of rows ---- */
@@ -259,7 +278,7 @@ bool input_times_take(void *ctx, struct bytes message)
 /* 0 if the input is idle. */
 static uint64_t ms_until_idle(const struct dataflow *flow, const struct input *input)
 {
-    uint64_t idle_ms = input->active_ms + (uint64_t)flow->view->continuous.reading.idle_timeout_us / 1000;
+    uint64_t idle_ms = input->active_ms + (uint64_t)input_times_timeout_us(flow) / 1000;
     return idle_ms - MIN(idle_ms, flow->checkpoint.complete_ms);
 }
 
@@ -357,7 +376,7 @@ static void move_watermarks(const struct input_times *times)
         }
         if (i != 0 && track[-1].window == track->window) continue;
         struct window_times found = times_of(times, track->window, false);
-        if (!found.has_active)
+        if (!found.has_active && flow->view->continuous.reading.idle_timeout_us != 0)
             found = times_of(times, track->window, flow_window_watermark(track->window)->of_instants);
         flow_window_advance(track->window, found.has_active ? found.oldest_active_us : found.newest_us);
     }

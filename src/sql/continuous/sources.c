@@ -6,6 +6,7 @@
 #include "sql/continuous/dataflow_internal.h"
 #include "sql/continuous/set_aside.h"
 #include "sql/continuous/start_at.h"
+#include "sql/continuous/stopped.h"
 #include "sql/continuous/stream_rows.h"
 #include "sql/continuous/table_feed.h"
 
@@ -144,6 +145,18 @@ struct record_tracking flow_tracking(struct flow_operator *op)
                                     .ctx = op};
 }
 
+/* A first epoch that misses records is the same as one that begins a moment later. */
+bool flow_note_missed(struct flow_operator *source, uint64_t count)
+{
+    struct dataflow *flow = source->flow;
+    flow->checkpoint.skipped_rows += count;
+    flow->missed_entries += count;
+    if (count == 0 || flow->is_first || !flow->view->continuous.reading.refuses_loss) return true;
+    sql_error_set(flow->state.err, "55000", "%s \"%s\" has lost records before the view read them: %" PRIu64,
+                  source->log->is_topic ? "topic" : "stream", source->source_name, count);
+    return sql_hint(flow->state.err, "To go on without them, set the view's option on_lost_input to 'warn'.");
+}
+
 /* Gives the id just before the first one that a new view reads. */
 static bool find_start(struct stream_operator *source, struct stream_summary *out_stream, struct position *out)
 {
@@ -185,6 +198,12 @@ static bool stream_has_lost(struct flow_operator *op, const struct earlier_readi
                                                                   stream_compare_ids(stream.last, *read) < 0));
     *out = (read == NULL || stream_compare_ids(*read, start) > 0) &&
            (lacks_position || (stream.added - stream.length != reader_varint(&in) && !keeps_start));
+    if (*out || read == NULL || stream_compare_ids(stream.last, *read) < 0) return true;
+    struct stream_reader *reader = &((struct stream_operator *)op)->rows.reader;
+    uint64_t missed;
+    reader->position = *read;
+    if (!stream_resume(reader, earlier->state, earlier->space, &missed)) return false;
+    *out = missed != 0 && !keeps_start;
     return true;
 }
 
@@ -213,6 +232,11 @@ static bool read_stream(struct flow_operator *op)
     rows->tracking = flow_tracking(op);
     rows->reader.position = *flow_position(op);
     if (!stream_resume(&rows->reader, &flow->state, op->number, &missed)) return false;
+    /* Deleting the entry at which a view has stopped is a way to mend it, and so is no loss. */
+    bool is_mended = false;
+    if (rows->reader.has_gaps_ahead && !stopped_view_is_at_record(&flow->state, flow->checkpoint.number, &is_mended))
+        return false;
+    if (!is_mended && !flow_note_missed(op, missed)) return false;
     do {
         arena_reset(&op->scratch);
         const struct value **page = ARENA_ARRAY(&op->scratch, const struct value *, op->row_columns.count);
@@ -223,12 +247,12 @@ static bool read_stream(struct flow_operator *op)
         if (!flow_push_page(op, page, rows->tracking.positions, count)) return false;
     } while (!rows->reader.at_end && (flow->reading_ns == 0 || sql_txn_clock_ns(flow->state.txn) < deadline_ns));
     *flow_position(op) = rows->reader.position;
-    flow->checkpoint.skipped_rows += rows->skipped + missed;
-    flow->missed_entries += missed;
+    flow->checkpoint.skipped_rows += rows->skipped;
     if (!rows->reader.at_end) {
         flow->has_backlog = true;
         flow->checkpoint.complete_ms = MIN(flow->checkpoint.complete_ms, rows->reader.position.major);
     }
+    if (is_mended) stream_excuse_gaps(&rows->reader);
     return stream_suspend(&rows->reader, &flow->state, op->number);
 }
 

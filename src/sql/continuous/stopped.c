@@ -9,6 +9,7 @@
 #include "router/gate/gate.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/txn.h"
+#include "sql/continuous/dataflow_internal.h"
 #include "sql/continuous/view.h"
 
 enum { FORMAT = 1, SPACE_ERROR = 0xf010 };
@@ -36,6 +37,38 @@ bool stopped_view_note(struct sql_txn *txn, uint32_t oid, uint64_t job, const st
     return ok;
 }
 
+struct stop {
+    uint64_t checkpoint;
+    struct bytes code, message;
+};
+
+static bool stop_decode(struct bytes row, struct stop *out)
+{
+    struct reader in = reader_of(row);
+    uint8_t format = reader_u8(&in);
+    out->checkpoint = reader_varint(&in);
+    out->code = reader_lp(&in);
+    out->message = reader_lp(&in);
+    return format == FORMAT && reader_done(&in);
+}
+
+bool stopped_view_is_at_record(const struct state *state, uint64_t checkpoint, bool *out)
+{
+    struct arena arena = {0};
+    struct buf key = {0};
+    struct bytes *stored;
+    struct stop stop = {0};
+    struct sql_error cause = {0};
+    state_key_begin(state, SPACE_ERROR, &key);
+    bool ok = state_get(state, (struct bytes[]){buf_view(&key)}, 1, &arena, &stored) &&
+              (stored[0].p == NULL || stop_decode(stored[0], &stop) || state_corrupt(state));
+    if (ok) snprintf(cause.sqlstate, sizeof cause.sqlstate, "%s", arena_string(&arena, stop.code));
+    *out = stop.checkpoint == checkpoint && flow_error_is_of_row(&cause);
+    buf_deinit(&key);
+    arena_deinit(&arena);
+    return ok;
+}
+
 /* Reads beside the transaction, which so takes no snapshot and gets no conflict. *out is NULL if the view runs. */
 static bool read_cause(struct sql_txn *txn, const struct relation *view, struct arena *arena, const char **out,
                        struct sql_error *err)
@@ -53,18 +86,15 @@ static bool read_cause(struct sql_txn *txn, const struct relation *view, struct 
     buf_deinit(&checkpoint_key);
     *out = NULL;
     if (st != ST_OK || !stored[0].found) return sql_txn_ok(txn, st, err);
-    struct reader in = reader_of(stored[0].value);
-    uint8_t format = reader_u8(&in);
-    uint64_t number = reader_varint(&in);
-    struct bytes code = reader_lp(&in), message = reader_lp(&in);
-    if (format != FORMAT || !reader_done(&in) ||
+    struct stop stop;
+    if (!stop_decode(stored[0].value, &stop) ||
         (stored[1].found && !checkpoint_decode(stored[1].value, arena, &checkpoint)))
         return state_corrupt(&state);
-    if (number != checkpoint.number) return true;
+    if (stop.checkpoint != checkpoint.number) return true;
     /* The message may quote a value of a source, which the view's reader need not be allowed to see. */
     *out = privileges_check_database(txn, MAY_ADMINISTER, &(struct sql_error){0})
-               ? arena_string(arena, message)
-               : arena_printf(arena, "SQLSTATE %s", arena_string(arena, code));
+               ? arena_string(arena, stop.message)
+               : arena_printf(arena, "SQLSTATE %s", arena_string(arena, stop.code));
     return true;
 }
 
@@ -76,7 +106,8 @@ static bool tell(struct sql_txn *txn, const struct relation *view, const struct 
     else
         sql_error_set(&told, "55000", "continuous view \"%s\" reads \"%s\", which has stopped: %s", view->name,
                       stopped->name, cause);
-    sql_error_hint(&told, "It has the rows of its last checkpoint, and goes on when the cause is mended.");
+    sql_error_hint(&told, "It goes on when the cause is mended; cairn job logs says how. With when_stopped = 'warn', "
+                          "readers get the rows of its last checkpoint.");
     if (view->continuous.stop_fails_readers) {
         *err = told;
         return false;

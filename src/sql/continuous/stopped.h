@@ -11,10 +11,14 @@
 #include "sql/catalog/schema.h"
 
 struct sql_txn;
+struct state;
 
 /* Writes in a job's open transaction. */
 bool stopped_view_note(struct sql_txn *txn, uint32_t oid, uint64_t job, const struct sql_error *cause,
                        struct sql_error *err);
+
+/* In an epoch: whether the view has stopped after this checkpoint, because of one of its records. */
+bool stopped_view_is_at_record(const struct state *state, uint64_t checkpoint, bool *out);
 
 /* For a statement that reads a continuous view. If that or a view that it reads has stopped, warns or fails, as its option says. */
 bool stopped_view_check(struct sql_txn *txn, const struct relation *view, struct sql_error *err);

@@ -234,6 +234,7 @@ bool stream_resume(struct stream_reader *reader, const struct state *state, uint
         !stream_summarize(reader, &stream, state->err))
         return false;
     reader->last_at_resume = stream.last;
+    reader->added_at_resume = stream.added;
     int end_order = stream_compare_ids(stream.last, reader->position);
     if (end_order < 0 && stream.length != 0 && reader->knows_passed)
         return sql_fail(state->err, "55000",
@@ -241,6 +242,8 @@ bool stream_resume(struct stream_reader *reader, const struct state *state, uint
                         ", which has been read: refresh the view, or run the topology again",
                         SHOWN_TEXT(reader->name.key), reader->position.major, reader->position.minor);
     bool holds_only_new = stream.length == 0 || stream_compare_ids(stream.first, reader->position) > 0;
+    bool lacks_one = stream.added - stream.length == reader->passed + 1;
+    reader->has_gaps_ahead = stream_compare_ids(stream.deleted, reader->position) > 0 && (!holds_only_new || lacks_one);
     bool starts_ahead = end_order < 0 && !reader->knows_passed;
     if (starts_ahead || (end_order != 0 && !holds_only_new)) return true;
     uint64_t passed = holds_only_new ? stream.added - stream.length : stream.added;
@@ -255,13 +258,21 @@ bool stream_has_newer_entries(const struct stream_reader *reader)
     return stream_compare_ids(reader->position, reader->last_at_resume) > 0;
 }
 
+void stream_excuse_gaps(struct stream_reader *reader)
+{
+    reader->knows_passed = stream_compare_ids(reader->position, reader->last_at_resume) == 0;
+    reader->passed = reader->added_at_resume;
+    reader->forgets_passed = !reader->knows_passed;
+}
+
 bool stream_suspend(const struct stream_reader *reader, const struct state *state, uint16_t space)
 {
     struct buf key = {0}, value = {0};
-    if (!reader->knows_passed) return true;
+    if (!reader->knows_passed && !reader->forgets_passed) return true;
     state_key_begin(state, space, &key);
     buf_put_varint(&value, reader->passed);
-    bool ok = state_put(state, buf_view(&key), buf_view(&value));
+    bool ok = reader->knows_passed ? state_put(state, buf_view(&key), buf_view(&value))
+                                   : state_delete(state, buf_view(&key));
     buf_deinit(&key);
     buf_deinit(&value);
     return ok;

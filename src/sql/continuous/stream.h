@@ -35,8 +35,10 @@ struct stream_reader {
 
     /* Of the entries that were ever added to the stream, so many have been taken, or removed before that. */
     uint64_t passed;
-    bool knows_passed;
+    bool knows_passed, forgets_passed;
     struct position last_at_resume;
+    uint64_t added_at_resume;
+    bool has_gaps_ahead; /* XDEL has removed an entry after the position, and trimming has removed none there */
 };
 
 /* Whether it has taken an entry that was added after stream_resume. */
@@ -66,6 +68,8 @@ int stream_compare_ids(struct position a, struct position b);
 /* A job calls these before and after an epoch's reading. They keep `passed` in a space of its state, and so find how many
  * entries were removed unread since the last call. Fails if the stream has begun anew with ids below the position. */
 bool stream_resume(struct stream_reader *reader, const struct state *state, uint16_t space, uint64_t *out_missed);
+/* Before stream_suspend: the entries that are missing up to the position will never count as missed. */
+void stream_excuse_gaps(struct stream_reader *reader);
 bool stream_suspend(const struct stream_reader *reader, const struct state *state, uint16_t space);
 
 static inline struct bytes stream_next_field(struct reader *fields)

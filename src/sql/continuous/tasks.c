@@ -8,6 +8,7 @@
 #include "base/mutation.h"
 #include "data/txn/handover.h"
 #include "sql/catalog/object.h"
+#include "sql/continuous/input_times.h"
 #include "sql/distribute/team.h"
 
 struct task_report {
@@ -23,8 +24,10 @@ static uint32_t final_channel(unsigned which) { return (uint32_t)SPACE_CHECKPOIN
 static void encode_order(const struct dataflow *flow, struct buf *out)
 {
     struct buf part = {0};
+    struct relation view = *flow->view;
+    view.continuous.reading.idle_timeout_us = input_times_timeout_us(flow);
     buf_put_lp(out, bytes_str(sql_txn_database(flow->state.txn)));
-    object_encode(flow->view, &part);
+    object_encode(&view, &part);
     buf_put_lp(out, buf_view(&part));
     buf_put_varint(out, txn_snapshot_time(flow->state.txn->data));
     buf_put_varint(out, (uint64_t)flow->now_us);

@@ -105,7 +105,8 @@ static bool topic_has_lost(struct flow_operator *op, const struct earlier_readin
     for (uint32_t i = 0; !*out && i < reader->topic.partition_count; i++) {
         int64_t lost_before = (int64_t)reader_varint(&lost), from = MAX(starts[i], lost_before);
         int64_t until = earlier->position != NULL ? (int64_t)reader_varint(&read) : INT64_MAX;
-        *out = until > from && reader->places[i].whole_from > from;
+        bool has_missed = earlier->position != NULL && reader->places[i].next > MAX(until, from);
+        *out = has_missed || (until > from && reader->places[i].whole_from > from);
     }
     return true;
 }
@@ -264,9 +265,8 @@ static bool read_topic(struct flow_operator *op)
             !flow_push_page(op, page, source->rows.tracking.positions, count))
             return false;
     } while (!source->rows.round_has_ended);
-    flow->checkpoint.skipped_rows += source->rows.skipped + reader->missed;
-    flow->missed_entries += reader->missed;
-    return share_offsets(source) && suspend_topic(source);
+    flow->checkpoint.skipped_rows += source->rows.skipped;
+    return flow_note_missed(op, reader->missed) && share_offsets(source) && suspend_topic(source);
 }
 
 bool flow_hold_topics(struct dataflow *flow)

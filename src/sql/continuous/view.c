@@ -231,6 +231,7 @@ static bool attempt_epoch(struct epoch *epoch)
     if (!open_flow(flow, txn, epoch->view, sql_txn_clock_us(txn), epoch->err) || !load_checkpoint(flow) ||
         (keeps_work && !view_work_read(&flow->state, &work)))
         return false;
+    input_times_plan_default(flow);
     uint64_t input_before = checkpoint->input_rows, skipped_before = checkpoint->skipped_rows;
     uint64_t began_ms = checkpoint->complete_ms = env_wall_ms(txn->engine->env), began_ns = sql_txn_clock_ns(txn);
     epoch->late_before = checkpoint->late_rows;

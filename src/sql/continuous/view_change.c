@@ -26,13 +26,12 @@ static bool compile_view(struct dataflow *flow, struct sql_txn *txn, const struc
     return flow_compile(flow);
 }
 
-bool view_change_check(struct sql_txn *txn, const struct relation *view, struct arena *arena, struct view_check *out,
-                       struct sql_error *err)
+bool view_change_check(struct sql_txn *txn, const struct relation *view, struct arena *arena,
+                       const char **out_start_ends, struct sql_error *err)
 {
     struct dataflow flow;
     bool ok = compile_view(&flow, txn, view, PRINT_STORED, err) && input_times_plan(&flow) &&
-              start_at_resolve(&flow, arena, &out->start_ends);
-    out->lacks_idle_timeout = ok && flow.input_times == NULL && input_times_would_help(&flow);
+              start_at_resolve(&flow, arena, out_start_ends);
     flow_close(&flow);
     return ok;
 }
@@ -76,12 +75,13 @@ bool view_change_find_loss(struct sql_txn *txn, const struct relation *old, cons
               checkpoint_read(&old_flow.state, DATA_NO_LOCK, &flow.arena, &checkpoint);
     *out = NULL;
     if (ok) checkpoint_locate_spaces(&checkpoint, &old_flow.state);
-    for (size_t i = 0; ok && *out == NULL && checkpoint.input_rows != 0 && i < flow.operator_count; i++) {
+    bool knows_positions = ok && compiles && fits_checkpoint(&old_flow, &checkpoint);
+    bool has_begun = ok && (knows_positions ? checkpoint.number : checkpoint.input_rows) != 0;
+    for (size_t i = 0; ok && *out == NULL && has_begun && i < flow.operator_count; i++) {
         struct flow_operator *source = flow.operators[i];
         bool has_lost;
         if (source->log == NULL) continue;
-        ok = source_has_lost(source, compiles && fits_checkpoint(&old_flow, &checkpoint) ? &old_flow : NULL,
-                             &old_flow.state, &checkpoint, &has_lost);
+        ok = source_has_lost(source, knows_positions ? &old_flow : NULL, &old_flow.state, &checkpoint, &has_lost);
         if (ok && has_lost)
             *out = arena_printf(arena, "%s \"%s\"", source->log->is_topic ? "topic" : "stream", source->source_name);
     }

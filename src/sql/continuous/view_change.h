@@ -11,14 +11,10 @@
 
 struct sql_txn;
 
-struct view_check {
-    const char *start_ends;  /* in the arena: what the view is to store under that name */
-    bool lacks_idle_timeout; /* one of its inputs can make the rows of another late */
-};
-
-/* Checks the query together with the options that depend on it. */
-bool view_change_check(struct sql_txn *txn, const struct relation *view, struct arena *arena, struct view_check *out,
-                       struct sql_error *err);
+/* Checks the query together with the options that depend on it. *out_start_ends, in the arena, is what the view is to
+ * store under that name. */
+bool view_change_check(struct sql_txn *txn, const struct relation *view, struct arena *arena,
+                       const char **out_start_ends, struct sql_error *err);
 
 /* Finds a stream or topic of `view` that may no longer have all that `old` has read from it. *out is its kind and name, or NULL. */
 bool view_change_find_loss(struct sql_txn *txn, const struct relation *old, const struct relation *view,

@@ -3,7 +3,7 @@
  *
  * The watermark is the latest event time so far, but not later than the clock, less the view's delay. Rows in the order of
  * a stream move it one by one, so which of them are late does not depend on where epochs end. Other rows have no order
- * within their epoch, and move it when that ends. With the option idle_timeout they do not: input_times.c moves it
+ * within their epoch, and move it when that ends. If they come from several inputs, they do not: input_times.c moves it
  * to where the slowest input is.
  *
  * A late row is stored under its number: the weight's sign (1 byte), then the row as jsonb. The position has the

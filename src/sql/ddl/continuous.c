@@ -8,6 +8,7 @@
 #include "sql/continuous/start_at.h"
 #include "sql/continuous/view.h"
 #include "sql/continuous/view_change.h"
+#include "sql/continuous/view_defaults.h"
 #include "sql/ddl/ddl_internal.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/view_rules_ddl.h"
@@ -17,7 +18,8 @@
 #define FILES_DEFAULT_US    (60 * SECOND_US)
 #define WATERMARK_MAX_US    (3650 * DAY_US)
 
-static const struct continuous_options default_options = {.interval_us = INTERVAL_DEFAULT_US, .watermark_us = -1};
+static const struct continuous_options default_options = {
+    .interval_us = INTERVAL_DEFAULT_US, .watermark_us = -1, .reading.refuses_loss = true, .stop_fails_readers = true};
 
 bool continuous_require(struct ddl *ddl, enum cluster_feature feature, const char *what)
 {
@@ -61,6 +63,13 @@ static bool read_choice(struct ddl *ddl, const PgQuery__DefElem *option, const c
     *out = strcmp(text, other) == 0;
     return *out || strcmp(text, usual) == 0 ||
            sql_fail(ddl->err, "22023", "%s must be %s or %s", option->defname, usual, other);
+}
+
+static bool read_warn_or_fail(struct ddl *ddl, const PgQuery__DefElem *option, bool *out_fails)
+{
+    return read_choice(ddl, option, "warn", "fail", out_fails) &&
+           (*out_fails || continuous_require(ddl, (enum cluster_feature)FEATURE_VIEW_WARNINGS,
+                                             arena_printf(ddl->arena, "%s = warn", option->defname)));
 }
 
 static bool read_start_at(struct ddl *ddl, const PgQuery__DefElem *option, struct view_reading *reading)
@@ -125,7 +134,7 @@ bool continuous_read_options(struct ddl *ddl, PgQuery__Node *const *options, siz
             reading->has_skipped_errors = reading->has_skipped_errors || reading->skips_errors;
         } else if (strcmp(name, "on_lost_input") == 0) {
             ok = require_for(ddl, FEATURE_VIEW_CHANGES, option) &&
-                 read_choice(ddl, option, "warn", "fail", &reading->refuses_loss);
+                 read_warn_or_fail(ddl, option, &reading->refuses_loss);
         } else if (strcmp(name, "start_at") == 0) {
             ok = require_for(ddl, FEATURE_VIEW_CHANGES, option) && read_start_at(ddl, option, reading);
         } else if (strcmp(name, "idle_timeout") == 0) {
@@ -139,7 +148,7 @@ bool continuous_read_options(struct ddl *ddl, PgQuery__Node *const *options, siz
         } else if (strcmp(name, "spread_rows") == 0) {
             ok = read_spread_rows(ddl, option, &out->options.spread_rows);
         } else if (strcmp(name, "when_stopped") == 0) {
-            ok = read_choice(ddl, option, "warn", "fail", &out->options.stop_fails_readers);
+            ok = read_warn_or_fail(ddl, option, &out->options.stop_fails_readers);
         } else if (strcmp(name, "topic") == 0) {
             ok = read_text(ddl, option, &sinks->topic);
         } else if (strcmp(name, "topic_key") == 0) {
@@ -187,16 +196,15 @@ static bool prepare_sinks(struct ddl *ddl, const struct relation *view)
     return sinks->state_id == 0 || sinks->are_off || sinks_prepare(ddl->txn, view, ddl->err);
 }
 
-bool continuous_check_query(struct ddl *ddl, struct relation *view, bool *out_lacks_idle_timeout)
+bool continuous_check_query(struct ddl *ddl, struct relation *view)
 {
     struct view_reading *reading = &view->continuous.reading;
-    struct view_check check = {0};
+    const char *start_ends = NULL;
     if ((reading->start_at != NULL || view->continuous.watermark_us >= 0) &&
-        !view_change_check(ddl->txn, view, ddl->arena, &check, ddl->err))
+        !view_change_check(ddl->txn, view, ddl->arena, &start_ends, ddl->err))
         return false;
     reading->start_at = object_text(view, reading->start_at);
-    reading->start_ends = object_text(view, check.start_ends);
-    *out_lacks_idle_timeout = check.lacks_idle_timeout;
+    reading->start_ends = object_text(view, start_ends);
     return true;
 }
 
@@ -264,7 +272,7 @@ static bool change_options(struct ddl *ddl, struct relation *view, const PgQuery
     if (!continuous_read_options(ddl, own->items, resets ? 0 : own->n_items, &request)) return false;
     if (options->reading.start_at == NULL) options->reading.start_ends = NULL;
     view->continuous = *options;
-    return !concerns_query || continuous_check_query(ddl, view, &(bool){false});
+    return !concerns_query || continuous_check_query(ddl, view);
 }
 
 bool continuous_alter_options(struct ddl *ddl, uint32_t oid, const PgQuery__List *options, bool resets,
@@ -340,24 +348,16 @@ bool continuous_start(struct ddl *ddl, struct relation *view, bool fill)
     struct continuous_options *options = &view->continuous;
     const struct time_zone *zone = &txn->settings->time_zone;
     if (!ddl_check_administrator(ddl)) return false; /* its job reads with the rights of the node */
-    bool is_new = options->state_id == 0, lacks_idle_timeout = false;
+    bool is_new = options->state_id == 0;
     if (is_new) {
         options->created_us = txn->context.transaction_time_us;
         options->zone_name = zone->rules.n != 0 ? object_text(view, zone->name) : NULL;
         options->zone_offset_s = zone->offset_s;
     }
     options->edition = (uint8_t)txn->context.edition;
-    if (is_new && !continuous_check_query(ddl, view, &lacks_idle_timeout)) return false;
+    if (is_new && !continuous_check_query(ddl, view)) return false;
     if (is_new && fill && txn->run->alone && !continuous_view_follow_early(txn, view, ddl->err)) return false;
     view->unpopulated = false;
-    if (!continuous_renew_state(ddl, view) || !continuous_renew_job(ddl, view) || !ddl_store(ddl, view) ||
-        !continuous_view_begin(txn, view->oid, fill, ddl->err) || !prepare_sinks(ddl, view))
-        return false;
-    if (lacks_idle_timeout)
-        sql_txn_notice(
-            txn, "NOTICE", "00000",
-            "view \"%s\" has one watermark for all partitions and inputs, so the rows of one that lags will be late; "
-            "the option idle_timeout gives each its own",
-            view->name);
-    return true;
+    return continuous_renew_state(ddl, view) && continuous_renew_job(ddl, view) && ddl_store(ddl, view) &&
+           continuous_view_begin(txn, view->oid, fill, ddl->err) && prepare_sinks(ddl, view);
 }

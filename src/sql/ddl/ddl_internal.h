@@ -189,13 +189,13 @@ bool continuous_start(struct ddl *ddl, struct relation *view, bool fill);
 bool continuous_renew_state(struct ddl *ddl, struct relation *view);
 bool continuous_renew_job(struct ddl *ddl, struct relation *view);
 /* Checks the options that depend on the query, and completes them. */
-bool continuous_check_query(struct ddl *ddl, struct relation *view, bool *out_lacks_idle_timeout);
+bool continuous_check_query(struct ddl *ddl, struct relation *view);
 bool continuous_require(struct ddl *ddl, enum cluster_feature feature, const char *what);
 
 /* ---- replace_view.c ---- */
 
 bool replace_view_run(struct ddl *ddl, const PgQuery__FuncCall *call);
-/* Before `view` is built in place of `old`: fails or warns, as its option says, if a source has lost input that `old` has read.
+/* Before `view` is built in place of `old`: fails or warns, as its option says, if a source has lost input of `old`.
  * It does nothing once *warned is set. */
 bool continuous_check_loss(struct ddl *ddl, const struct relation *old, const struct relation *view, bool *warned);
 /* Likewise: fails if the view's sinks would get rows a second time. */

@@ -31,7 +31,7 @@ bool continuous_check_loss(struct ddl *ddl, const struct relation *old, const st
                         "To accept that, call cairn.refresh_view or cairn.replace_view with accept_loss => true.");
     }
     sql_error_set(&told, "01000", "view \"%s\" loses the effect of records that %s no longer has", view->name, source);
-    sql_error_hint(&told, "The option on_lost_input = 'fail' refuses such a statement.");
+    sql_error_hint(&told, "Without on_lost_input = 'warn', such a statement is refused.");
     if (ddl->txn->settings->warnings) ddl->txn->notice(ddl->txn, "WARNING", &told);
     *warned = true;
     return true;
@@ -149,7 +149,7 @@ static bool replace(struct ddl *ddl, const struct relation *old, struct relation
         [KEEPS_ALL] = "has kept its state and its rows"};
     enum kept_state kept;
     if (request->query == NULL) return build_beside(ddl, old, view, request->accepts_loss);
-    if (!define(ddl, view, request->query) || !continuous_check_query(ddl, view, &(bool){false}) ||
+    if (!define(ddl, view, request->query) || !continuous_check_query(ddl, view) ||
         !view_change_compare(ddl->txn, old, view, &kept, ddl->err))
         return false;
     bool ok;

@@ -96,7 +96,7 @@ static size_t list_reading_options(struct arena *arena, const struct view_readin
             arena_printf(arena, "idle_timeout=%.15g ms", (double)reading->idle_timeout_us / 1000));
     if (reading->start_at != NULL) texts[count++] = value_string(arena_printf(arena, "start_at=%s", reading->start_at));
     if (reading->skips_errors) texts[count++] = value_string("on_error=skip");
-    if (reading->refuses_loss) texts[count++] = value_string("on_lost_input=fail");
+    if (!reading->refuses_loss) texts[count++] = value_string("on_lost_input=warn");
     if (reading->is_paused) texts[count++] = value_string("paused=true");
     return count;
 }
@@ -149,7 +149,7 @@ static void set_continuous_options(struct system_scan *scan, const struct relati
     count += list_reading_options(arena, &options->reading, texts + count);
     if (options->spread_rows != 0)
         texts[count++] = value_string(arena_printf(arena, "spread_rows=%lld", (long long)options->spread_rows));
-    if (options->stop_fails_readers) texts[count++] = value_string("when_stopped=fail");
+    if (!options->stop_fails_readers) texts[count++] = value_string("when_stopped=warn");
     if (sinks->topic != NULL) texts[count++] = value_string(arena_printf(arena, "topic=%s", sinks->topic));
     if (sinks->key_number != 0)
         texts[count++] = value_string(arena_printf(

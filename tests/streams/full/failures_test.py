@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """The examples give exact results although nodes are killed and frozen midway, and all are down for a long time."""
 # SPDX-License-Identifier: Apache-2.0
-import json
 import signal
 import sys
 import time
@@ -61,7 +60,7 @@ def outlast_the_history(cluster: Cluster) -> None:
 
 def check_the_alert(client: Client) -> None:
     def firing() -> bool:
-        return "JobFailing" in json.dumps(json.loads(client.node.http("GET", "/api/alerts")[1]))
+        return bool(client.alerts("JobFailing"))
 
     client.sql("CREATE TABLE divisors (n int)")
     client.sql("CREATE MATERIALIZED VIEW quotients WITH (continuous) AS SELECT 6 / n FROM divisors")

@@ -8,6 +8,8 @@
 #include "base/map.h"
 #include "job/standing/standing.h"
 #include "node/project/branch/mask/mask_internal.h"
+#include "router/gate/gate.h"
+#include "sql/continuous/view_defaults.h"
 
 enum { DEPTH_MAX = 100 }; /* beyond it, the repeated passes find the order */
 
@@ -47,7 +49,8 @@ static bool add_view(struct masking *m, const struct relation *view, void *ctx)
     order->depth--;
     if (view->kind != OBJECT_TABLE) return true;
     const struct view_reading *reading = &view->continuous.reading;
-    struct stored_view stored = {mask_relation_name(m, view), !view->unpopulated, reading->refuses_loss,
+    bool can_warn = gate_cluster_version(data_gate(m->project)) >= FEATURE_VIEW_WARNINGS;
+    struct stored_view stored = {mask_relation_name(m, view), !view->unpopulated, reading->refuses_loss && can_warn,
                                  starts_in_new_topic(m, reading)};
     buf_put(&order->views, &stored, sizeof stored);
     return true;
@@ -61,10 +64,10 @@ static bool run_on_view(struct masking *m, const char *verb, const struct stored
 
 static bool empty_view(struct masking *m, const struct stored_view *view)
 {
-    bool ok = (!view->refuses_loss || run_on_view(m, "ALTER", view, "RESET (on_lost_input)")) &&
+    bool ok = (!view->refuses_loss || run_on_view(m, "ALTER", view, "SET (on_lost_input = 'warn')")) &&
               (!view->has_lost_offsets || run_on_view(m, "ALTER", view, "RESET (start_at)")) &&
               run_on_view(m, "REFRESH", view, "WITH NO DATA") &&
-              (!view->refuses_loss || run_on_view(m, "ALTER", view, "SET (on_lost_input = 'fail')"));
+              (!view->refuses_loss || run_on_view(m, "ALTER", view, "RESET (on_lost_input)"));
     if (ok && view->has_lost_offsets)
         mask_notice(m, "%s loses its option start_at, because a topic that it reads has new offsets", m->subject);
     return ok;
