@@ -209,7 +209,7 @@ static const struct cli_command commands[] = {
     {"topic", "create NAME [SETTING=VALUE …] [--partitions N] [--address HOST:PORT] …", "creates a Kafka topic", NULL,
      topic_main, topic_help},
     {"job",
-     "mapreduce --input PATH --output PATH --mapper COMMAND … | sql STATEMENTS | run FILE | list | show ID | logs ID | cancel ID | pause ID | resume ID | replace ID FILE",
+     "mapreduce --input PATH --output PATH --mapper COMMAND … | sql STATEMENTS | run FILE | list | show ID | logs ID | cancel ID | forget ID | pause ID | resume ID | replace ID FILE",
      "runs MapReduce jobs, SQL jobs and topologies, and follows them",
      "The programs keep the contract of Hadoop Streaming. They run on the nodes that were started with --job-programs.",
      job_main, job_help},

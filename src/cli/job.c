@@ -205,6 +205,11 @@ static void print_state(const json_t *job)
     printf("job %" PRIu64 " %s\n", remote_number(job, "id"), remote_text(job, "state"));
 }
 
+static void print_forgotten(const json_t *job)
+{
+    printf("the position of job %" PRIu64 " is discarded\n", remote_number(job, "id"));
+}
+
 /* ---- mapreduce and sql ---- */
 
 /* Reads one byte more than a job may have, so that the excess shows. */
@@ -452,9 +457,13 @@ static bool has_mapreduce_options(void)
 
 int job_main(int argc, char **argv)
 {
-    static struct verb verbs[] = {{"list", "GET", NULL, print_jobs},        {"show", "GET", "", print_job},
-                                  {"logs", "GET", "/logs", print_attempts}, {"cancel", "POST", "/cancel", print_state},
-                                  {"pause", "POST", "/pause", print_state}, {"resume", "POST", "/resume", print_state}};
+    static struct verb verbs[] = {{"list", "GET", NULL, print_jobs},
+                                  {"show", "GET", "", print_job},
+                                  {"logs", "GET", "/logs", print_attempts},
+                                  {"cancel", "POST", "/cancel", print_state},
+                                  {"pause", "POST", "/pause", print_state},
+                                  {"resume", "POST", "/resume", print_state},
+                                  {"forget", "POST", "/forget", print_forgotten}};
     if (!take_files(&argc, argv) || !cli_options(job_options, ARRAY_COUNT(job_options), &argc, argv, 3))
         return EXIT_USAGE;
     const char *name = argc > 1 ? argv[1] : "";
@@ -477,6 +486,6 @@ int job_main(int argc, char **argv)
             "cairn job sql takes the statements or one --file, and may have --output, --format, --database and --no-wait");
     else
         cli_error(
-            "say what to do: cairn job mapreduce --input PATH --output PATH --mapper COMMAND, sql STATEMENTS, run FILE, list, show ID, logs ID, cancel ID, pause ID, resume ID or replace ID FILE");
+            "say what to do: cairn job mapreduce --input PATH --output PATH --mapper COMMAND, sql STATEMENTS, run FILE, list, show ID, logs ID, cancel ID, forget ID, pause ID, resume ID or replace ID FILE");
     return EXIT_USAGE;
 }

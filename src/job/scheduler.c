@@ -10,6 +10,7 @@
 #include "base/mutation.h"
 #include "blob/files/tree.h"
 #include "job/standing/standing.h"
+#include "job/topology/stored.h"
 
 enum {
     NEAR_WAIT_MS = 2000,  /* for so long a task is left to the nodes that store its input */
@@ -29,6 +30,9 @@ static enum status forget_job(struct job_store *s, uint64_t id)
     struct job job;
     enum status st = job_get(s, id, DATA_EXCLUSIVE, &job);
     if (st != ST_OK || job.state == JOB_RUNNING) return st == ST_NOT_FOUND ? ST_OK : st;
+    struct data_value description = {0}; /* of a topology that keeps its position, which is found by the job's row */
+    if (job.kind == JOB_TOPOLOGY) st = job_row_get(s, topology_key(id, SPACE_DESCRIPTION), DATA_NO_LOCK, &description);
+    if (st != ST_OK || description.found) return st;
     st = job_rows_delete(s, job_key_of_job(JOB_ROW_ATTEMPT, id));
     return st == ST_OK ? job_row_delete(s, job_key_of_job(JOB_ROW_JOB, id)) : st;
 }

@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * GET  /api/jobs, /api/jobs/ID, /api/jobs/ID/logs
- * POST /api/jobs, /api/jobs/ID/cancel, /api/jobs/ID/pause, /api/jobs/ID/resume, /api/jobs/ID/replace */
+ * POST /api/jobs, /api/jobs/ID/cancel, /api/jobs/ID/pause, /api/jobs/ID/resume, /api/jobs/ID/replace,
+ *      /api/jobs/ID/forget */
 #include "node/node_jobs.h"
 
 #include <jansson.h>
@@ -267,14 +268,17 @@ static enum status route(struct shard *s, struct http_transfer *t, struct job_st
     rest += rest[0] == '/';
     const char *action = rest + strcspn(rest, "/");
     bool cancels = strcmp(action, "/cancel") == 0, replaces = strcmp(action, "/replace") == 0,
-         pauses = strcmp(action, "/pause") == 0;
-    bool is_known = is_post ? cancels || replaces || pauses || strcmp(action, "/resume") == 0
+         pauses = strcmp(action, "/pause") == 0, forgets = strcmp(action, "/forget") == 0;
+    bool is_known = is_post ? cancels || replaces || pauses || forgets || strcmp(action, "/resume") == 0
                             : is_get && (action[0] == 0 || strcmp(action, "/logs") == 0);
     if (!is_known || !bytes_to_u64(bytes_of(rest, (size_t)(action - rest)), &id))
         return error_set(&store->client.err, ST_NOT_FOUND, "there is no route %s %.100s", head->method, head->path);
     if (replaces) return answer_submission(s, t, store, (struct acceptance){true, id}, out);
     enum status st = job_store_attach(store);
-    if (st == ST_OK && is_post) st = cancels ? job_cancel(store, id) : topology_set_paused(store, id, pauses);
+    if (st == ST_OK && is_post)
+        st = cancels   ? job_cancel(store, id)
+             : forgets ? topology_forget(store, id)
+                       : topology_set_paused(store, id, pauses);
     if (st == ST_OK && is_post) project_expect_job(http_transfer_data(t));
     return st == ST_OK ? job_report(store, is_get && action[0] != 0 ? REPORT_ATTEMPTS : REPORT_JOB, id, out) : st;
 }

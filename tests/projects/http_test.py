@@ -148,7 +148,7 @@ def every_route():
     copy = {"type": "topology", "topology": {"name": "copy", "stages": [
         {"name": "in", "stream": "unread"}, {"name": "out", "input": "in", "stream": "unwritten"}]}}
     assert json.loads(call("POST /api/jobs", copy)) == {"id": 2}
-    for verb, body in (("pause", {}), ("replace", copy), ("resume", {}), ("cancel", {})):
+    for verb, body in (("pause", {}), ("replace", copy), ("resume", {}), ("cancel", {}), ("forget", {})):
         call(f"POST /api/jobs/1/{verb}", body, statuses=[400, 409])
         call(f"POST /api/jobs/2/{verb}", body)
     call("POST /api/jobs", {"type": "sql", "sql": "INSERT INTO t VALUES ('by a job')"})

@@ -125,6 +125,35 @@ def check_time_zone(db: Any) -> None:
     assert outcome(db, job) == ("succeeded", "1 row")
 
 
+def check_the_switch(db: Any) -> None:
+    run(db, "CREATE TABLE beats (n serial)")
+    job = schedule(db, "beat", "INSERT INTO beats DEFAULT VALUES")
+    held = f"cron.job_state WHERE jobid = {job} AND schedule IS NULL AND runid IS NULL"
+    for scope in "SYSTEM", "DATABASE cairn":
+        await_more(db, "beats", 1)
+        run(db, f"ALTER {scope} SET cron.launch_active_jobs = off")
+        wait_until(lambda: count(db, held), "the scheduler holds the job")
+        before = count(db, "beats")
+        run(db, "SELECT pg_sleep(1.2)")
+        assert count(db, "beats") == before
+        run(db, f"ALTER {scope} RESET cron.launch_active_jobs")
+    await_more(db, "beats", 1)
+    outcome(db, job)
+
+
+def check_the_alert(node: Node, db: Any) -> None:
+    def is_firing() -> bool:
+        return b"JobFailing" in node.http("GET", "/api/alerts")[1]
+
+    run(db, "CREATE TABLE divisor AS SELECT 0 AS n")
+    job = schedule(db, "divide", "SELECT 1 / n FROM divisor")
+    wait_until(is_firing, "the alert fires")
+    assert f"the last run of scheduled job {job} has failed".encode() in node.http("GET", "/api/jobs/1")[1]
+    run(db, "UPDATE divisor SET n = 1")
+    wait_until(lambda: not is_firing(), "a run that succeeds resolves the alert")
+    outcome(db, job)
+
+
 def check_copies(cluster: Cluster, db: Any) -> None:
     node = cluster.nodes[0]
     run(db, "CREATE DATABASE shop")
@@ -229,7 +258,8 @@ def check_rights(node: Node, db: Any) -> None:
 with Cluster(sys.argv[1], 1) as one:
     admin = connect(one.port)
     run(admin, "CREATE EXTENSION pg_cron")
-    for check in (check_syntax, check_functions, check_runs, check_time_zone):
+    check_the_alert(one.nodes[0], admin)  # before a SQL job fails, which raises it for five minutes
+    for check in (check_syntax, check_functions, check_runs, check_time_zone, check_the_switch):
         check(admin)
     check_copies(one, admin)
     check_projects(one.nodes[0])

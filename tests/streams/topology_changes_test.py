@@ -44,17 +44,36 @@ def numbers(*ranges: range) -> list[tuple[int]]:
     return [(n,) for each in ranges for n in each]
 
 
-def test_running_a_cancelled_topology_again_warns(client: Client) -> None:
-    client.sql("CREATE TABLE booked (n int)")
-    stages: list[Stage] = [{"name": "in", "stream": "payments"}, save("in", "booked")]
-    client.add("payments", [{"n": 1}])
+def test_a_cancelled_topology_is_continued(client: Client) -> None:
+    def feed(first: int) -> None:
+        client.add("payments", [{"n": first}])
+        produce(client, "payments", first + 1, first + 2)
+        client.sql(f"INSERT INTO payments VALUES ({first + 3})")
+
+    def run_again() -> Any:
+        return command(client, "run", "--json", name="book", stages=stages)
+
+    client.sql("CREATE TABLE booked (n int); CREATE TABLE payments (n int); SELECT cairn.create_topic('payments', 2)")
+    kinds = ["stream", "topic", "table"]
+    stages: list[Stage] = [*({"name": kind, kind: "payments"} for kind in kinds), save("", "booked") | {"input": kinds}]
+    feed(0)
     job = start(client, "book", *stages)
-    client.expect("TABLE booked", [(1,)])
-    assert command(client, "cancel", job).returncode == 0
-    again = command(client, "run", name="book", stages=stages)
-    assert again.returncode == 0 and f"warning: topology 'book' has run before as job {job}" in again.stderr, again
-    client.expect("TABLE booked", [(1,), (1,)])
-    assert "has been cancelled" in command(client, "resume", job).stderr
+    client.expect("TABLE booked", numbers(range(4)))
+    assert f"already exists as job {job}" in run_again().stderr
+    assert "must be cancelled first" in command(client, "forget", job).stderr
+    for first, seconds in (4, 0), (8, 2.5):  # before and after its node has noticed the cancel
+        assert command(client, "cancel", job).returncode == 0
+        client.sql(f"SELECT pg_sleep({seconds})")
+        feed(first)
+        again = run_again()
+        assert again.returncode == 0 and f"continues from the position of job {job}" in again.stderr, again
+        assert "has been cancelled" in command(client, "resume", job).stderr
+        job = json.loads(again.stdout)["id"]
+        wait_until(lambda: client.counter(job, "booked.records") >= first + 4, "the new job has read")  # noqa: B023
+        client.expect("TABLE booked", numbers(range(first + 4)))
+    assert command(client, "cancel", job).returncode == command(client, "forget", job).returncode == 0
+    start(client, "book", *stages)
+    client.expect("TABLE booked", numbers(range(12), range(12)))
 
 
 def test_salting_under_a_topology(client: Client) -> None:
@@ -101,7 +120,8 @@ def test_positions_outlast_a_pause_and_a_replacement(client: Client) -> None:
                                                  stages=[stream, {"name": "o", "input": "s", "stream": "o"}]).stderr
     command(client, "pause", job)
     assert command(client, "cancel", job).stdout == f"job {job} cancelled\n"
-    wait_until(lambda: "graph" not in client.job(job), "the state of a paused job is removed")
+    assert "graph" in client.job(job) and command(client, "forget", job).returncode == 0
+    assert "graph" not in client.job(job)
 
 
 def test_a_program_that_hangs_is_replaced(client: Client) -> None:

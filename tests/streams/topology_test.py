@@ -104,9 +104,14 @@ def test_a_table_is_replaced(client: Client, _: Path) -> None:
 
 def test_entries_that_are_trimmed_unread(client: Client, _: Path) -> None:
     client.add("short", [{"n": 0}])
-    job = start(client, "short", {"name": "in", "stream": "short"}, {"name": "out", "input": "in", "stream": "rest"})
+    stages = [{"name": "in", "stream": "short"}, {"name": "out", "input": "in", "stream": "rest"}]
+    job = start(client, "short", *stages)
     wait_for_records(client, job, "in", 1)
     client.add_and_trim("short", [{"n": n} for n in range(1, 6)], keep=2)
+    wait_until(lambda: "lost records before the topology read them: 3" in client.job(job)["error"], "the job stops")
+    assert len(client.entries("rest")) == 1
+    lenient = {"type": "topology", "topology": {"name": "short", "stages": stages, "on_lost_input": "warn"}}
+    assert client.node.http("POST", f"/api/jobs/{job}/replace", json.dumps(lenient))[0] == 200
     wait_for_records(client, job, "in", 3)
     wait_until(lambda: client.counter(job, "missed_entries") == 3, "the job counts what it has missed")
 

@@ -25,7 +25,7 @@ VIEW_CHANGES = [
 
 
 def topology(**source):
-    return {"type": "topology", "topology": {"name": "copy", "stages": [
+    return {"type": "topology", "topology": {"name": next(iter(source.values())), "stages": [
         {"name": "in", **source}, {"name": "out", "input": "in", "stream": "copied"}]}}
 
 

@@ -14,7 +14,8 @@
 #include "sql/schedule/cron.h"
 #include "sql/schedule/job_functions.h"
 
-#define SPACING_NS (100 * NS_PER_MS) /* between two readings that changes of cron.job cause */
+#define SPACING_NS   (100 * NS_PER_MS) /* between two readings that changes of cron.job cause */
+#define HELD_LOOK_NS (2 * NS_PER_S)    /* nobody tells the job that cron.launch_active_jobs is on again */
 
 enum { RUNNING_MAX = 32, LATE_MS_MAX = 5 * 60 * 1000, HOUR_MS = 3600 * 1000 };
 #define TIME_MS_MAX (INT64_C(1) << 46) /* in the year 4199 */
@@ -114,16 +115,28 @@ static int64_t time_of(struct bytes row, const char *column)
     return MIN(MAX(tables_number(row, column), 0), TIME_MS_MAX);
 }
 
+/* The order of the rows changes with each run, so the job that is named does not depend on it. */
+static void note_failed_run(struct planner *planner, int64_t job)
+{
+    if (planner->failed_job != 0 && planner->failed_job < job) return;
+    planner->failed_job = job;
+    sql_error_set(&planner->failed_run, "P0001", "the last run of scheduled job %" PRId64 " has failed", job);
+    sql_error_hint(&planner->failed_run, "cron.job_run_details has the error.");
+}
+
 static void plan_job(struct planner *planner, const struct standing_run *standing, struct bytes row,
                      struct arena *arena)
 {
     struct scheduled_run wanted = {.job = tables_number(row, "jobid"),
                                    .open_run = tables_number(row, "runid"),
+                                   .follows_failure = tables_number(row, "has_failed") != 0,
                                    .last_due_ms = time_of(row, "due_ms")};
     struct scheduled_run *own = find_run(planner, wanted.job);
     int64_t now_ms = (int64_t)data_wall_ms(standing->options->data), next_ms = CRON_NEVER;
     bool is_removed = tables_number(row, "is_removed") != 0;
     struct cron cron = {0};
+    if (wanted.follows_failure) note_failed_run(planner, wanted.job);
+    if (tables_number(row, "is_held") != 0) wakeup_within(standing->wakeup, HELD_LOOK_NS);
     if (!is_removed && cron_parse(bytes_str(tables_text(row, "schedule", arena)), &cron, &(struct sql_error){0})) {
         cron.zone = planner->zone;
         next_ms = next_due_ms(&cron, wanted.last_due_ms, time_of(row, "ended_ms"), now_ms);
@@ -139,7 +152,7 @@ static void plan_job(struct planner *planner, const struct standing_run *standin
 
 /* ---- the tables ---- */
 
-#define FOLLOWED_SCHEDULE "CASE WHEN j.active THEN j.schedule END"
+#define FOLLOWED_SCHEDULE "CASE WHEN j.active AND " LAUNCHES_JOBS " THEN j.schedule END"
 
 /* A schedule counts from the time at which it is first seen here. */
 static bool read_jobs(struct planner *planner, uint64_t now_ms, struct arena *arena, struct records *out,
@@ -161,7 +174,10 @@ static bool read_jobs(struct planner *planner, uint64_t now_ms, struct arena *ar
         "WHERE jobid NOT IN (SELECT jobid FROM cron.job) ORDER BY runid DESC OFFSET %d)",
         RUNS_KEPT);
     const char *list =
-        "SELECT s.*, (j.jobid IS NULL)::int AS is_removed FROM cron.job_state s LEFT JOIN cron.job j USING (jobid) ORDER BY s.due_ms";
+        "SELECT s.*, (j.jobid IS NULL)::int AS is_removed, (NOT " LAUNCHES_JOBS ")::int AS is_held, "
+        "(SELECT (d.status = 'failed' AND j.active)::int FROM cron.job_run_details d WHERE d.jobid = s.jobid "
+        "AND d.status <> 'running' ORDER BY d.runid DESC LIMIT 1) AS has_failed "
+        "FROM cron.job_state s LEFT JOIN cron.job j USING (jobid) ORDER BY s.due_ms";
     struct sql_session *session = planner->session;
     return schedules_time_zone(sql_session_txn(session), &planner->zone, err) &&
            tables_query(session, follow, arena, NULL, err) && tables_query(session, forget, arena, &forgotten, err) &&
@@ -191,6 +207,7 @@ static bool plan(struct planner *planner, struct standing_run *standing, struct 
     struct arena arena = {0};
     struct records jobs = {0};
     planner->has_news = planner->waits_for_runs = false;
+    planner->failed_job = 0;
     bool ok = job_session_begin(planner->session, err) && await_changes(planner, standing, &out->finished, err) &&
               (out->finished || read_jobs(planner, data_wall_ms(standing->options->data), &arena, &jobs, err)) &&
               job_session_commit(planner->session, err);
@@ -201,6 +218,11 @@ static bool plan(struct planner *planner, struct standing_run *standing, struct 
     }
     arena_deinit(&arena);
     return ok;
+}
+
+static const struct sql_error *fault_of(const struct planner *planner)
+{
+    return planner->failed_job != 0 ? &planner->failed_run : NULL;
 }
 
 static bool step_schedules(struct standing_run *standing, void **state, struct standing_step *out,
@@ -215,7 +237,7 @@ static bool step_schedules(struct standing_run *standing, void **state, struct s
         *err = planner->failure;
         return false;
     }
-    *out = (struct standing_step){.pause_ns = NS_PER_S, .is_quiet = true};
+    *out = (struct standing_step){.pause_ns = NS_PER_S, .is_quiet = true, .fault = fault_of(planner)};
     if (!sweeper_may_run(standing->options->data)) return true;
     wakeup_reset(standing->wakeup, SPACING_NS);
     wakeup_allow_rest(standing->wakeup, true);
@@ -224,6 +246,7 @@ static bool step_schedules(struct standing_run *standing, void **state, struct s
     sql_session_free(planner->session);
     planner->session = NULL;
     if (!ok) return false;
+    out->fault = fault_of(planner);
     out->rests = wakeup_may_rest(standing->wakeup);
     if (out->rests) out->pause_ns = 0;
     return true;

@@ -25,6 +25,7 @@ struct execution {
     struct data_session *lock;
     struct arena arena;
     int64_t id;
+    bool has_failed;
     const char *database, *user, *command;
 };
 
@@ -148,7 +149,7 @@ static bool record_start(struct execution *e, struct sql_error *err)
         "UPDATE cron.job_state s SET due_ms = %" PRId64 ", runid = nextval('cron.runid_seq') FROM cron.job j "
         "WHERE s.jobid = %" PRId64 " AND s.due_ms = %" PRId64
         " AND s.runid IS NULL AND j.jobid = s.jobid AND j.active AND j.schedule = s.schedule "
-        "RETURNING s.runid, j.database, j.username, j.command",
+        "AND " LAUNCHES_JOBS " RETURNING s.runid, j.database, j.username, j.command",
         MUTATION("scheduled_run_counts_when_it_ends") ? run->last_due_ms : run->due_ms, run->job, run->last_due_ms);
     bool ok = job_session_begin(e->tables, err) && query(e, claim, &claimed, err);
     if (!ok || claimed.count == 0) return end_transaction(e, ok, err);
@@ -199,6 +200,7 @@ static bool run_and_record(struct execution *e, struct sql_error *err)
     struct scheduled_run *run = e->run;
     bool has_succeeded = run_command(e, err);
     const char *message = has_succeeded ? run->tag : message_of(e, err);
+    e->has_failed = !has_succeeded;
     sql_session_free(run->session);
     run->session = NULL;
     share_leave_job(e->data); /* no limit may keep the end from being recorded */
@@ -246,7 +248,8 @@ void scheduled_run_main(void *ctx)
     if (planner != NULL) {
         link_remove(&run->link);
         planner->run_count--;
-        planner->has_news = planner->has_news || planner->waits_for_runs || !ok || e.id == 0;
+        planner->has_news = planner->has_news || planner->waits_for_runs || !ok || e.id == 0 ||
+                            e.has_failed != run->follows_failure;
         if (!ok && !standing_error_comes_of_the_cluster(&err)) planner->failure = err;
     }
     mem_free(run);

@@ -10,14 +10,19 @@
 
 enum { RUNS_KEPT = 1000 }; /* in the history: of each job, and of all removed jobs together */
 
+/* In SQL: whether the setting cron.launch_active_jobs is on. A value that is no boolean is an error, and so starts nothing. */
+#define LAUNCHES_JOBS "coalesce(nullif(current_setting('cron.launch_active_jobs', true), ''), 'on')::boolean"
+
 struct planner {
     struct sql_session *session; /* during a step. A new one has the database's present settings */
     struct time_zone zone;
     struct list runs; /* struct scheduled_run */
     size_t run_count;
-    bool waits_for_runs;      /* something is due that can start only when a run has ended */
-    bool has_news;            /* a run has ended, and the tables must be read again */
-    struct sql_error failure; /* of a run that could not be recorded; empty if there is none */
+    bool waits_for_runs;         /* something is due that can start only when a run has ended */
+    bool has_news;               /* a run has ended, and the tables must be read again */
+    struct sql_error failure;    /* of a run that could not be recorded; empty if there is none */
+    int64_t failed_job;          /* the first whose last run has failed; or 0 */
+    struct sql_error failed_run; /* says so */
 };
 
 struct scheduled_run {
@@ -26,8 +31,9 @@ struct scheduled_run {
     struct sql_engine *engine;
     char database[NAME_BYTES_MAX + 1]; /* that has the tables */
     int64_t job;
-    int64_t open_run; /* an earlier run whose end is not recorded; 0: none */
-    bool is_due;      /* otherwise it only closes the open run */
+    int64_t open_run;     /* an earlier run whose end is not recorded; 0: none */
+    bool is_due;          /* otherwise it only closes the open run */
+    bool follows_failure; /* the job's last run has failed */
     int64_t last_due_ms, due_ms;
 
     struct sql_session *session; /* of the command; or NULL */

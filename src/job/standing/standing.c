@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "blob/rows.h"
 #include "job/standing/progress.h"
 #include "sql/continuous/view.h"
 
@@ -55,6 +56,16 @@ enum status standing_task_put(struct job_store *s, const struct standing_task *t
     buf_clear(&s->value);
     standing_task_encode(task, &s->value);
     return job_row_put(s, job_key_of_job(JOB_ROW_STANDING, task->job), buf_view(&s->value));
+}
+
+enum status standing_delete_state(struct job_store *s, uint64_t job)
+{
+    struct job_key prefix = job_key_of_job(JOB_ROW_STATE, job);
+    struct buf end = {0};
+    enum status st = data_delete_range(s->client.session, s->table,
+                                       blob_prefix_range(bytes_of(prefix.bytes, prefix.length), &end), &s->client.err);
+    buf_deinit(&end);
+    return st;
 }
 
 enum status standing_job_add(struct job_store *s, struct standing_task *task, struct principal submitter,

@@ -44,6 +44,8 @@ enum status standing_task_get(struct job_store *s, uint64_t job, enum data_lock 
                               struct standing_task *out); /* ST_NOT_FOUND */
 enum status standing_task_put(struct job_store *s, const struct standing_task *task);
 
+enum status standing_delete_state(struct job_store *s, uint64_t job); /* outside a transaction */
+
 /* Gives the job an id, and writes it and its task in the store's open transaction. */
 enum status standing_job_add(struct job_store *s, struct standing_task *task, struct principal submitter,
                              const char *input, const char *output);
@@ -100,16 +102,19 @@ void standing_log_missed(struct standing_run *run, uint64_t entries);
 /* What a kind of job does. `step` is called again and again, after the pause that it asks for or after an error. */
 struct standing_step {
     uint64_t pause_ns;
-    bool finished; /* the job has nothing to do any more, and is to be cancelled */
-    bool is_idle;  /* the run's wake-up ends the pause */
-    bool is_quiet; /* it has found no input, so the next step may prepare a rest (wakeup_may_rest) */
-    bool rests;    /* after the pause, nothing is to be done until the wake-up is due */
+    bool finished;                 /* the job has nothing to do any more, and is to be cancelled */
+    bool is_idle;                  /* the run's wake-up ends the pause */
+    bool is_quiet;                 /* it has found no input, so the next step may prepare a rest (wakeup_may_rest) */
+    bool rests;                    /* after the pause, nothing is to be done until the wake-up is due */
+    const struct sql_error *fault; /* is shown as the job's error, although the work goes on; or NULL */
 };
 struct standing_work {
     bool (*step)(struct standing_run *run, void **state, struct standing_step *out, struct sql_error *err);
     void (*end)(void *state); /* after an error, and at the end, if `step` has set a state; may block */
     /* Is asked each second of a rest for news that no leader tells. It does not block, and may be NULL. */
     bool (*ends_rest)(const void *state);
+    /* Once the job has ended, instead of standing_delete_state; may be NULL. It is repeated if it fails. */
+    enum status (*retire)(struct job_store *s, uint64_t job, bool has_finished);
 };
 extern const struct standing_work view_work, topology_work, subscription_work, schedules_work;
 /* Whether the error says nothing about the job, which only has to try again. */

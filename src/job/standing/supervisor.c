@@ -8,7 +8,6 @@
 #include "base/buf_array.h"
 #include "base/mem.h"
 #include "base/mutation.h"
-#include "blob/rows.h"
 #include "data/bulk/transfer.h"
 #include "data/changes/wakeup.h"
 #include "data/read_only.h"
@@ -81,8 +80,16 @@ static void show_error(struct held_job *job, const struct sql_error *err)
 {
     char text[sizeof job->error];
     snprintf(text, sizeof text, "%.250s%s%.140s", err->message, err->context[0] != 0 ? "; in " : "", err->context);
-    if (strcmp(text, job->error) != 0) standing_log(&job->run, text, err->hint);
+    if (strcmp(text, job->error) == 0) return;
+    standing_log(&job->run, text, err->hint);
     memcpy(job->error, text, sizeof text);
+    job->has_long_lease = false;
+}
+
+static void clear_error(struct held_job *job)
+{
+    if (job->error[0] != 0) job->has_long_lease = false;
+    job->error[0] = 0;
 }
 
 static const struct standing_work *work_of(enum job_kind kind)
@@ -142,7 +149,8 @@ static void do_work(void *ctx)
         share_leave_job(run->options->data);
         job->finished = ok ? step.finished : strcmp(err.sqlstate, "3D000") == 0; /* its database was dropped */
         if (ok) {
-            job->error[0] = 0;
+            if (step.fault != NULL) show_error(job, step.fault);
+            else clear_error(job);
             retry_ns = RETRY_MIN_NS;
         } else if (!atomic_load(&run->stop)) {
             if (!standing_error_comes_of_the_cluster(&err) || env_now_ns(env) > worked_ns + TOLERATED_NS)
@@ -276,13 +284,11 @@ static enum status renew_body(struct job_store *s, void *ctx)
 }
 
 /* The state goes first, so that another node goes on with it if this one can't. */
-static enum status remove_task(struct job_store *s, uint64_t job)
+static enum status remove_task(struct job_store *s, const struct held_job *held)
 {
-    struct job_key prefix = job_key_of_job(JOB_ROW_STATE, job);
-    struct buf end = {0};
-    enum status st = data_delete_range(s->client.session, s->table,
-                                       blob_prefix_range(bytes_of(prefix.bytes, prefix.length), &end), &s->client.err);
-    buf_deinit(&end);
+    const struct standing_work *work = work_of(held->run.task.kind);
+    uint64_t job = held->run.task.job;
+    enum status st = work->retire != NULL ? work->retire(s, job, held->finished) : standing_delete_state(s, job);
     return st == ST_OK ? job_row_delete(s, job_key_of_job(JOB_ROW_STANDING, job)) : st;
 }
 
@@ -344,7 +350,7 @@ static void tend_jobs(struct supervisor *supervisor)
         if (stopping) stop_work(job);
         else if (env_now_ns(supervisor->env) - job->renewed_ns >= period_ns) renew(supervisor, job);
         if (job->working || !(job->ended || atomic_load(&job->run.stop))) continue;
-        if (job->ended) (void)remove_task(&supervisor->store, job->run.task.job);
+        if (job->ended) (void)remove_task(&supervisor->store, job);
         else wakeup_reset(supervisor->wakeup, 0); /* its row tells nobody that it is free */
         link_remove(link);
         supervisor->held_count--;

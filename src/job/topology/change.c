@@ -15,6 +15,7 @@
 
 struct change {
     uint64_t id;
+    uint64_t old_id;          /* the job that has the old state: the same, or a cancelled one */
     bool is_paused;           /* what a pause or a resume wants */
     struct new_topology *new; /* or NULL */
     bool is_needless;
@@ -99,11 +100,10 @@ static void match_stages(struct change *change, int out[TOPOLOGY_STAGES_MAX])
 static enum status carry_checkpoint(struct job_store *s, struct change *change, const int matches[TOPOLOGY_STAGES_MAX])
 {
     const struct topology_spec *spec = &change->new->stored.spec;
-    struct job_key key = topology_key(change->id, SPACE_CHECKPOINT);
     size_t old_count = change->old.spec.stage_count, count = spec->stage_count;
     struct checkpoint checkpoint = {0};
     struct data_value row;
-    enum status st = job_row_get(s, key, DATA_UPDATE, &row);
+    enum status st = job_row_get(s, topology_key(change->old_id, SPACE_CHECKPOINT), DATA_UPDATE, &row);
     if (st != ST_OK) return st;
     if (row.found &&
         (!checkpoint_decode(row.value, &change->arena, &checkpoint) || checkpoint.position_count != 2 * old_count))
@@ -120,7 +120,27 @@ static enum status carry_checkpoint(struct job_store *s, struct change *change, 
     checkpoint.position_count = 2 * count;
     buf_clear(&s->value);
     checkpoint_encode(&checkpoint, &s->value);
-    return job_row_put(s, key, buf_view(&s->value));
+    return job_row_put(s, topology_key(change->id, SPACE_CHECKPOINT), buf_view(&s->value));
+}
+
+static enum status copy_row(struct job_store *s, void *ctx, const struct data_row *row)
+{
+    const struct change *change = ctx;
+    struct job_key prefix = job_key_of_job(JOB_ROW_STATE, change->id);
+    buf_clear(&s->value);
+    buf_put_bytes(&s->value, row->key);
+    memcpy(s->value.p, prefix.bytes, prefix.length);
+    return data_put(s->client.session, s->table, buf_view(&s->value), row->value, &s->client.err);
+}
+
+static enum status copy_source(struct job_store *s, struct change *change, size_t index)
+{
+    const struct new_topology *new = change->new;
+    uint16_t space = new->stored.spaces[index];
+    enum status st = job_row_scan(s, topology_key(change->old_id, space), copy_row, change);
+    return st == ST_OK && new->stored.spec.stages[index].role == READS_TOPIC
+               ? topic_stage_renew_hold(s, change->id, space, &new->first[index].topic)
+               : st;
 }
 
 static enum status carry_source(struct job_store *s, struct change *change, size_t index, int match)
@@ -134,7 +154,7 @@ static enum status carry_source(struct job_store *s, struct change *change, size
                               arena_printf(&change->arena,
                                            "stage '%s' keeps its position: a start counts only for a new source",
                                            stage->name));
-        return ST_OK;
+        return change->old_id != change->id ? copy_source(s, change, index) : ST_OK;
     }
     for (size_t i = 0; i < change->old.spec.stage_count; i++) {
         const struct stage_spec *removed = &change->old.spec.stages[i];
@@ -151,7 +171,7 @@ static enum status carry_source(struct job_store *s, struct change *change, size
                : ST_OK;
 }
 
-static enum status carry_state(struct job_store *s, struct change *change)
+static enum status carry_positions(struct job_store *s, struct change *change)
 {
     struct new_topology *new = change->new;
     const struct topology_spec *spec = &new->stored.spec;
@@ -162,6 +182,24 @@ static enum status carry_state(struct job_store *s, struct change *change)
     enum status st = carry_checkpoint(s, change, matches);
     for (size_t i = 0; st == ST_OK && i < spec->stage_count; i++)
         if (spec->stages[i].inputs == 0) st = carry_source(s, change, i, matches[i]);
+    return st;
+}
+
+enum status topology_continue(struct job_store *s, uint64_t old_id, const struct stored_topology *old, uint64_t id,
+                              struct new_topology *new)
+{
+    struct change change = {id, old_id, .new = new, .old = *old};
+    new->stored.revision = old->revision + 1; /* so that its spaces are stored */
+    enum status st = carry_positions(s, &change);
+    arena_deinit(&change.arena);
+    return st;
+}
+
+static enum status carry_state(struct job_store *s, struct change *change)
+{
+    const struct new_topology *new = change->new;
+    const struct topology_spec *spec = &new->stored.spec;
+    enum status st = carry_positions(s, change);
     change->task.needs_programs = spec->has_programs;
     change->job.role_id = new->submission->submitter.role_id;
     change->job.by_node = new->submission->submitter.is_node;
@@ -222,13 +260,13 @@ static enum status make_change(struct job_store *s, struct change *change)
 
 enum status topology_set_paused(struct job_store *s, uint64_t id, bool is_paused)
 {
-    return make_change(s, &(struct change){id, is_paused});
+    return make_change(s, &(struct change){id, id, is_paused});
 }
 
 enum status topology_replace(struct job_store *s, uint64_t id, const struct topology_submission *submission)
 {
     struct new_topology new = {submission};
-    enum status st = make_change(s, &(struct change){id, .new = &new});
+    enum status st = make_change(s, &(struct change){id, id, .new = &new});
     arena_deinit(&new.arena);
     return st;
 }

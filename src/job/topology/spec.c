@@ -298,6 +298,15 @@ static bool check_sources(const struct object_reader *r, const struct topology_s
     return true;
 }
 
+static bool take_on_lost_input(const struct object_reader *r, struct topology_spec *topology)
+{
+    const char *word = "fail";
+    if (!take_text(r, "on_lost_input", NAME_BYTES_MAX, &word)) return false;
+    topology->has_on_lost_input = has(r, "on_lost_input");
+    topology->accepts_loss = strcmp(word, "warn") == 0;
+    return topology->accepts_loss || strcmp(word, "fail") == 0 || INVALID(r, "'on_lost_input' must be fail or warn");
+}
+
 const char *stage_object_name(const struct stage_spec *stage, struct arena *arena)
 {
     if (stage->stream.key.n != 0) return arena_string(arena, stage->stream.key);
@@ -315,10 +324,11 @@ bool topology_parse(struct bytes text, struct arena *arena, struct topology_spec
         return false;
     r.object = value_view(parsed);
     if (jsonb_kind(r.object) != JSON_KIND_OBJECT) return INVALID(&r, "it must be a JSON object");
-    if (!check_members(&r, " name database dead_letters in_table stages ") || !take_name(&r, &out->name) ||
-        !take_text(&r, "database", NAME_BYTES_MAX, &out->database) ||
+    if (!check_members(&r, " name database dead_letters in_table on_lost_input stages ") ||
+        !take_name(&r, &out->name) || !take_text(&r, "database", NAME_BYTES_MAX, &out->database) ||
         !take_stream(&r, "dead_letters", arena_printf(arena, "%s:dead", out->name), &out->dead_letters))
         return false;
+    if (!take_on_lost_input(&r, out)) return false;
     if (!find(&r, "stages", &stages) || jsonb_kind(stages) != JSON_KIND_ARRAY || jsonb_count(stages) < 2 ||
         jsonb_count(stages) > TOPOLOGY_STAGES_MAX)
         return INVALID(&r, "'stages' must be a list of 2 to %d stages", TOPOLOGY_STAGES_MAX);

@@ -59,6 +59,8 @@ static enum status check_allowed(struct data *data, const struct new_topology *n
         return error_set(
             err, ST_DENIED,
             "this node does not run programs: send the job to a node that was started with --job-programs");
+    if (spec->has_on_lost_input)
+        return gate_require_version(data_gate(data), FEATURE_KEPT_POSITIONS, "a topology with 'on_lost_input'", err);
     if (!spec->uses_topics_or_times) return ST_OK;
     return gate_require_version(data_gate(data), FEATURE_TOPOLOGY_CHANGES, "a topology with 'topic' or 'time'", err);
 }
@@ -103,46 +105,44 @@ enum status stored_topology_put(struct job_store *s, uint64_t id, const struct s
 struct start {
     struct new_topology new;
     struct standing_task task;
-    uint64_t namesake; /* the last topology of the same name that runs, or else the last that was cancelled; 0: none */
-    bool namesake_runs;
+    uint64_t predecessor; /* the cancelled job that it continues; 0: none */
 };
 
-static enum status find_namesake(struct job_store *s, void *ctx, const struct data_row *row)
+static enum status store_starts(struct job_store *s, uint64_t id, const struct new_topology *new)
 {
-    struct start *start = ctx;
-    struct job job;
-    if (!job_decode(row->value, &job)) return job_row_corrupt(s);
-    if (job.kind != JOB_TOPOLOGY || strcmp(job.spec.output, start->new.stored.spec.name) != 0 ||
-        (start->namesake_runs && job.state != JOB_RUNNING))
-        return ST_OK;
-    start->namesake = job.id;
-    start->namesake_runs = job.state == JOB_RUNNING;
-    return ST_OK;
-}
-
-static void warn_of_namesake(struct start *start)
-{
-    new_topology_warn(
-        &start->new,
-        arena_printf(&start->new.arena,
-                     "topology '%s' %s as job %" PRIu64 ". The new job does not continue from its position, "
-                     "so records may be processed twice. To keep a position, use cairn job pause, resume and replace",
-                     start->new.stored.spec.name, start->namesake_runs ? "already exists" : "has run before",
-                     start->namesake));
+    const struct topology_spec *spec = &new->stored.spec;
+    enum status st = ST_OK;
+    for (size_t i = 0; st == ST_OK && i < spec->stage_count; i++)
+        if (spec->stages[i].role == READS_TOPIC)
+            st = topic_stage_store_start(s, id, new->stored.spaces[i], &new->first[i]);
+    return st;
 }
 
 static enum status store_topology(struct job_store *s, void *ctx)
 {
     struct start *start = ctx;
-    const struct new_topology *new = &start->new;
-    const struct topology_spec *spec = &new->stored.spec;
-    enum status st = standing_job_add(s, &start->task, new->submission->submitter, new->input, spec->name);
+    struct new_topology *new = &start->new;
+    struct stored_topology old;
+    buf_clear(new->submission->warnings);
+    enum status st = topology_find_predecessor(s, new, &start->predecessor, &old);
+    if (st == ST_OK)
+        st = standing_job_add(s, &start->task, new->submission->submitter, new->input, new->stored.spec.name);
+    if (st != ST_OK) return st;
     uint64_t id = start->task.job;
-    for (size_t i = 0; st == ST_OK && i < spec->stage_count; i++)
-        if (spec->stages[i].role == READS_TOPIC)
-            st = topic_stage_store_start(s, id, new->stored.spaces[i], &new->first[i]);
+    st = start->predecessor != 0 ? topology_continue(s, start->predecessor, &old, id, new) : store_starts(s, id, new);
+    if (st == ST_OK && start->predecessor != 0) st = topology_release(s, start->predecessor);
     if (st == ST_OK) st = stored_topology_put(s, id, &new->stored);
     return st == ST_OK ? job_row_put(s, job_key_of_job(JOB_ROW_FILES, id), new->submission->files) : st;
+}
+
+static void end_predecessor(struct job_store *s, struct start *start)
+{
+    (void)standing_delete_state(s, start->predecessor);
+    new_topology_warn(&start->new,
+                      arena_printf(&start->new.arena,
+                                   "topology '%s' continues from the position of job %" PRIu64 ". To read its sources "
+                                   "again, cancel it, and use cairn job forget before you run it",
+                                   start->new.stored.spec.name, start->predecessor));
 }
 
 enum status topology_submit(struct job_store *s, const struct topology_submission *submission, uint64_t *out_id)
@@ -150,13 +150,12 @@ enum status topology_submit(struct job_store *s, const struct topology_submissio
     struct start start = {.new.submission = submission, .task.kind = JOB_TOPOLOGY};
     enum status st = job_store_attach(s);
     if (st == ST_OK) st = new_topology_check(s, &start.new);
-    if (st == ST_OK) st = job_row_scan(s, job_key_of_kind(JOB_ROW_JOB), find_namesake, &start);
     if (st == ST_OK) {
         start.task.needs_programs = start.new.stored.spec.has_programs;
         snprintf(start.task.database, sizeof start.task.database, "%s", start.new.stored.spec.database);
         st = job_transact_rows(s, store_topology, &start);
     }
-    if (st == ST_OK && start.namesake != 0) warn_of_namesake(&start);
+    if (st == ST_OK && start.predecessor != 0) end_predecessor(s, &start);
     *out_id = start.task.job;
     arena_deinit(&start.new.arena);
     return st;

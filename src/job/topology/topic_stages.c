@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A reader keeps two rows in its space: its next offsets, in the form that a hold on the topic needs (topic/topic_hold.h), and under the
- * suffix ID_SUFFIX the id of the topic that they belong to. Both those and a writer's records commit with the epoch. */
+ * suffix ID_SUFFIX the id of the topic that they belong to. Both those and a writer's records commit with the epoch. A cancelled
+ * topology has the offsets under the suffix UNHELD_SUFFIX instead. */
 #include <inttypes.h>
 
 #include "base/hex.h"
@@ -17,7 +18,13 @@
 #include "topic/topic_await.h"
 #include "topic/topic_hold.h"
 
-enum { ID_SUFFIX = 'i', HEADERS_MAX = 10000, WRITTEN_BATCH_BYTES = 256 << 10, RECORD_OVERHEAD_BYTES = 24 };
+enum {
+    ID_SUFFIX = 'i',
+    UNHELD_SUFFIX = 'u',
+    HEADERS_MAX = 10000,
+    WRITTEN_BATCH_BYTES = 256 << 10,
+    RECORD_OVERHEAD_BYTES = 24
+};
 
 static struct job_key id_key(struct job_key offsets_key)
 {
@@ -97,6 +104,37 @@ enum status topic_stage_store_start(struct job_store *s, uint64_t job, uint16_t 
 {
     return put_offsets(s->client.session, s->table, topology_key(job, space), &first->topic, first->offsets, true,
                        &s->client.err);
+}
+
+/* ---- while a topology is cancelled ---- */
+
+static struct job_key unheld_key(struct job_key offsets_key)
+{
+    offsets_key.bytes[offsets_key.length++] = UNHELD_SUFFIX;
+    return offsets_key;
+}
+
+static enum status move_row(struct job_store *s, struct job_key from, struct job_key to)
+{
+    struct data_value row;
+    enum status st = job_row_get(s, from, DATA_EXCLUSIVE, &row);
+    if (st != ST_OK || !row.found) return st;
+    buf_clear(&s->value);
+    buf_put_bytes(&s->value, row.value);
+    st = job_row_put(s, to, buf_view(&s->value));
+    return st == ST_OK ? job_row_delete(s, from) : st;
+}
+
+enum status topic_stage_end_hold(struct job_store *s, uint64_t job, uint16_t space)
+{
+    return move_row(s, topology_key(job, space), unheld_key(topology_key(job, space)));
+}
+
+enum status topic_stage_renew_hold(struct job_store *s, uint64_t job, uint16_t space, const struct topic *topic)
+{
+    struct job_key key = topology_key(job, space);
+    enum status st = move_row(s, unheld_key(key), key);
+    return st == ST_OK ? topic_hold_add(s->client.session, topic, s->table, key_bytes(&key), &s->client.err) : st;
 }
 
 /* ---- from Kafka's records to those of a topology ---- */
@@ -292,7 +330,8 @@ bool topic_stage_read(struct source_batch *batch)
     uint64_t deadline_ns = sql_txn_clock_ns(txn) + READING_NS;
     bool ok = topic_reader_open(&reading.reader, txn, bytes_str(topology->spec.stages[batch->stage].topic),
                                 topology->err) &&
-              resume_reading(&reading);
+              resume_reading(&reading) && topology_note_missed(batch, reading.reader.missed);
+    reading.reader.missed = 0;
     if (ok) await_records(&reading.reader, topology->state.wakeup);
     do {
         ok = ok && read_round(&reading);
@@ -300,9 +339,8 @@ bool topic_stage_read(struct source_batch *batch)
     if (ok) {
         topology->unread[batch->stage] = count_unread(&reading, &topology->checkpoint.complete_ms);
         topology->has_backlog = topology->has_backlog || topology->unread[batch->stage] != 0;
-        topology->checkpoint.skipped_rows += reading.reader.missed;
     }
-    ok = ok && suspend_reading(&reading);
+    ok = ok && topology_note_missed(batch, reading.reader.missed) && suspend_reading(&reading);
     topic_reader_close(&reading.reader);
     arena_deinit(&reading.arena);
     return ok;

@@ -4,6 +4,7 @@
  * An epoch takes batches of records from the sources, and passes each through the whole graph before it takes the next. It
  * then commits the sources' positions, in the transaction in which its SQL stages have run. So a record is read again unless
  * every stage has dealt with it and with all that came of it. */
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -154,6 +155,17 @@ bool topology_send_batch(struct source_batch *batch)
     return ok;
 }
 
+/* A first epoch that misses records is the same as one that begins a moment later. */
+bool topology_note_missed(struct source_batch *batch, uint64_t count)
+{
+    struct topology *topology = batch->topology;
+    topology->checkpoint.skipped_rows += count;
+    if (count == 0 || topology->checkpoint.number == 0 || topology->spec.accepts_loss) return true;
+    sql_error_set(topology->err, "55000", "\"%s\" has lost records before the topology read them: %" PRIu64,
+                  stage_object_name(&topology->spec.stages[batch->stage], &batch->arena), count);
+    return sql_hint(topology->err, "To go on without them, replace it by one that has \"on_lost_input\": \"warn\".");
+}
+
 static bool add_entry(struct source_batch *batch, struct stream_entry *entry)
 {
     struct jsonb_writer writer = {0};
@@ -187,8 +199,8 @@ static bool read_stream(struct source_batch *batch)
     struct stream_entry entry;
     uint64_t deadline_ns = sql_txn_clock_ns(sql_session_txn(topology->session)) + READING_NS;
     uint64_t missed;
-    bool ok = stream_resume(&reader, &topology->state, topology->spaces[batch->stage], &missed);
-    topology->checkpoint.skipped_rows += missed;
+    bool ok = stream_resume(&reader, &topology->state, topology->spaces[batch->stage], &missed) &&
+              topology_note_missed(batch, missed);
     do {
         ok = ok && stream_read_page(&reader, BATCH_RECORDS, topology->err);
         while (ok && stream_next_entry(&reader, &entry)) ok = add_entry(batch, &entry);
@@ -430,4 +442,4 @@ static void end_topology(void *state)
     mem_free(topology);
 }
 
-const struct standing_work topology_work = {step_topology, end_topology, ends_rest};
+const struct standing_work topology_work = {step_topology, end_topology, ends_rest, topology_retire};

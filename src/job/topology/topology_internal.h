@@ -5,6 +5,7 @@
 #ifndef CAIRN_JOB_TOPOLOGY_TOPOLOGY_INTERNAL_H
 #define CAIRN_JOB_TOPOLOGY_TOPOLOGY_INTERNAL_H
 
+#include "base/cluster_version.h"
 #include "job/standing/standing.h"
 #include "job/topology/stored.h"
 #include "sql/continuous/checkpoint.h"
@@ -14,6 +15,9 @@
 #define READING_NS (250 * NS_PER_MS) /* for so long an epoch goes on reading one stream or topic */
 
 enum { BATCH_RECORDS = 1024, BATCH_BYTES = 4 << 20, ROUND_CHANNEL = 0 };
+
+/* A cancelled topology keeps its position, and a description may have on_lost_input. */
+enum { FEATURE_KEPT_POSITIONS = CLUSTER_VERSION_7 };
 
 struct program_stage;
 struct topic_writer;
@@ -69,6 +73,13 @@ bool topology_blame(const struct stage_spec *stage, struct sql_error *err); /* n
 
 bool topology_send_batch(struct source_batch *batch); /* through all later stages; resets its arena */
 
+/* So many records have left a stream or a topic unread. Fails, or only counts them, as the description says. */
+bool topology_note_missed(struct source_batch *batch, uint64_t count);
+
+/* ---- cancelled.c ---- */
+
+enum status topology_retire(struct job_store *s, uint64_t id, bool has_finished); /* standing_work.retire */
+
 /* ---- topic_stages.c ---- */
 
 /* Where a new reader begins. */
@@ -81,6 +92,10 @@ bool topic_stage_find_start(struct sql_txn *txn, const struct stage_spec *stage,
                             struct first_offsets *out, struct sql_error *err);
 enum status topic_stage_store_start(struct job_store *s, uint64_t job, uint16_t space,
                                     const struct first_offsets *first);
+/* Moves a reader's offsets to a row that no hold names, so that compaction no longer waits for it. */
+enum status topic_stage_end_hold(struct job_store *s, uint64_t job, uint16_t space);
+/* For a space that was copied from another job: the reverse, with a new hold. */
+enum status topic_stage_renew_hold(struct job_store *s, uint64_t job, uint16_t space, const struct topic *topic);
 bool topic_stage_read(struct source_batch *batch);
 
 /* Checks that the stage can write to its topic, and creates that if it is missing. */

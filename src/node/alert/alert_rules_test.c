@@ -50,8 +50,8 @@ static void unrelated_faults_stay_apart(void **state)
 {
     struct node_facts nodes[] = {{1, BIT(HOT_KEY) | BIT(DISK_SLOW)}, {2, BIT(REPLICA_LAGGING)}, {3, BIT(NODE_DOWN)}};
     struct buf findings = {0};
-    alert_evaluate(&(struct cluster_facts){nodes, 3}, &findings);
-    assert_int_equal(findings.n, 4 * sizeof(struct finding));
+    alert_evaluate(&(struct cluster_facts){nodes, 3, .jobs_failing = true}, &findings);
+    assert_int_equal(findings.n, 5 * sizeof(struct finding));
     buf_deinit(&findings);
 }
 

@@ -80,9 +80,10 @@ const struct alert_rule alert_rules[ALERT_KINDS] = {
          "The standby is over a minute behind, so a promotion would lose the primary's recent writes.",
          "'cairn standby show' gives the cause if it lies here. Otherwise the primary's archive has stopped: look at the "
          "primary, and promote the standby if that is lost."},
-    [ALERT_JOB_FAILING] = {"JobFailing", "warning", 5,
-                           "A continuous view or a topology keeps failing, or a job has failed within five minutes.",
-                           "'cairn job list' names the job, and 'cairn job logs' shows why."},
+    [ALERT_JOB_FAILING] =
+        {"JobFailing", "warning", 5,
+         "A continuous view or a topology keeps failing, the last run of a schedule has failed, or a job has failed within five minutes.",
+         "'cairn job list' names the job, and 'cairn job logs' shows why."},
     [ALERT_HOLD_GROWING] =
         {"HoldGrowing", "warning", 0,
          "The changes or dropped tables that are kept for a reader have reached half of hold-limit, or have been given up; or a node's disk is too "
@@ -95,7 +96,7 @@ const struct alert_rule alert_rules[ALERT_KINDS] = {
          "'cairn job show' says whether it fails, or only has too much to do. 'cairn alerts lag' changes the limit."},
     [ALERT_LATE_ROWS] =
         {"LateRows", "warning", 0, "A continuous view has left out rows that came too late, within five minutes.",
-         "cairn.late_rows lists them. Raise the view's option watermark, or give each partition its own with idle_timeout."},
+         "cairn.late_rows lists them. Raise the view's option watermark, or idle_timeout if an input was silent."},
     [ALERT_CONSUMER_LAGGING] =
         {"ConsumerLagging", "warning", 2, "A consumer group has left records unread for a long time.",
          "Start or add consumers, or delete the group if it is no longer used. 'cairn alerts lag' changes the limit."},
@@ -167,11 +168,11 @@ void alert_evaluate(const struct cluster_facts *facts, struct buf *out_findings)
     if (facts->hold_growing) add(out_findings, ALERT_HOLD_GROWING, 0, 0);
     for (enum alert_kind kind = 0; kind < ALERT_KINDS; kind++)
         if (facts->lagging_readers & ALERT_BIT(kind)) add(out_findings, kind, 0, 0);
+    if (facts->jobs_failing) add(out_findings, ALERT_JOB_FAILING, 0, 0);
     if (facts->goal_unmet) add(out_findings, ALERT_GOAL_UNMET, 0, 0);
     if (facts->without_majority != 0) add(out_findings, ALERT_MAJORITY_LOST, 0, of_outage | ALERT_BIT(ALERT_NODE_DOWN));
     if (anywhere & ALERT_BIT(ALERT_NODE_DOWN)) return;
     if (facts->lost_writes) add(out_findings, ALERT_ASYNCHRONOUS_LOSS, 0, 0);
-    if (facts->jobs_failing) add(out_findings, ALERT_JOB_FAILING, 0, 0);
     bool repairing = anywhere & (ALERT_BIT(ALERT_DISK_DAMAGED) | ALERT_BIT(ALERT_DISK_FILLING));
     if (facts->short_of_replicas != 0 && !repairing) add(out_findings, ALERT_TOO_FEW_REPLICAS, 0, 0);
 }
