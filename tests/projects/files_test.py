@@ -6,6 +6,7 @@ import json
 import re
 import sys
 import urllib.parse
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from botocore.exceptions import ClientError
@@ -274,6 +275,23 @@ def object_lock_keeps_projects_and_branches():
     assert s3.get_object(**version)["Body"].read() == b"kept"
 
 
+def a_lock_and_a_purge_never_both_succeed():
+    """The purge reads the buckets in order, so the lock comes behind the reading while that is in the second."""
+    s3 = s3_client(node, vars(create_project(node, "racing")))
+    for bucket in ("first", "second"):
+        s3.create_bucket(Bucket=bucket, ObjectLockEnabledForBucket=True)
+    s3.put_object(Bucket="first", Key="late")
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda key: s3.put_object(Bucket="second", Key=str(key)), range(300)))
+        purge = pool.submit(node.http, "POST", "/api/projects/drop", json.dumps({"name": "racing", "purge": True}))
+        try:
+            s3.head_object(Bucket="first", Key="late")
+            s3.put_object_legal_hold(Bucket="first", Key="late", LegalHold={"Status": "ON"})
+        except ClientError:
+            return
+        assert purge.result()[0] == 403, purge.result()
+
+
 def forms_obey_the_limit():
     assert post_form(blog.s3)[0] == 204
     change_projects(node, "share", name="blog", stored_bytes=1)
@@ -307,6 +325,7 @@ with Cluster(sys.argv[1], 0, OPTIONS, aged=False) as cluster:
         step()
         check_others_unchanged(step.__name__)
     lifecycle_rules_are_the_projects_own()
+    a_lock_and_a_purge_never_both_succeed()
     object_lock_keeps_projects_and_branches()
     forms_obey_the_limit()
     the_clusters_administrator_is_a_stranger()

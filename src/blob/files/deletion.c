@@ -242,15 +242,17 @@ static void note_bucket_with_locks(void *names, const char *name, const struct b
     if (bucket_has_locks(bucket)) buf_put(names, name, strlen(name) + 1);
 }
 
-enum status buckets_check_unlocked(struct blob_client *c, struct lock_sources sources)
+enum status buckets_check_unlocked(struct blob_client *c, struct lock_sources sources, bool *out_may_lock)
 {
     struct buf names = {0};
     uint32_t table;
+    *out_may_lock = false;
     enum status st = data_internal_table_open(c->session, BLOB_TABLE, &table, &c->err);
     if (st == ST_NOT_FOUND) return ST_OK; /* the listing would create that table */
     if (st == ST_OK) st = bucket_list(c, note_bucket_with_locks, &names);
     for (size_t at = 0; st == ST_OK && at < names.n; at += strlen((const char *)names.p + at) + 1)
         st = bucket_check_unlocked(c, (const char *)names.p + at, sources);
+    *out_may_lock = names.n != 0;
     buf_deinit(&names);
     return st;
 }

@@ -19,7 +19,7 @@ struct lock_sources {
 
 /* A bucket that does not exist has no locks. */
 enum status bucket_check_unlocked(struct blob_client *c, const char *bucket, struct lock_sources sources);
-enum status buckets_check_unlocked(struct blob_client *c,
-                                   struct lock_sources sources); /* all of the client's project */
+/* All of the client's project. *out_may_lock: some bucket has object lock, so a client could still lock a version. */
+enum status buckets_check_unlocked(struct blob_client *c, struct lock_sources sources, bool *out_may_lock);
 
 #endif

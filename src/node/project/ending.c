@@ -33,13 +33,13 @@ enum status project_end(struct project_ending *ending, const struct policy *poli
     return error_set(err, ST_NOT_READY, "project '%s' keeps being replaced", project->name);
 }
 
-static enum status check_files(struct data *d, const struct project_ending *ending, struct error *err)
+static enum status check_files(struct data *d, struct project_ending *ending, struct error *err)
 {
     struct blob_client client;
     blob_client_open(&client, data_servers(d)->files, PRINCIPAL_NODE);
     data_set_frees_space(client.session, true);
     blob_client_enter(&client, ending->asked);
-    enum status st = buckets_check_unlocked(&client, ending->sources);
+    enum status st = buckets_check_unlocked(&client, ending->sources, &ending->may_lock);
     if (st != ST_OK) error_set(err, st, "the data of project '%s' can't be removed: %s", ending->name, client.err.text);
     blob_client_close(&client);
     return st;

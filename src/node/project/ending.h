@@ -16,6 +16,7 @@ struct project_ending {
     uint32_t asked, cleared; /* the project whose files are to be read; the one that had no protected version */
     char name[PROJECT_NAME_MAX + 1];
     struct lock_sources sources;
+    bool may_lock; /* the cleared project has a bucket with object lock */
 };
 
 /* For an edit, which must return this call's error. */

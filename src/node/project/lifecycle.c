@@ -18,6 +18,7 @@ struct edit {
     struct data *data;
     struct project_change *change;
     struct project_ending ending;
+    bool has_only_closed; /* a purge has dropped the project, and must run again */
 };
 
 static bool applies_to(enum project_verb verb, enum project_state state)
@@ -80,6 +81,16 @@ static enum status change_limits(const struct edit *edit, struct project *projec
                                 "limits on connections, temporary files and branches", err);
 }
 
+/* While a project is open, a client can lock a version that has already been read. So one that can have locks is closed first. */
+static enum status purge(struct edit *edit, struct policy *policy, struct project *project, struct error *err)
+{
+    edit->has_only_closed = project->state == PROJECT_OPEN && project->id == edit->ending.cleared &&
+                            edit->ending.may_lock;
+    if (!edit->has_only_closed) return project_end(&edit->ending, policy, project, err);
+    project_drop(edit->data, project);
+    return ST_OK;
+}
+
 static enum status apply(struct policy *policy, void *ctx, struct error *err)
 {
     struct edit *edit = ctx;
@@ -97,7 +108,7 @@ static enum status apply(struct policy *policy, void *ctx, struct error *err)
         break;
     case PROJECT_CREDENTIALS: st = project_login_renew(project, &change->login, err); break;
     case PROJECT_DROP: project_drop(edit->data, project); break;
-    case PROJECT_PURGE: st = project_end(&edit->ending, policy, project, err); break;
+    case PROJECT_PURGE: st = purge(edit, policy, project, err); break;
     case PROJECT_UNDO:
         st = undo(policy, project, change->new_name != NULL ? change->new_name : change->name, err);
         break;
@@ -115,6 +126,21 @@ static enum status apply(struct policy *policy, void *ctx, struct error *err)
     return st;
 }
 
+static enum status run_edit(struct data *d, struct project_change *change, struct error *err)
+{
+    struct edit edit = {d, change};
+    enum status st = project_edit_ending(d, &edit.ending, apply, &edit, err);
+    while (st == ST_OK && edit.has_only_closed) { /* again only if somebody has undone the drop */
+        project_await_nodes(d);
+        change->only_id = change->id;
+        edit = (struct edit){d, change};
+        st = project_edit_ending(d, &edit.ending, apply, &edit, err);
+        if (st == ST_NOT_FOUND) return ST_OK; /* it has expired meanwhile */
+        if (st == ST_DENIED) return error_prefix(err, st, "the project was dropped, but ");
+    }
+    return st;
+}
+
 enum status project_change_run(struct data *d, struct principal by, struct project_change *change, struct error *err)
 {
     static const char *const actions[] = {"create", "credentials", "drop", "purge", "undo", "share", "drop-share"};
@@ -128,8 +154,7 @@ enum status project_change_run(struct data *d, struct principal by, struct proje
         st = error_set(err, ST_UNAVAILABLE, "projects can't be changed while the cluster is being restored");
     if (st == ST_OK && (change->verb == PROJECT_CREATE || change->verb == PROJECT_CREDENTIALS))
         st = project_login_make(access, &change->login, err);
-    struct edit edit = {d, change};
-    if (st == ST_OK) st = project_edit_ending(d, &edit.ending, apply, &edit, err);
+    if (st == ST_OK) st = run_edit(d, change, err);
     project_audit(user, st, actions[change->verb], change->name);
     if (change->new_name != NULL) project_audit(user, st, "undo-as", change->new_name);
     if (st == ST_OK) project_await_nodes(d);
