@@ -39,8 +39,21 @@ INSERT INTO orders (m, total, tags, f, doc) SELECT 'low', g, '{"a b",NULL}', 1.0
 INSERT INTO "Odd; name"."a ""line" (o) VALUES (1), (2); INSERT INTO cache VALUES (1); INSERT INTO nothing SELECT;
 INSERT INTO hashed SELECT generate_series(1, 20); INSERT INTO ranged SELECT generate_series(1, 20);
 ALTER TABLE orders ADD CONSTRAINT large CHECK (total > 5) NOT VALID;
+CREATE FUNCTION "odd %s"(mood, int[]) RETURNS int RETURN 1; REVOKE ALL ON FUNCTION "odd %s" FROM PUBLIC;
+CREATE FUNCTION lent() RETURNS int SECURITY DEFINER RETURN 1;
+ALTER DEFAULT PRIVILEGES REVOKE ALL ON FUNCTIONS FROM PUBLIC;
+ALTER DATABASE shop SET search_path = "$user", public, "Odd; name";
 CREATE MATERIALIZED VIEW sums AS SELECT sum(total) FROM orders; CREATE MATERIALIZED VIEW again AS TABLE sums;
 """
+# What CREATE EXTENSION pg_cron leaves in the source, which need not have its files.
+CRON = """CREATE SCHEMA cron; CREATE SEQUENCE cron.jobid_seq;
+CREATE TABLE cron.job (jobid bigint DEFAULT nextval('cron.jobid_seq'), schedule text, command text, database text);
+INSERT INTO cron.job VALUES (DEFAULT, '@yearly', 'SELECT 1', 'shop'), (DEFAULT, 'never', 'SELECT 2', 'shop');
+INSERT INTO pg_extension VALUES (99999, 'pg_cron', 10, 11, false, '1.6',
+                                 ARRAY['cron.job', 'cron.jobid_seq']::regclass[], '{"",""}');
+ALTER EXTENSION pg_cron ADD SCHEMA cron; ALTER EXTENSION pg_cron ADD TABLE cron.job;
+ALTER EXTENSION pg_cron ADD SEQUENCE cron.jobid_seq;
+GRANT USAGE ON SCHEMA cron TO mover; GRANT SELECT ON cron.job, cron.jobid_seq TO mover"""
 REFUSED = """CREATE TYPE form AS (n int); CREATE TABLE typed OF form;
     CREATE RULE quiet AS ON DELETE TO cache DO NOTHING; SELECT lo_create(0)"""
 AFTERWARDS = [
@@ -78,8 +91,16 @@ def check_the_check(move, admin):
     move.command(1, ["no import"], "--cutover")
     move.command(1, ["source: a node could not connect", "not ready"])
     run(admin, "ALTER ROLE mover REPLICATION")
+    run(admin, "CREATE ROLE api; CREATE TABLE guarded (); ALTER TABLE guarded ENABLE ROW LEVEL SECURITY;"
+               "CREATE VIEW own AS TABLE guarded; ALTER VIEW own OWNER TO api")
+    move.command(1, ["source: public.own obeys the row policies of its owner", "public.lent() obeys"], "--skip-refused")
+    run(admin, "DROP TABLE guarded CASCADE")
     run(move.source, REFUSED)
-    move.command(1, ["refused: TABLE public.typed", "refused: RULE public.cache quiet", "large objects", "refuses 3"])
+    run(admin, CRON + "; ALTER ROLE mover IN DATABASE shop SET work_mem = 99")
+    run(admin, "ALTER DATABASE shop SET app.motto = $$a=b, 'c'$$")
+    move.command(1, ["refused: TABLE public.typed", "refused: RULE public.cache quiet", "large objects",
+                     "refused: the content of cron.job", "refused: SETTING work_mem of role mover", "refuses 5"])
+    run(admin, "DELETE FROM cron.job WHERE schedule = 'never'; ALTER ROLE mover IN DATABASE shop RESET ALL")
     notes = ["public.log has no replica identity", "public.cache is unlogged", "public.pairs has a unique index"]
     move.command(0, notes, "--check", "--skip-refused", url=move.url.replace(":" + PASSWORD, ""), PGPASSWORD=PASSWORD)
     assert run(connect(move.cluster.port), "SELECT 1 FROM pg_database WHERE datname = 'shop'") == []
@@ -104,6 +125,10 @@ def check_a_move(move, admin):
     move.command(0, ["follows the source"], url=move.url.replace(":" + PASSWORD, "") + "?password_file=secret",
                  PGPASSWORD=PASSWORD)
     target = connect(move.cluster.port, "shop")
+    closed = ("SELECT proname FROM pg_proc WHERE pronamespace = 'public'::regnamespace "
+              "AND NOT has_function_privilege('public', oid, 'EXECUTE') ORDER BY 1")
+    assert run(target, closed) == [("lent",), ("odd %s",)] and run(target, "TABLE cron.job") == []
+    run(move.source, "REVOKE ALL ON FUNCTION two FROM PUBLIC")
     assert "password_file=secret" in str(run(target, "TABLE pg_subscription"))
     run(move.source, "INSERT INTO orders (total) VALUES (9); UPDATE orders SET m = 'high' WHERE id BETWEEN 7 AND 99;"
                      "DELETE FROM log WHERE line = '3'; UPDATE hashed SET id = -id WHERE id < 9; TRUNCATE early")
@@ -127,6 +152,11 @@ def check_a_move(move, admin):
     assert run(move.source, LEFTOVERS) == [] and run(target, "TABLE pg_subscription") == []
     for statement in AFTERWARDS:
         assert run(target, statement) == run(move.source, statement), statement
+    run(target, "CREATE FUNCTION young() RETURNS int RETURN 1")
+    assert run(target, closed) == [("lent",), ("odd %s",), ("two",), ("young",)]
+    settings = "SELECT current_setting('search_path'), current_setting('app.motto')"
+    assert run(connect(move.cluster.port, "shop"), settings) == [('"$user", public, "Odd; name"', "a=b, 'c'")]
+    assert run(target, "SELECT jobid, command, nextval('cron.jobid_seq') FROM cron.job") == [(1, "SELECT 1", 3)]
     assert run(target, "TABLE again") == [(2500 * 2501 // 2 + 9,)]
     assert fails(target, "INSERT INTO orders (total) VALUES (1)") == "23514"
     assert PASSWORD not in move.cluster.nodes[0].log.read_text()

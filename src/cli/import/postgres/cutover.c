@@ -79,7 +79,7 @@ static bool copy_again(struct import *im, const struct source_table *table)
     const char *list = *table->stored_columns != 0 ? arena_printf(&im->arena, "(%s)", table->stored_columns) : "";
     return ask(im, TARGET, NULL, "BEGIN; SET LOCAL session_replication_role = replica; DELETE FROM %s%s", table->only,
                table->name) &&
-           copy_between(im,
+           copy_between(im, SOURCE_LOCKS,
                         arena_printf(&im->arena, "COPY (SELECT %s FROM %s%s) TO STDOUT", table->stored_columns,
                                      table->only, table->name),
                         arena_printf(&im->arena, "COPY %s %s FROM STDIN", table->name, list)) &&
@@ -105,9 +105,17 @@ bool compare_tables(struct import *im)
 
 /* ---- the rest ---- */
 
+bool carry_sequence(struct import *im, const char *name)
+{
+    struct remote_rows state;
+    return ask(im, SOURCE, &state, "SELECT last_value, is_called FROM %s", name) &&
+           ask(im, TARGET, NULL, "SELECT setval(%s, %s::bigint, %s)", literal(im, name),
+               literal(im, remote_value(&state, 0, 0)), is_true(&state, 0, 1) ? "true" : "false");
+}
+
 static bool carry_sequences(struct import *im)
 {
-    struct remote_rows sequences, state;
+    struct remote_rows sequences;
     size_t count = 0;
     if (!ask(im, SOURCE, &sequences,
              "SELECT nspname, relname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace "
@@ -117,10 +125,7 @@ static bool carry_sequences(struct import *im)
         const char *name = name_in_sql(im, remote_value(&sequences, i, 0), remote_value(&sequences, i, 1));
         bool exists;
         if (!exists_in_target(im, name, &exists) || (!exists && !may_leave_out(im, name))) return false;
-        if (exists && !(ask(im, SOURCE, &state, "SELECT last_value, is_called FROM %s", name) &&
-                        ask(im, TARGET, NULL, "SELECT setval(%s, %s::bigint, %s)", literal(im, name),
-                            literal(im, remote_value(&state, 0, 0)), is_true(&state, 0, 1) ? "true" : "false")))
-            return false;
+        if (exists && !carry_sequence(im, name)) return false;
         count += exists;
     }
     say("Carried over %zu sequences.", count);

@@ -64,8 +64,8 @@ static inline bool is_true(const struct remote_rows *rows, size_t row, size_t co
 {
     return *remote_value(rows, row, column) == 't';
 }
-/* Sends the rows of a COPY TO STDOUT on SOURCE_LOCKS to a COPY FROM STDIN. */
-bool copy_between(struct import *im, const char *copy_out, const char *copy_in);
+/* Sends the rows of a COPY TO STDOUT on the source to a COPY FROM STDIN. */
+bool copy_between(struct import *im, enum server source, const char *copy_out, const char *copy_in);
 
 static inline const char *literal(struct import *im, const char *text) { return remote_literal(&im->arena, text); }
 const char *name_in_sql(struct import *im, const char *schema, const char *name); /* quoted */
@@ -96,6 +96,23 @@ bool exists_in_target(struct import *im, const char *name, bool *out);
 
 bool read_schema(struct import *im, bool with_grants, struct dump *out);
 
+/* ---- beyond_dump.c ---- */
+
+#define DEFINER_ENTRY "SECURITY DEFINER" /* the type of a revocation that the source does not have */
+
+bool read_revocations(struct import *im, bool keeps_owners, struct dump *out);
+bool read_settings(struct import *im, struct dump *out);
+
+struct extension_data {
+    const char *shown, *name; /* as in struct source_table */
+    const char *condition;    /* a WHERE clause that leaves out the rows of the extension's script, or "" */
+    const char *columns;
+    bool is_sequence, is_readable;
+};
+
+bool list_extension_data(struct import *im, struct extension_data **out, size_t *out_count);
+bool copy_extension_data(struct import *im, const struct extension_data *data);
+
 /* ---- schema.c ---- */
 
 /* Checks. Unless that is all that was asked for, it commits the schema and the subscription. */
@@ -118,6 +135,7 @@ bool end_import(struct import *im);   /* drops the publications, the slot and th
 
 bool settle_source(struct import *im); /* locks it, and waits for its last changes */
 bool compare_tables(struct import *im);
+bool carry_sequence(struct import *im, const char *name);
 bool cut_over(struct import *im);
 
 #endif

@@ -29,24 +29,30 @@ static const char *label_of(struct import *im, const struct dump_entry *entry)
 }
 
 /* These wait for the cutover. A trigger could repeat what it did at the source, and a check that pg_dump gives apart from
- * its table is NOT VALID, so the rows to copy may break it. */
+ * its table is NOT VALID, so the rows to copy may break it. A setting could hinder the copy. */
 static bool is_late(const struct dump_entry *entry)
 {
     if (strcmp(entry->type, "COMMENT") == 0)
         return starts_with(entry->name, "TRIGGER ") || starts_with(entry->name, "CONSTRAINT ");
-    return strcmp(entry->type, "TRIGGER") == 0 || strcmp(entry->type, "CHECK CONSTRAINT") == 0;
+    return strcmp(entry->type, "TRIGGER") == 0 || strcmp(entry->type, "CHECK CONSTRAINT") == 0 ||
+           strcmp(entry->type, "SETTING") == 0;
+}
+
+/* After a step under the savepoint `entry` has failed. If Cairn has refused it, the transaction goes on. */
+static bool take_refusal(struct import *im, struct sql_error *out_refusal)
+{
+    *out_refusal = im->err;
+    snprintf(out_refusal->hint, sizeof out_refusal->hint, "%s", sql_client_error_hint(im->target));
+    bool passes = import_error_passes(im->err.sqlstate) && strcmp(im->err.sqlstate, CANNOT_CONNECT) != 0;
+    return !passes && ask(im, TARGET, NULL, "ROLLBACK TO entry; RELEASE entry");
 }
 
 /* If Cairn refuses the statements, *out_refusal gets the error and the transaction goes on. Else its SQLSTATE is "". */
 static bool try_statements(struct import *im, const char *sql, struct sql_error *out_refusal)
 {
     out_refusal->sqlstate[0] = 0;
-    if (!ask(im, TARGET, NULL, "SAVEPOINT entry")) return false;
-    if (ask(im, TARGET, NULL, "%s\n; RELEASE entry", sql)) return true;
-    *out_refusal = im->err;
-    snprintf(out_refusal->hint, sizeof out_refusal->hint, "%s", sql_client_error_hint(im->target));
-    bool passes = import_error_passes(im->err.sqlstate) && strcmp(im->err.sqlstate, CANNOT_CONNECT) != 0;
-    return !passes && ask(im, TARGET, NULL, "ROLLBACK TO entry; RELEASE entry");
+    return ask(im, TARGET, NULL, "SAVEPOINT entry") &&
+           (ask(im, TARGET, NULL, "%s\n; RELEASE entry", sql) || take_refusal(im, out_refusal));
 }
 
 static bool create_entries(struct check *check, const struct dump *dump, bool late, bool may_exist)
@@ -73,10 +79,49 @@ static bool check_refusals(const struct check *check)
                check->refused);
 }
 
+static bool revoke_from_public(struct check *check)
+{
+    struct dump revocations;
+    if (!read_revocations(check->im, check->im->options->with_grants, &revocations)) return false;
+    for (size_t i = 0; i < revocations.count; i++)
+        if (strcmp(revocations.entries[i].type, DEFINER_ENTRY) == 0)
+            say("note: %s will run with your rights and not its owner's, so it needs a grant of EXECUTE",
+                revocations.entries[i].name);
+    return create_entries(check, &revocations, false, false);
+}
+
+/* These rows are late too, as the jobs of pg_cron would run beside the source's. */
+static bool copy_rows_of_extensions(struct check *check)
+{
+    struct import *im = check->im;
+    struct extension_data *all;
+    size_t count;
+    if (!list_extension_data(im, &all, &count)) return false;
+    for (size_t i = 0; i < count; i++) {
+        struct sql_error refusal;
+        if (!ask(im, TARGET, NULL, "SAVEPOINT entry")) return false;
+        if (copy_extension_data(im, &all[i]) && ask(im, TARGET, NULL, "RELEASE entry")) continue;
+        if (!take_refusal(im, &refusal)) return false;
+        say("refused: the content of %s: %s", all[i].shown, refusal.message);
+        check->refused++;
+    }
+    return true;
+}
+
+static bool create_late(struct check *check, const struct dump *dump, bool may_exist)
+{
+    struct dump settings;
+    return create_entries(check, dump, true, may_exist) && copy_rows_of_extensions(check) &&
+           read_settings(check->im, &settings) && create_entries(check, &settings, true, false);
+}
+
+/* The source may have revoked more since the import began. Only the first command knows whether owners were kept. */
 bool create_late_objects(struct import *im, const struct dump *dump)
 {
     struct check check = {im};
-    return create_entries(&check, dump, true, true) && check_refusals(&check);
+    struct dump revocations;
+    return read_revocations(im, true, &revocations) && create_entries(&check, &revocations, false, false) &&
+           create_late(&check, dump, true) && check_refusals(&check);
 }
 
 /* ---- the source ---- */
@@ -103,6 +148,27 @@ static bool check_source(struct check *check)
     if (number_in(&rows, 0, 0) == 0) return true;
     say("refused: large objects, of which there are %s", remote_value(&rows, 0, 0));
     check->refused++;
+    return true;
+}
+
+/* Without their owners, views and SECURITY DEFINER routines run as the administrator who imports them, past all policies. */
+static bool check_owners_may_go(struct check *check)
+{
+    static const char obeying[] =
+        "WITH obeys AS (SELECT r.oid AS obeying, t.oid AS guarded FROM pg_roles r, pg_class t WHERE relrowsecurity AND "
+        "NOT rolsuper AND NOT rolbypassrls AND (relforcerowsecurity OR NOT pg_has_role(r.oid, relowner, 'USAGE')) AND "
+        "NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = t.oid AND deptype = 'e')) "
+        "SELECT v.oid::regclass::text FROM pg_class v JOIN pg_rewrite w ON ev_class = v.oid JOIN pg_depend d ON "
+        "classid = 'pg_rewrite'::regclass AND objid = w.oid AND refclassid = 'pg_class'::regclass JOIN obeys ON "
+        "obeying = v.relowner AND guarded = refobjid WHERE v.relkind IN ('v', 'm') AND NOT EXISTS (SELECT FROM "
+        "pg_options_to_table(v.reloptions) WHERE CASE option_name WHEN 'security_invoker' THEN option_value::boolean END) "
+        "UNION SELECT oid::regprocedure::text FROM pg_proc WHERE prosecdef AND proowner IN (SELECT obeying FROM obeys)";
+    struct remote_rows rows;
+    if (!ask(check->im, SOURCE, &rows, "%s", obeying)) return false;
+    for (size_t i = 0; i < rows.count; i++)
+        say("source: %s obeys the row policies of its owner: create the roles in Cairn, and give --with-grants",
+            remote_value(&rows, i, 0));
+    check->obstacles += rows.count;
     return true;
 }
 
@@ -193,9 +259,10 @@ static bool check_and_create(struct check *check)
 {
     struct import *im = check->im;
     struct dump dump;
-    if (!check_source(check) || !read_schema(im, im->options->with_grants, &dump) || !open_database(check) ||
-        !ask(im, TARGET, NULL, "BEGIN") || !create_subscription(check) || !create_entries(check, &dump, false, false) ||
-        !ask(im, TARGET, NULL, "SAVEPOINT late") || !create_entries(check, &dump, true, false) ||
+    if (!check_source(check) || (!im->options->with_grants && !check_owners_may_go(check)) ||
+        !read_schema(im, im->options->with_grants, &dump) || !open_database(check) || !ask(im, TARGET, NULL, "BEGIN") ||
+        !create_subscription(check) || !create_entries(check, &dump, false, false) || !revoke_from_public(check) ||
+        !ask(im, TARGET, NULL, "SAVEPOINT late") || !create_late(check, &dump, false) ||
         !ask(im, TARGET, NULL, "ROLLBACK TO late") || !check_tables(check))
         return false;
     if (check->obstacles != 0) return sql_fail(&im->err, IMPORT_FAILED, "the source is not ready: mend what is listed");

@@ -17,7 +17,8 @@ enum { SOURCE_VERSION_MIN = 13, COPY_PIECE_BYTES = 1 << 20 };
 static const char target_settings[] =
     "SET search_path = ''; SET DateStyle = 'ISO, MDY'; SET IntervalStyle = postgres; SET TimeZone = UTC;"
     "SET extra_float_digits = 3; SET bytea_output = hex; SET row_security = off; SET check_function_bodies = off;"
-    "SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0; SET cairn.consistency = strong";
+    "SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0; SET cairn.consistency = strong;"
+    "SET default_transaction_read_only = off; SET default_transaction_isolation = 'read committed'";
 
 static char *format_text(struct arena *arena, const char *format, va_list arguments)
     __attribute__((format(printf, 2, 0)));
@@ -211,14 +212,17 @@ bool ask_both(struct import *im, const char *sql, struct remote_rows *out_source
     return end_call(&call) && ok;
 }
 
-bool copy_between(struct import *im, const char *copy_out, const char *copy_in)
+/* The source's rows are read to their end even if Cairn refuses them, so that the connection can go on. */
+bool copy_between(struct import *im, enum server source, const char *copy_out, const char *copy_in)
 {
-    struct source_call call = {im, &im->sources[SOURCE_LOCKS], begin_copy, copy_out};
+    struct source_call call = {im, &im->sources[source], begin_copy, copy_out};
     struct error error = {0};
-    bool ok = call_source(&call) && query_target(im, copy_in, NULL);
-    for (call.run = read_copy; ok && !call.copy_has_ended;)
-        ok = call_source(&call) &&
-             target_succeeded(im, sql_client_copy_data(im->target, buf_view(&call.copied), &error), &error);
+    bool reads = call_source(&call), writes = reads && query_target(im, copy_in, NULL);
+    for (call.run = read_copy; reads && !call.copy_has_ended;) {
+        reads = call_source(&call);
+        writes = writes && reads &&
+                 target_succeeded(im, sql_client_copy_data(im->target, buf_view(&call.copied), &error), &error);
+    }
     buf_deinit(&call.copied);
-    return ok && target_succeeded(im, sql_client_copy_end(im->target, NULL, &error), &error);
+    return writes && target_succeeded(im, sql_client_copy_end(im->target, NULL, &error), &error);
 }
