@@ -411,7 +411,7 @@ struct scenario_result branches_under_faults(struct world *world, uint64_t secon
     if (!sim_cluster_agrees(run.cluster, stdout)) found("replicas differ");
     drop_every(2);
     answer_to("shop", "DELETE FROM items");
-    answer_to("cairn", "DROP DATABASE IF EXISTS shop");
+    answer_to("cairn", "DROP DATABASE IF EXISTS shop WITH (FORCE)");
     audit_all(false);
     drop_every(1);
     await_count(count_leftovers, 0, "something is left of the branches");

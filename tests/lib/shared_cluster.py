@@ -84,7 +84,7 @@ def remove_data(cluster: Cluster) -> None:
 
     for database in names("SELECT datname FROM pg_database WHERE NOT datistemplate "
                           "AND datname NOT IN ('cairn', 'postgres')"):
-        cairn("sql", f"DROP DATABASE {database}")
+        cairn("sql", f"DROP DATABASE {database} WITH (FORCE)")
     for schema in names("SELECT nspname FROM pg_namespace "
                         "WHERE nspname !~ '^(pg_.*|information_schema|cairn|public)$'"):
         cairn("sql", f"DROP SCHEMA {schema} CASCADE")

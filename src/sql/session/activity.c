@@ -19,7 +19,7 @@
 #include "sql/session/blocking.h"
 #include "sql/session/cancel_request.h"
 #include "sql/session/connection_limits.h"
-#include "sql/session/database_rename.h"
+#include "sql/session/database_clients.h"
 #include "sql/session/idle_segments.h"
 #include "sql/session/oversight.h"
 #include "sql/session/session_internal.h"
@@ -245,7 +245,7 @@ void activity_respond(struct sql_engine *engine, struct bytes question, struct b
     }
     if (kind == ASK_ALL_PROJECTS) oversight_respond(engine, question, answer);
     if (kind == ASK_TO_CANCEL_BY_KEY) cancel_request_respond(engine, question);
-    if (kind == ASK_TO_LEAVE_NAME) database_rename_respond(engine, question);
+    if (kind == ASK_TO_LEAVE_NAME) database_clients_respond(engine, question);
     if (kind == ASK_TO_RELOAD) stored_settings_respond(engine, question);
     if (kind == ASK_TO_RECALL) recall_respond(engine, bytes_of(question.p + 1, question.n - 1), answer);
     if (kind == ASK_EXPORTER) snapshots_respond(engine, question, answer);

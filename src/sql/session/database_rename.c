@@ -11,13 +11,9 @@
 #include "sql/catalog/dropped_databases.h"
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/role_drafts.h"
-#include "sql/distribute/survey.h"
-#include "sql/session/answers.h"
 #include "sql/session/background_reader.h"
+#include "sql/session/database_clients.h"
 #include "sql/session/session_internal.h"
-
-#define PATIENCE_NS (5 * NS_PER_S) /* as in PostgreSQL, for clients that are just leaving */
-#define PAUSE_NS    (100 * NS_PER_MS)
 
 static bool in_use(const char *name, const char *kind, const char *user, struct sql_error *err)
 {
@@ -51,29 +47,6 @@ static bool check_no_branches(struct sql_txn *txn, const char *name, struct sql_
             if (branch->parts[i].kind == BRANCH_DATABASE &&
                 (strcmp(branch->parts[i].name, name) == 0 || strcmp(branch->parts[i].source, name) == 0))
                 return in_use(name, "branch", branch->name, err);
-    return true;
-}
-
-static bool check_no_clients(struct sql_txn *txn, const char *name, uint32_t oid, struct sql_error *err)
-{
-    struct buf clients = {0};
-    size_t missed = 0, count = 0;
-    bool ok = answers_gather(txn, ASK_CLIENTS, 0, &clients, &missed, err);
-    for (struct reader in = reader_of(buf_view(&clients)); reader_left(&in) != 0 && !in.failed; answer_get(&in))
-        count += answer_get(&in).i == oid;
-    buf_deinit(&clients);
-    if (!ok || (count == 0 && missed == 0)) return ok;
-    sql_error_set(err, "55006", "database \"%s\" %s accessed by other users", name, count != 0 ? "is being" : "may be");
-    return count != 0 ? sql_detail(err, "Other sessions that use the database: %zu.", count)
-                      : sql_detail(err, "A node has not answered.");
-}
-
-static bool wait_for_clients(struct sql_txn *txn, const char *name, uint32_t oid, struct sql_error *err)
-{
-    for (uint64_t began_ns = sql_txn_clock_ns(txn); !check_no_clients(txn, name, oid, err);)
-        if (strcmp(err->sqlstate, "55006") != 0 || sql_txn_clock_ns(txn) - began_ns > PATIENCE_NS ||
-            !sql_txn_ok(txn, data_sleep(txn->data, PAUSE_NS, &txn->data_error), err))
-            return false;
     return true;
 }
 
@@ -115,49 +88,6 @@ static bool move_grants(struct sql_txn *txn, const char *from, const char *to, s
     return sql_txn_ok(txn, st, err);
 }
 
-/* ---- clients that have come in during the rename ----
- *
- * They would get their rights from the grants on the old name, which another database may get. PostgreSQL turns them away too.
- * The question is ASK_TO_LEAVE_NAME u8 | the database's oid u32 | its old name. */
-
-static void end_late_clients(struct sql_txn *txn, const char *from, uint32_t oid)
-{
-    struct buf question = {0}, answers = {0};
-    struct sql_error ignored; /* the rename has committed */
-    size_t missed;
-    buf_put_u8(&question, ASK_TO_LEAVE_NAME);
-    buf_put_u32(&question, oid);
-    buf_put_bytes(&question, bytes_str(from));
-    if (survey_gather(txn, buf_view(&question), &answers, &missed, &ignored)) survey_warn(txn, missed);
-    buf_deinit(&question);
-    buf_deinit(&answers);
-}
-
-/* A session without a database is still looking the name up, and may get an answer from before the commit. */
-void database_rename_respond(struct sql_engine *engine, struct bytes question)
-{
-    struct reader in = reader_of(question);
-    enum question kind = reader_u8(&in);
-    ASSERT(kind == ASK_TO_LEAVE_NAME);
-    uint32_t oid = reader_u32(&in);
-    if (in.failed) return;
-    struct bytes name = bytes_of(question.p + question.n - reader_left(&in), reader_left(&in));
-    struct buf late = {0}; /* ending a session may change the registry */
-    uint64_t id;
-    void *value;
-    for (size_t at = 0; map_each(&engine->registry->sessions, &at, &id, &value);) {
-        const struct sql_session *session = value;
-        const struct sql_txn *txn = session->txn;
-        if (session->client[0] != 0 && bytes_equal(bytes_str(txn->names.database_name), name) &&
-            (txn->database == NULL || txn->database->oid == oid))
-            buf_put(&late, &session->key.process_id, sizeof(uint32_t));
-    }
-    for (size_t i = 0; i < BUF_COUNT(late, uint32_t); i++)
-        sql_engine_signal(engine,
-                          &(struct sql_signal){BUF_ITEMS(late, uint32_t)[i], .trusted = true, .terminate = true});
-    buf_deinit(&late);
-}
-
 bool database_rename(struct sql_txn *txn, const char *from, const char *to, bool takes_name, struct sql_error *err)
 {
     struct sql_database *database;
@@ -167,7 +97,7 @@ bool database_rename(struct sql_txn *txn, const char *from, const char *to, bool
     if (oid == txn->database->oid) return sql_fail(err, "0A000", "current database cannot be renamed");
     if (oid < OID_FIRST_USER)
         return sql_fail(err, "0A000", "renaming the built-in database \"%s\" is not supported", from);
-    if (!wait_for_clients(txn, from, oid, err) || !check_no_jobs(txn, from, database, err) ||
+    if (!database_clients_await(txn, from, oid, DOWN_NODES_REFUSE, err) || !check_no_jobs(txn, from, database, err) ||
         !check_no_branches(txn, from, err))
         return false;
     if (!change_name(txn, from, to, oid, err) || (takes_name && !dropped_databases_reserve(txn, to, NULL, err)) ||
@@ -177,6 +107,8 @@ bool database_rename(struct sql_txn *txn, const char *from, const char *to, bool
     if (!has_committed && strcmp(err->sqlstate, "40003") != 0) return false;
     audit_object(data_audited_user(txn->data), has_committed ? ST_OK : ST_OUTCOME_UNKNOWN, "rename", "database",
                  arena_printf(&txn->arena, "%s to %s", from, to));
-    end_late_clients(txn, from, oid);
+    if (!database_clients_end(txn, from, oid))
+        sql_txn_notice(txn, "WARNING", "01000", "a node has not answered, and may have a session of database \"%s\"",
+                       from);
     return has_committed;
 }

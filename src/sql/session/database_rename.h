@@ -12,7 +12,5 @@
 
 /* takes_name: the user does not administer `to` yet, and may have it by CREATEDB. */
 bool database_rename(struct sql_txn *txn, const char *from, const char *to, bool takes_name, struct sql_error *err);
-/* For activity_respond, on any shard. */
-void database_rename_respond(struct sql_engine *engine, struct bytes question);
 
 #endif

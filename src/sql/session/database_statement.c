@@ -12,6 +12,7 @@
 #include "sql/catalog/role_drafts.h"
 #include "sql/ddl/ddl.h"
 #include "sql/ddl/listed_changes.h"
+#include "sql/session/database_clients.h"
 #include "sql/session/database_rename.h"
 #include "sql/session/role_statement.h"
 
@@ -261,12 +262,28 @@ static bool forget_revoked_owner(struct role_statement *statement, uint32_t oid)
     return defaults_write(txn, DEFAULT_DATABASE_GRANTS, list, statement->err);
 }
 
+/* What the drop itself would refuse is not waited for, and ends no session. `oid` is 0 if the database does not exist. */
+static bool drop_without_clients(struct sql_txn *txn, PgQuery__Node *node, uint32_t oid, struct sql_error *err)
+{
+    const PgQuery__DropdbStmt *drop = node->dropdb_stmt;
+    char tag[COMMAND_TAG_BYTES];
+    if (oid < OID_FIRST_USER || oid == txn->database->oid) return ddl_run(txn, node, tag, err);
+    if (!sql_txn_check_alone(txn, "DROP DATABASE", err) || !sql_txn_check_writable(txn, "DROP DATABASE", err) ||
+        !database_check_no_subscriptions(txn, drop->dbname, oid, false, err))
+        return false;
+    bool is_forced = drop->n_options != 0; /* the grammar has no other option */
+    if (is_forced) database_clients_end(txn, drop->dbname, oid);
+    else if (!database_clients_await(txn, drop->dbname, oid, DOWN_NODES_ARE_LEFT_OUT, err)) return false;
+    if (!ddl_run(txn, node, tag, err)) return false;
+    database_clients_end(txn, drop->dbname, oid); /* the next statement of one that this misses fails */
+    return true;
+}
+
 bool database_statement_drop(struct role_statement *statement, PgQuery__Node *node)
 {
     struct sql_txn *txn = statement->session->txn;
     struct policy_change change = {POLICY_REVOKE, arena_strdup(&txn->arena, sql_txn_user(txn)),
                                    .object = {ON_DATABASE, node->dropdb_stmt->dbname}, .privileges = MAY_ALL};
-    char tag[COMMAND_TAG_BYTES];
     statement->tag = "DROP DATABASE";
     if (!privileges_check(txn, change.object, MAY_ADMINISTER, statement->err))
         return drop_absent(statement, node->dropdb_stmt);
@@ -278,7 +295,7 @@ bool database_statement_drop(struct role_statement *statement, PgQuery__Node *no
     if (!find_database_owner(txn, change.object.name, &oid, &owner, statement->err) ||
         (gives_up &&
          !has_collections(txn, change.object.name, ALSO_DROPPED_COLLECTIONS, &still_used, statement->err)) ||
-        !ddl_run(txn, node, tag, statement->err))
+        !drop_without_clients(txn, node, oid, statement->err))
         return false;
     if (owner != NULL && !privileges_role_administers(txn, owner) &&
         (role_holds_in_policy(statement, owner, change.object) & MAY_ADMINISTER) == 0 &&
