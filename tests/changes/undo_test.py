@@ -120,6 +120,59 @@ def check_a_drop(sql, port, orders, definition):
     assert again.returncode == 1 and "already" in again.stderr, again
 
 
+CASCADED = """
+CREATE TABLE kind (id serial PRIMARY KEY, name text UNIQUE); INSERT INTO kind (name) VALUES ('a'), ('b');
+CREATE TABLE twin (id int PRIMARY KEY);
+CREATE FUNCTION is_kind(n int) RETURNS bool LANGUAGE sql RETURN EXISTS (SELECT FROM kind WHERE id = n);
+CREATE FUNCTION kinds() RETURNS SETOF kind LANGUAGE sql AS 'TABLE kind';
+CREATE TABLE thing (spare int, id int DEFAULT nextval('kind_id_seq'), kind int REFERENCES kind ON DELETE CASCADE,
+                    second int CHECK (second IS NULL OR is_kind(second)));
+CREATE POLICY known ON thing AS RESTRICTIVE USING (kind IN (SELECT id FROM kind));
+CREATE TABLE piece (k int, name text REFERENCES kind (name)) PARTITION BY LIST (k);
+CREATE TABLE piece_1 PARTITION OF piece FOR VALUES IN (1);
+CREATE VIEW named AS SELECT name FROM kind; CREATE VIEW counted AS SELECT count(*) FROM named, kinds();
+CREATE MATERIALIZED VIEW frozen AS TABLE named; CREATE UNIQUE INDEX ON frozen (name);
+CREATE VIEW pairs AS SELECT id FROM kind JOIN twin USING (id); CREATE VIEW replaced AS TABLE kind;
+INSERT INTO thing (kind) VALUES (1), (2); INSERT INTO kind (name) VALUES ('c')"""
+DEPENDENTS = """SELECT conname, pg_get_constraintdef(oid) FROM pg_constraint
+                    WHERE conrelid::regclass::text IN ('thing', 'piece', 'piece_1')
+                UNION ALL SELECT policyname, qual FROM pg_policies WHERE tablename = 'thing'
+                UNION ALL SELECT viewname, definition FROM pg_views WHERE viewname IN ('named', 'counted', 'pairs')
+                UNION ALL SELECT indexname, indexdef FROM pg_indexes WHERE tablename = 'frozen'
+                UNION ALL SELECT column_name, column_default FROM information_schema.columns
+                    WHERE table_name = 'thing' AND column_default IS NOT NULL ORDER BY 1, 2"""
+
+
+def check_a_cascade(sql):
+    run(sql, CASCADED)
+    dependents = run(sql, DEPENDENTS)
+    run(sql, "DROP TABLE kind, twin CASCADE")
+    run(sql, "ALTER TABLE thing DROP spare; INSERT INTO thing (kind) VALUES (99); CREATE VIEW replaced AS SELECT 7;"
+             "CREATE TABLE piece_2 PARTITION OF piece FOR VALUES IN (2)")
+    assert fails(sql, "CALL cairn.undo('kind')") == "23503"
+    run(sql, "DELETE FROM thing WHERE kind = 99; ALTER TABLE thing RENAME second TO third")
+    assert fails(sql, "CALL cairn.undo('kind')") == "55000"
+    run(sql, "ALTER TABLE thing RENAME third TO second")
+    sql.notices.clear()
+    run(sql, "CALL cairn.undo('kind')")
+    assert sorted(notice.split()[2] for notice in sql.notices) == ["pairs", "replaced"], sql.notices
+    run(sql, "CALL cairn.undo('twin')")
+    assert run(sql, DEPENDENTS) == dependents
+    assert run(sql, "SELECT (TABLE counted), (SELECT count(*) FROM frozen), (TABLE replaced)") == [(9, 2, 7)]
+    for orphan in "thing (kind) VALUES (99)", "piece VALUES (1, 'z')", "piece VALUES (2, 'z')":
+        assert fails(sql, f"INSERT INTO {orphan}") == "23503", orphan
+    run(sql, "DELETE FROM kind WHERE id = 1; REFRESH MATERIALIZED VIEW frozen")
+    assert run(sql, "SELECT kind FROM thing") == [(2,)]
+    assert fails(sql, "DROP TABLE kind") == "2BP01"
+    for drops in ["DROP TABLE piece, kind CASCADE"], ["DROP TABLE piece", "DROP TABLE kind CASCADE"]:
+        for drop in drops:
+            run(sql, drop)
+        assert fails(sql, "CALL cairn.undo('piece')") == (None if len(drops) == 1 else "55000")
+        for name in ["kind", "piece"][:len(drops)]:
+            run(sql, f"CALL cairn.undo('{name}')")
+        assert fails(sql, "INSERT INTO piece VALUES (2, 'z')") == "23503", drops
+
+
 def check_a_cached_table(sql):
     run(sql, "CREATE TABLE cached WITH (cache) AS SELECT generate_series(1, 100) AS n")
     assert run(sql, "SELECT sum(n) FROM cached") == [(5050,)]
@@ -199,7 +252,7 @@ def check_collections(sql, port, carts):
 
 
 def check_a_database(sql, port, still_open):
-    wait_until(lambda: fails(still_open, "INSERT INTO kept VALUES (1)") == "3D000", "its sessions can't use it")
+    assert fails(still_open, "INSERT INTO kept VALUES (1)") in ("57P01", None) and still_open.closed
     run(sql, "CREATE DATABASE archive")
     assert "already exists" in undo(port, "archive").stderr
     assert undo(port, "archive", "--as", "old").stdout == "archive is back as old.\n"
@@ -226,7 +279,7 @@ def check_a_new_cluster():
         run(sql, "CREATE DATABASE early")
         run(connect(cluster.port, "early"), "CREATE EXTENSION pg_cron; CREATE TABLE t (k int PRIMARY KEY)")
         run(connect(cluster.port, "early"), "CREATE MATERIALIZED VIEW total WITH (continuous) AS SELECT sum(k) FROM t")
-        for statement in ("CREATE TABLE first AS SELECT 1 AS k", "DROP DATABASE early",
+        for statement in ("CREATE TABLE first AS SELECT 1 AS k", "DROP DATABASE early (FORCE)",
                           "DROP TABLE first", "SELECT cairn.undo_database('early')", "CALL cairn.undo('first')"):
             run(sql, statement)
         assert run(sql, "TABLE first") == run(connect(cluster.port, "early"), "SELECT 1") == [(1,)]
@@ -256,7 +309,7 @@ def main():
         time.sleep(0.1)
         for mistake in ("UPDATE prices SET price = 0", "ALTER TABLE prices DROP old, ADD new int",
                         "DROP SCHEMA shop CASCADE", "TRUNCATE log RESTART IDENTITY", "DROP TABLE spread, beside",
-                        "DROP TABLE parted", "CREATE TABLE later (k int)", "DROP DATABASE archive"):
+                        "DROP TABLE parted", "CREATE TABLE later (k int)", "DROP DATABASE archive (FORCE)"):
             run(sql, mistake)
         store.client.drop_database("store")
         run(sql, "SELECT cairn.set_retention('1 day'), cairn.set_retention('30 minutes')")  # it keeps what is there
@@ -280,6 +333,7 @@ def main():
         check_a_database(sql, port, still_open)
         check_refusals(sql)
         check_a_parent(sql)
+        check_a_cascade(sql)
         run(connect(port, "old"), "SELECT cairn.set_retention('1 second')")
         run(sql, "DROP DATABASE old")
         run(sql, "SELECT cairn.set_retention('0'), cairn.set_retention('0'), cairn.set_retention('1 second')")

@@ -304,7 +304,7 @@ bool routine_statement_run(struct ddl *ddl, const PgQuery__Node *node)
 
 /* ---- dependents ---- */
 
-static bool routine_needs(struct ddl *ddl, const struct routine *routine, const struct relation *object, bool *out)
+bool routine_needs(struct ddl *ddl, const struct routine *routine, const struct relation *object, bool *out)
 {
     uint32_t oid = object->oid;
     *out = routine->result_relation == oid ||

@@ -15,6 +15,8 @@ bool routine_statement_run(struct ddl *ddl, const PgQuery__Node *node);
 bool ddl_find_routine(struct ddl *ddl, PgQuery__ObjectType type, const PgQuery__ObjectWithArgs *syntax, bool missing_ok,
                       const struct relation **out);
 bool move_routine(struct ddl *ddl, struct relation *object, const char *schema, const char *name); /* NULL: it stays */
+/* Whether its parameters, its result or an aggregate's parts name the object. ddl->examined is the routine's object. */
+bool routine_needs(struct ddl *ddl, const struct routine *routine, const struct relation *object, bool *out);
 /* Drops another object, or its triggers, if they need this one, which is being dropped. */
 bool drop_routine_users(struct ddl *ddl, const struct relation *object, uint32_t user_oid);
 

@@ -11,7 +11,6 @@
 #include "sql/bind/routine_body.h"
 #include "sql/bind/stored_query.h"
 #include "sql/catalog/partitions.h"
-#include "sql/catalog/past_grants.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/row_security.h"
 #include "sql/catalog/statistics_objects.h"
@@ -21,22 +20,10 @@
 #include "sql/ddl/inheritance_ddl.h"
 #include "sql/ddl/partition_ddl.h"
 #include "sql/ddl/prove.h"
+#include "sql/ddl/undo_internal.h"
 #include "sql/storage/cached_table.h"
 #include "sql/storage/journaling.h"
 #include "sql/storage/past.h"
-
-struct undo {
-    struct ddl *ddl;
-    const char *name; /* bare, or with its schema */
-    uint32_t oid;     /* 0: no loss was found */
-    bool dropped;
-    hlc_t at;
-    struct sql_txn *past;  /* just before */
-    struct oid_list heirs; /* those that were lost with the table */
-    struct map visited;    /* by oid */
-    struct buf queries;    /* of oids: the policies and routines that have come back */
-    struct later_grants later;
-};
 
 static bool find_loss(void *ctx, const struct loss *loss)
 {
@@ -132,7 +119,7 @@ static bool is_listed_as_dependent(struct undo *undo, const struct relation *use
 }
 
 /* Both are of the past, and so are the names in their texts. For a policy it errs on the side of yes. */
-static bool needs(struct undo *undo, const struct relation *user, const struct relation *object, bool *out)
+bool undo_needs(struct undo *undo, const struct relation *user, const struct relation *object, bool *out)
 {
     struct ddl *ddl = undo->ddl;
     *out = user->namespace_oid == object->oid ||
@@ -165,13 +152,13 @@ static bool bring_back_needs(struct undo *undo, const struct relation *user)
     for (const struct relation *object = schema_view_next(view, 0); object != NULL;
          object = schema_view_next(view, object->oid)) {
         bool needed = false;
-        if (map_get(&undo->visited, object->oid) == NULL && !needs(undo, user, object, &needed)) return false;
+        if (map_get(&undo->visited, object->oid) == NULL && !undo_needs(undo, user, object, &needed)) return false;
         if (needed && !bring_back(undo, object)) return false;
     }
     return sql_txn_poll(undo->ddl->txn, undo->ddl->err);
 }
 
-static bool has_same_name(struct undo *undo, const struct relation *now, const struct relation *then)
+bool undo_has_same_name(struct undo *undo, const struct relation *now, const struct relation *then)
 {
     const char *schema = schema_namespace_name(&undo->ddl->txn->names, now->namespace_oid),
                *schema_then = schema_namespace_name(&undo->past->names, then->namespace_oid);
@@ -198,7 +185,7 @@ static bool bring_back(struct undo *undo, const struct relation *then)
     bool is_type = then->kind == OBJECT_ENUM || then->kind == OBJECT_DOMAIN || then->kind == OBJECT_COMPOSITE;
     if (now == NULL && then->kind == OBJECT_NAMESPACE && schema_find_namespace(&ddl->txn->names, then->name) != 0)
         return sql_fail(ddl->err, "42P06", "another schema has taken the name \"%s\"", then->name);
-    if (now != NULL && (!has_same_name(undo, now, then) || (is_type && !has_same_definition(now, then))))
+    if (now != NULL && (!undo_has_same_name(undo, now, then) || (is_type && !has_same_definition(now, then))))
         return sql_fail(ddl->err, "55000", "the table needs %s \"%s\", which has been altered since",
                         ddl_kind_name(then->kind), then->name);
     if (now != NULL)
@@ -232,9 +219,8 @@ static void put_dependencies(const struct query_description *description, struct
 }
 
 /* Appends what the names in the object's query mean in a transaction: relations, and the numbers and types of columns. */
-static bool put_meaning(struct ddl *ddl, struct sql_txn *txn, uint32_t oid, struct buf *out)
+static bool put_meaning(struct ddl *ddl, struct sql_txn *txn, const struct relation *object, struct buf *out)
 {
-    const struct relation *object = schema_object(&txn->names, oid);
     if (object->routine != NULL) {
         struct sql_context context = sql_txn_local_context(txn, ddl->arena, ddl->err);
         struct resolved_body body;
@@ -252,16 +238,24 @@ static bool put_meaning(struct ddl *ddl, struct sql_txn *txn, uint32_t oid, stru
     return true;
 }
 
+bool undo_has_same_meaning(struct undo *undo, const struct relation *then, bool *out)
+{
+    struct ddl *ddl = undo->ddl;
+    struct buf meant = {0}, means = {0};
+    bool bound = put_meaning(ddl, undo->past, then, &meant) && put_meaning(ddl, ddl->txn, then, &means);
+    *out = bound && bytes_equal(buf_view(&meant), buf_view(&means));
+    buf_deinit(&meant);
+    buf_deinit(&means);
+    return bound || strncmp(ddl->err->sqlstate, "42", 2) == 0;
+}
+
 static bool check_meaning(struct undo *undo, uint32_t oid)
 {
     struct ddl *ddl = undo->ddl;
-    struct buf then = {0}, now = {0};
-    bool bound = put_meaning(ddl, undo->past, oid, &then) && put_meaning(ddl, ddl->txn, oid, &now);
-    bool same = bound && bytes_equal(buf_view(&then), buf_view(&now));
-    buf_deinit(&then);
-    buf_deinit(&now);
-    if (same || (!bound && strncmp(ddl->err->sqlstate, "42", 2) != 0)) return same;
-    const struct relation *object = ddl_object(ddl, oid);
+    const struct relation *object = schema_object(&undo->past->names, oid);
+    bool same;
+    if (!undo_has_same_meaning(undo, object, &same)) return false;
+    if (same) return true;
     sql_error_set(ddl->err, "55000", "the table needs %s \"%s\", which names columns that have been altered since",
                   ddl_kind_name(object->kind), object->name);
     return sql_hint(ddl->err, "Give them their earlier names, or read the rows with cairn.as_of.");
@@ -276,20 +270,28 @@ static bool check_meanings(struct undo *undo)
 
 /* ---- foreign keys ---- */
 
-static bool has_parent(struct ddl *ddl, const struct relation *table, const struct constraint *foreign)
+bool undo_has_parent(struct ddl *ddl, const struct relation *table, const struct constraint *foreign)
 {
     const struct relation *parent;
     return foreign->parent_oid == table->oid || schema_index(&ddl->txn->names, foreign->index_oid, &parent) != NULL;
 }
 
-/* For a table that is being edited. A key is left out if what it referred to is gone. */
-static bool link_to_parents(struct ddl *ddl, struct relation *table)
+/* For a table that is being edited. A key is left out if what it referred to is gone. The undo of its parent adds it again, but
+ * only if one commit has dropped both tables. */
+static bool link_to_parents(struct undo *undo, struct relation *table)
 {
+    struct ddl *ddl = undo->ddl;
     table->child_count = 0;
     for (size_t i = table->constraint_count; i-- > 0;) {
         const struct constraint *foreign = &table->constraints[i];
         if (foreign->kind != CONSTRAINT_FOREIGN) continue;
-        if (!has_parent(ddl, table, foreign)) {
+        const struct relation *later_loss = schema_object(&undo->after->names, foreign->parent_oid);
+        if (later_loss != NULL && ddl_object(ddl, foreign->parent_oid) == NULL) {
+            sql_error_set(ddl->err, "55000", "table \"%s\" refers to \"%s\": bring that back first", table->name,
+                          later_loss->name);
+            return sql_hint(ddl->err, "Or read its rows with cairn.as_of.");
+        }
+        if (!undo_has_parent(ddl, table, foreign)) {
             sql_txn_notice(ddl->txn, "WARNING", "01000",
                            "constraint %s is left out: the key that it referred to is gone", foreign->name);
             OBJECT_REMOVE(table->constraints, table->constraint_count, i);
@@ -320,7 +322,8 @@ static bool each_table(struct undo *undo, const struct relation *then,
 static bool copy_rows(struct undo *undo, const struct relation *then)
 {
     struct ddl *ddl = undo->ddl;
-    if (undo->dropped && !journaling_note_truncation(ddl->txn, &then->oid, 1, 0, ddl->err)) return false;
+    if (undo->dropped && then->view_sql == NULL && !journaling_note_truncation(ddl->txn, &then->oid, 1, 0, ddl->err))
+        return false;
     if (relation_is_partitioned(then)) return true;
     if (!ddl_touch(ddl, then->oid)) return false;
     prove_note_foreign_rows(ddl, then->oid);
@@ -351,6 +354,7 @@ static bool define_again(struct undo *undo, const struct relation *then)
     struct ddl *ddl = undo->ddl;
     if (ddl_object(ddl, then->oid) != NULL)
         return sql_fail(ddl->err, "42P07", "table \"%s\" has been brought back already", then->name);
+    buf_put(&undo->tables, &then->oid, sizeof then->oid);
     struct relation *table = copy_of(undo, then);
     table->cache_id = 0;
     table->followed = false;
@@ -370,7 +374,7 @@ static bool define_again(struct undo *undo, const struct relation *then)
         if (!relation_is_partitioned(table)) table->partitioning = NULL;
     }
     if (!bring_back_needs(undo, then) || !table_renew_storage(ddl, table) ||
-        !placement_renew(ddl, table, colocated_table(undo, then)) || !link_to_parents(ddl, table) ||
+        !placement_renew(ddl, table, colocated_table(undo, then)) || !link_to_parents(undo, table) ||
         !ddl_store(ddl, table))
         return false;
     uint32_t position = 0;
@@ -408,6 +412,13 @@ static bool inherit_again(struct undo *undo, const struct relation *then)
     return ddl_store(ddl, table);
 }
 
+bool undo_store_again(struct undo *undo, const struct relation *then)
+{
+    if (then->kind == OBJECT_TABLE) return define_again(undo, then) && copy_rows(undo, then) && cache_again(undo, then);
+    if (then->kind != OBJECT_VIEW) return bring_back(undo, then);
+    return bring_back_needs(undo, then) && ddl_store(undo->ddl, copy_of(undo, then));
+}
+
 static bool undo_drop(struct undo *undo, const struct relation *then)
 {
     struct ddl *ddl = undo->ddl;
@@ -417,7 +428,7 @@ static bool undo_drop(struct undo *undo, const struct relation *then)
                         parent->name);
     return each_table(undo, then, define_again) && check_meanings(undo) && each_table(undo, then, copy_rows) &&
            each_table(undo, then, cache_again) && each_table(undo, then, inherit_again) &&
-           (parent == NULL || partition_attach_again(ddl, then->oid, then->partitioning));
+           (parent == NULL || partition_attach_again(ddl, then->oid, then->partitioning)) && undo_cascade(undo);
 }
 
 /* ---- TRUNCATE ---- */
@@ -484,23 +495,19 @@ static bool undo_truncation(struct undo *undo, const struct relation *then)
 }
 
 /* They are those that the same commit has dropped or emptied: TRUNCATE ONLY spares them. */
-static bool find_lost_heirs(struct undo *undo, const struct relation *then)
+static void find_lost_heirs(struct undo *undo, const struct relation *then)
 {
     struct ddl *ddl = undo->ddl;
-    if (then->heirs.count == 0) return true;
-    struct sql_txn *after = past_open(ddl->txn, undo->at, ddl->err);
-    if (after == NULL) return false;
+    if (then->heirs.count == 0) return;
     struct oid_list family = table_lasting_family(&undo->past->names, ddl->arena, then);
     undo->heirs.items = family.items;
     for (size_t i = 1; i < family.count; i++) {
         uint32_t oid = family.items[i];
-        const struct relation *left = schema_object(&after->names, oid), *now = ddl_object(ddl, oid);
+        const struct relation *left = schema_object(&undo->after->names, oid), *now = ddl_object(ddl, oid);
         bool was_emptied = left != NULL && left->truncations != schema_object(&undo->past->names, oid)->truncations;
         if (undo->dropped ? left == NULL && now == NULL : was_emptied && now != NULL)
             undo->heirs.items[undo->heirs.count++] = oid;
     }
-    past_close(after);
-    return true;
 }
 
 bool undo_run(struct ddl *ddl, const PgQuery__FuncCall *call)
@@ -518,11 +525,14 @@ bool undo_run(struct ddl *ddl, const PgQuery__FuncCall *call)
     }
     if ((undo.past = past_open(ddl->txn, undo.at - 1, ddl->err)) == NULL) return false;
     const struct relation *then = schema_object(&undo.past->names, undo.oid);
-    bool ok = read_later_grants(&undo) && find_lost_heirs(&undo, then) &&
-              (undo.dropped ? undo_drop(&undo, then) : undo_truncation(&undo, then));
+    bool ok = (undo.after = past_open(ddl->txn, undo.at, ddl->err)) != NULL && read_later_grants(&undo);
+    if (ok) find_lost_heirs(&undo, then);
+    ok = ok && (undo.dropped ? undo_drop(&undo, then) : undo_truncation(&undo, then));
     later_grants_deinit(&undo.later);
+    past_close(undo.after);
     past_close(undo.past);
     map_deinit(&undo.visited);
     buf_deinit(&undo.queries);
+    buf_deinit(&undo.tables);
     return ok;
 }
