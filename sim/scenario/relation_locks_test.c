@@ -2,11 +2,12 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Two things must hold whatever fails: no row appears in a table while it is locked, and no writer commits what it has computed from
- * rows that a locker has replaced since. The procedures assert both. */
+ * rows that a locker has replaced since. The procedures assert both. Nor may a new reader pass a LOCK in ACCESS EXCLUSIVE mode. */
 #include "base/mutation.h"
 #include "base/tier_test_util.h"
 #include "sim/scenario/rig_test_util.h"
 #include "sim/workload/pg_client.h"
+#include "sim/world/net.h"
 
 enum { NODES = 3, WRITERS = 6, CLIENTS = WRITERS + 1 };
 
@@ -160,6 +161,46 @@ static struct outcome pause_registered_writers(void)
     return end();
 }
 
+enum mishap { NO_MISHAP, MISSES_THE_LOCK, RESTARTS };
+
+/* The other clients only read. The mishap meets the last node, and is over before they begin. Returns how many reads have passed. */
+static unsigned read_beside_lock(uint64_t seed, enum mishap mishap)
+{
+    begin(seed, 0);
+    struct sim_server *servers = now.cluster->servers, *last = &servers[NODES - 1];
+    now.has_faults = mishap != NO_MISHAP;
+    now.writer = "SELECT count(*) FROM events";
+    world_run(now.world, NS_PER_S); /* their shards learn that the table is open */
+    now.writer = NULL;
+    world_run(now.world, NS_PER_S);
+    for (size_t i = 0; mishap == MISSES_THE_LOCK && i < NODES - 1; i++) net_cut_both(servers[i].machine, last->machine);
+    now.clients[0].keeps_block = true;
+    run("BEGIN; LOCK events");
+    if (mishap == RESTARTS) world_crash(last->machine, SIM_POWER_LOSS);
+    world_run(now.world, 10 * NS_PER_S);
+    net_heal_all(now.world);
+    sim_cluster_heal(now.cluster);
+    world_run(now.world, 10 * NS_PER_S);
+    now.commits = now.errors = 0;
+    now.writer = "SELECT count(*) FROM events";
+    world_run(now.world, 3 * NS_PER_S);
+    unsigned passed = now.commits;
+    now.writer = NULL;
+    run("COMMIT");
+    world_run(now.world, NS_PER_S);
+    assert_true(now.commits >= WRITERS && now.errors == 0);
+    now.commits = 0;
+    end();
+    return passed;
+}
+
+static void test_new_readers_wait_for_access_exclusive(void **state)
+{
+    for (uint64_t seed = 1; seed <= by_tier(1, 10); seed++)
+        for (enum mishap mishap = NO_MISHAP; mishap <= RESTARTS; mishap++)
+            assert_int_equal(read_beside_lock(seed, mishap), 0);
+}
+
 static void test_no_writer_fails(void **state)
 {
     for (uint64_t seed = 1; seed <= by_tier(2, 30); seed++) {
@@ -209,6 +250,10 @@ static void test_planted_bugs_are_found(void **state)
     }
     mutation_set("table_lock_not_confirmed");
     assert_int_not_equal(pause_registered_writers().violations, 0);
+    mutation_set("closed_table_unannounced");
+    assert_int_not_equal(read_beside_lock(1, NO_MISHAP), 0);
+    mutation_set("open_table_outlives_cut");
+    assert_int_not_equal(read_beside_lock(1, MISSES_THE_LOCK), 0);
     mutation_set(NULL);
 }
 #endif
@@ -216,6 +261,7 @@ static void test_planted_bugs_are_found(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_new_readers_wait_for_access_exclusive),
         cmocka_unit_test(test_no_writer_fails),
         cmocka_unit_test(test_locks_hold_under_faults),
         cmocka_unit_test(test_a_writer_that_has_lost_its_registration_fails),

@@ -9,7 +9,7 @@
 #include "scalar/expr/heavy.h"
 #include "scalar/value/scalar.h"
 #include "sql/bind/lower_commands.h"
-#include "sql/catalog/locks/relation_locks.h"
+#include "sql/catalog/locks/reader_waits.h"
 #include "sql/catalog/newer_sql.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/schema_lease.h"
@@ -726,9 +726,7 @@ static bool copy_table(struct copy *copy, const struct portal *portal, struct sq
     if (privileges_under_policies(copy->session->txn, copy->table)) return copy_visible_rows(copy, portal, err);
     if (!choose_columns(copy, err) || !check_privileges(copy, err)) return false;
     if (copy->node->is_from) return copy_from_client(copy, err);
-    return (!relation_reads_lock(copy->session->txn) ||
-            relation_lock(copy->session->txn, copy->table, TABLE_ACCESS_SHARE, RELATION_CURRENT, err)) &&
-           copy_to(copy, NULL, err);
+    return relation_admit_reader(copy->session->txn, copy->table, RELATION_CURRENT, err) && copy_to(copy, NULL, err);
 }
 
 bool copy_run(struct sql_session *session, struct portal *portal, struct sql_error *err)

@@ -4,21 +4,26 @@
 
 #include "data/txn/table_locks.h"
 #include "sql/catalog/inheritance.h"
-#include "sql/catalog/locks/relation_locks.h"
+#include "sql/catalog/locks/reader_waits.h"
 #include "sql/catalog/row_security.h"
 #include "sql/ddl/ddl.h"
 #include "sql/session/definitions.h"
 
 /* ---- queries ---- */
 
-/* LOCK_NONE: it takes none. The heirs of a changed table are only marked as written. */
-static enum lock_mode mode_of_use(const struct sql_txn *txn, const struct query_description *description,
-                                  const struct query_dependency *use)
+/* The heirs of a changed table are only marked as written. */
+static enum lock_mode mode_of_use(const struct query_description *description, const struct query_dependency *use)
 {
-    if (!description->writes || !use->written || use->relation->kind != OBJECT_TABLE)
-        return relation_reads_lock(txn) ? TABLE_ACCESS_SHARE : LOCK_NONE;
+    if (!description->writes || !use->written || use->relation->kind != OBJECT_TABLE) return TABLE_ACCESS_SHARE;
     bool is_changed_heir = description->writers != 0 && use->relation->inherits.count != 0 && !use->direct;
     return use->inserted || use->updated || use->deleted || is_changed_heir ? TABLE_ROW_EXCLUSIVE : TABLE_ROW_SHARE;
+}
+
+static bool lock_for_query(struct sql_txn *txn, const struct relation *relation, enum lock_mode mode,
+                           struct sql_error *err)
+{
+    return mode == TABLE_ACCESS_SHARE ? relation_admit_reader(txn, relation, RELATION_CURRENT, err)
+                                      : relation_lock(txn, relation, mode, RELATION_CURRENT, err);
 }
 
 static bool lock_partitions(struct sql_txn *txn, struct planned_run run, const struct relation *parent,
@@ -29,7 +34,7 @@ static bool lock_partitions(struct sql_txn *txn, struct planned_run run, const s
     bool ok = true;
     reach_list_scanned_partitions(txn, run, parent, &partitions);
     for (size_t i = 0; ok && i < BUF_COUNT(partitions, relation_pointer); i++)
-        ok = relation_lock(txn, BUF_ITEMS(partitions, relation_pointer)[i], mode, RELATION_CURRENT, err);
+        ok = lock_for_query(txn, BUF_ITEMS(partitions, relation_pointer)[i], mode, err);
     buf_deinit(&partitions);
     return ok;
 }
@@ -41,9 +46,9 @@ bool table_locks_take(struct sql_txn *txn, struct planned_run run, struct sql_er
     if (description->writes) txn_expect_write(txn->data);
     for (size_t i = 0; i < description->dependency_count; i++) {
         const struct query_dependency *use = &description->dependencies[i];
-        enum lock_mode mode = mode_of_use(txn, description, use);
-        if (mode == LOCK_NONE) continue;
-        if (!relation_lock(txn, use->relation, mode, RELATION_CURRENT, err)) return false;
+        enum lock_mode mode = mode_of_use(description, use);
+        if (mode == TABLE_ACCESS_SHARE && relations_admit_all_readers(txn)) continue;
+        if (!lock_for_query(txn, use->relation, mode, err)) return false;
         if (use->scanned && relation_is_partitioned(use->relation) &&
             !lock_partitions(txn, run, use->relation, mode, err))
             return false;
@@ -86,16 +91,19 @@ struct lock_statement {
     struct buf locked; /* struct locked_table */
 };
 
-/* ACCESS EXCLUSIVE also keeps out changes of the grants, and new objects that would depend on the table. */
+/* ACCESS EXCLUSIVE also keeps out new readers, changes of the grants, and new objects that would depend on the table. */
 static bool lock_one(struct lock_statement *lock, const struct relation *table, struct sql_error *err)
 {
     struct sql_txn *txn = lock->txn;
     bool only_reads_definition = table->kind != OBJECT_TABLE && lock->mode == TABLE_ACCESS_SHARE;
-    if (lock->only_names || (only_reads_definition && !txn->settings->locks_as_postgresql)) return true;
+    unsigned flags = lock->waits ? 0 : RELATION_NOWAIT;
+    if (lock->only_names || (only_reads_definition && !txn->settings->locks_as_postgresql))
+        return relation_reads_lock(txn) || relation_admit_reader(txn, table, flags | RELATION_CURRENT, err);
     buf_put(&lock->locked, &(struct locked_table){table->oid, table->version}, sizeof(struct locked_table));
-    return relation_lock(txn, table, lock->mode, RELATION_EXPLICIT | (lock->waits ? 0 : RELATION_NOWAIT), err) &&
+    return relation_lock(txn, table, lock->mode, flags | RELATION_EXPLICIT, err) &&
            (lock->mode != TABLE_ACCESS_EXCLUSIVE ||
-            catalog_lock_definition(txn, table, DATA_EXCLUSIVE, lock->waits ? 0 : DATA_NOWAIT, err));
+            (catalog_lock_definition(txn, table, DATA_EXCLUSIVE, lock->waits ? 0 : DATA_NOWAIT, err) &&
+             relation_close_to_readers(txn, table, err)));
 }
 
 static bool lock_family(struct lock_statement *lock, const struct relation *table, struct sql_error *err)
@@ -199,9 +207,11 @@ bool table_locks_run_statement(struct sql_session *session, const PgQuery__LockS
         relation_locks_release(txn, &before);
         txn_release_locks(txn->data, &before);
     }
-    if (ok && lock.mode == TABLE_ACCESS_EXCLUSIVE && !session->settings.locks_as_postgresql)
-        sql_txn_notice(
-            txn, "NOTICE", "00000",
-            "ACCESS EXCLUSIVE does not hold up a plain SELECT: a reader that must wait has to lock the table or its rows");
+    if (!ok || lock.mode != TABLE_ACCESS_EXCLUSIVE) return ok;
+    relations_announce_closed(txn);
+    if (!cluster_lets_readers_wait(txn) && !session->settings.locks_as_postgresql)
+        sql_txn_notice(txn, "NOTICE", "00000",
+                       "ACCESS EXCLUSIVE does not hold up a plain SELECT below cluster version %d",
+                       FEATURE_READERS_WAIT);
     return ok;
 }

@@ -22,6 +22,7 @@ void shard_locks_free(struct sql_database *database)
     for (size_t i = 0; map_each(&shard->permits, &i, &oid, &permit);) mem_free(permit);
     map_deinit(&shard->permits);
     map_deinit(&shard->must_ask);
+    map_deinit(&shard->open_relations.known);
     mem_free(shard);
     database->locks = NULL;
 }

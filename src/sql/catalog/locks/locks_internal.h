@@ -52,12 +52,21 @@ struct permit {
     uint64_t checked_ns;
 };
 
+/* See reader_waits.c. */
+struct open_relations {
+    struct map known;        /* a set of places and oids */
+    uint64_t forgettings;    /* how often it was emptied */
+    uint64_t reconnected_ns; /* data_reconnected_ns, when it was last used */
+};
+void open_relations_forget(struct open_relations *open);
+
 /* Of one database. */
 struct shard_locks {
     struct list holders;   /* struct relation_locks */
     struct map permits;    /* oid → struct permit */
     struct map must_ask;   /* the oids whose last recall was for a lock that leaves the rows unlocked */
     uint64_t recall_count; /* that have reached it */
+    struct open_relations open_relations;
 };
 
 struct shard_locks *shard_locks_of(struct sql_database *database);
@@ -68,8 +77,8 @@ struct held_lock *held_find(const struct sql_txn *txn, uint32_t oid); /* its las
 const struct held_lock *held_before(const struct sql_txn *txn, const struct held_lock *step); /* or NULL */
 void held_add(struct sql_txn *txn, struct held_lock step);
 
-/* Keys beside the relation's definition, which are locked but never written. Any other number is that of relation_await_writers. */
-enum { KEY_OF_LOCK, KEY_OF_NOTICE };
+/* Keys beside the relation's definition, which are locked but never written. The numbers of relation_await_writers have bit 1 set. */
+enum { KEY_OF_LOCK, KEY_OF_NOTICE, KEY_OF_READERS = 4 };
 static inline struct table_lock lock_on(uint32_t table, uint32_t oid, uint64_t number, enum lock_mode mode)
 {
     struct table_lock lock = {.table = table, .mode = mode};
@@ -79,6 +88,17 @@ static inline struct table_lock lock_on(uint32_t table, uint32_t oid, uint64_t n
     return lock;
 }
 
+/* ---- relation_locks.c ---- */
+
+bool relation_has_lock(const struct sql_txn *txn, const struct relation *relation);
+const struct relation *newest_definition(const struct sql_txn *txn, uint32_t oid); /* that is committed; or NULL */
+bool find_place(struct sql_txn *txn, const struct relation *relation, uint32_t *out, struct sql_error *err);
+/* See relation_lock_missed. The second returns the status with which the statement fails. */
+bool would_give_way(const struct sql_txn *txn, enum lock_mode mode);
+enum status give_way(struct sql_txn *txn, struct shown_lock missed);
+/* After a wait: the shard's view learns what the last strong locker has done, and RELATION_CURRENT takes effect. */
+bool follow_definitions(struct sql_txn *txn, struct sql_error *err);
+bool check_current(struct sql_txn *txn, const struct relation *relation, unsigned flags, struct sql_error *err);
 /* Turns the status of a request for a lock into the statement's error. */
 bool lock_was_taken(struct sql_txn *txn, const struct relation *relation, bool waits, enum status st,
                     struct sql_error *err);
@@ -89,6 +109,8 @@ bool lock_was_taken(struct sql_txn *txn, const struct relation *relation, bool w
 bool recall_permits(struct sql_txn *txn, uint32_t oid, bool locks_rows, bool *out_is_complete, struct sql_error *err);
 /* Has all present writers lock a key in ROW EXCLUSIVE mode. *out_number is that key's, or 0 if there is none. */
 bool recall_writers(struct sql_txn *txn, uint32_t oid, bool readers_too, uint64_t *out_number, struct sql_error *err);
+/* Has all shards that answer forget which relations of this database are open to readers. */
+void recall_open_relations(struct sql_txn *txn);
 
 /* ---- fence.c ---- */
 

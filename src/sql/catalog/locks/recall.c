@@ -18,10 +18,11 @@
 #define PAUSE_MAX_NS    (32 * NS_PER_MS)
 
 enum recall_kind {
-    RECALL_WITH_ROWS,    /* for a locker that will lock the rows too */
-    RECALL_WITHOUT_ROWS, /* for one that may not */
-    RECALL_OF_WRITERS,   /* permits stay, and the writers lock the key with the recall's id */
-    RECALL_OF_ALL,       /* the same with the readers */
+    RECALL_WITH_ROWS,         /* for a locker that will lock the rows too */
+    RECALL_WITHOUT_ROWS,      /* for one that may not */
+    RECALL_OF_WRITERS,        /* permits stay, and the writers lock the key with the recall's id */
+    RECALL_OF_ALL,            /* the same with the readers */
+    RECALL_OF_OPEN_RELATIONS, /* with FEATURE_READERS_WAIT: see reader_waits.c. No lock is registered */
 };
 
 struct recall {
@@ -57,7 +58,7 @@ static bool recall_get(struct bytes question, struct recall *out)
     uint8_t kind = reader_u8(&in);
     out->kind = (enum recall_kind)kind;
     out->insists = reader_u8(&in) != 0;
-    return reader_done(&in) && kind <= RECALL_OF_ALL && out->id > KEY_OF_NOTICE;
+    return reader_done(&in) && kind <= RECALL_OF_OPEN_RELATIONS && out->id > KEY_OF_NOTICE;
 }
 
 /* A commit has named its locks already. It mostly ends in a moment, and nobody then has to fence. */
@@ -90,6 +91,10 @@ void recall_respond(struct sql_engine *engine, struct bytes question, struct buf
     struct sql_database *database = map_get(&engine->databases, recall.database_oid);
     if (database == NULL) return;
     struct shard_locks *shard = shard_locks_of(database);
+    if (recall.kind == RECALL_OF_OPEN_RELATIONS) {
+        open_relations_forget(&shard->open_relations);
+        return;
+    }
     if (ends_permits(&recall)) {
         if (!MUTATION("permit_outlives_recall")) mem_free(map_remove(&shard->permits, recall.oid));
         if (recall.kind == RECALL_WITHOUT_ROWS) map_set(&shard->must_ask, recall.oid, shard);
@@ -170,4 +175,14 @@ bool recall_writers(struct sql_txn *txn, uint32_t oid, bool readers_too, uint64_
     if (!run_recall(txn, recall, &outcome, err)) return false;
     *out_number = outcome.has_holders ? recall.id : 0;
     return true;
+}
+
+void recall_open_relations(struct sql_txn *txn)
+{
+    struct recall recall = recall_of(txn, 0, RECALL_OF_OPEN_RELATIONS);
+    struct buf question = {0}, answers = {0};
+    recall_put(&recall, &question);
+    txn->engine->callbacks->recall(txn->engine, buf_view(&question), &answers);
+    buf_deinit(&question);
+    buf_deinit(&answers);
 }

@@ -54,7 +54,7 @@ static bool has_relation_locks(const struct sql_txn *txn)
     return gate_has_feature(data_gate(data_of(txn->data)), FEATURE_RELATION_LOCKS);
 }
 
-static const struct relation *newest_definition(const struct sql_txn *txn, uint32_t oid)
+const struct relation *newest_definition(const struct sql_txn *txn, uint32_t oid)
 {
     return txn->database->view != NULL ? schema_view_object(txn->database->view, oid) : NULL;
 }
@@ -71,23 +71,31 @@ bool relation_reads_lock(const struct sql_txn *txn)
 }
 
 /* A write to a table with a home must not need another region, so its lock lies there too. */
-static bool find_place(struct sql_txn *txn, const struct relation *relation, uint32_t *out, struct sql_error *err)
+bool find_place(struct sql_txn *txn, const struct relation *relation, uint32_t *out, struct sql_error *err)
 {
     *out = txn->database->table;
     return !table_has_home(relation) || placement_table(txn, relation, out, err);
 }
 
-static bool would_give_way(const struct sql_txn *txn, const struct held_lock *step)
+bool would_give_way(const struct sql_txn *txn, enum lock_mode mode)
 {
     for (const struct sql_run *run = txn->run; run != NULL; run = run->outer)
         if (run->irrevocable) return false;
-    return txn->bottom.may_give_way && mode_is_weak(step->mode) && held_count(txn) != 0;
+    return txn->bottom.may_give_way && mode_is_weak(mode) && held_count(txn) != 0;
+}
+
+enum status give_way(struct sql_txn *txn, struct shown_lock missed)
+{
+    locks_of(txn)->missed = missed;
+    locks_of(txn)->missed_timeout_ns = txn->settings->lock_timeout_ns;
+    txn->bottom.gave_way = true;
+    return error_set(&txn->data_error, ST_CONFLICT, "another transaction has locked a table");
 }
 
 static bool ask_leader(struct sql_txn *txn, struct request_for_lock *request, struct sql_error *err)
 {
     struct held_lock *step = &request->step;
-    bool waits = (request->flags & RELATION_NOWAIT) == 0, gives_way = waits && would_give_way(txn, step);
+    bool waits = (request->flags & RELATION_NOWAIT) == 0, gives_way = waits && would_give_way(txn, step->mode);
     struct table_lock lock = lock_on(step->place, step->oid, KEY_OF_LOCK, step->mode);
     /* A reader has its snapshot. Most DDL has the definition and the rows locked, and can take those locks again (retake.h). */
     lock.is_relied_on = is_relied_on(request) || (step->asked != TABLE_ACCESS_SHARE && mode_is_weak(step->asked));
@@ -96,17 +104,11 @@ static bool ask_leader(struct sql_txn *txn, struct request_for_lock *request, st
     enum status st = data_lock_table(txn->data, &lock, waits && !gives_way, &step->since, &txn->data_error);
     locks_of(txn)->wanted.oid = 0;
     if (st == ST_OK) held_add(txn, *step);
-    if (st == ST_LOCKED && gives_way) {
-        locks_of(txn)->missed = (struct shown_lock){step->oid, step->asked};
-        locks_of(txn)->missed_timeout_ns = txn->settings->lock_timeout_ns;
-        txn->bottom.gave_way = true;
-        st = error_set(&txn->data_error, ST_CONFLICT, "another transaction has locked a table");
-    }
+    if (st == ST_LOCKED && gives_way) st = give_way(txn, (struct shown_lock){step->oid, step->asked});
     return lock_was_taken(txn, request->relation, waits, st, err);
 }
 
-/* The shard's view learns what the last strong locker has done. */
-static bool follow_definitions(struct sql_txn *txn, struct sql_error *err)
+bool follow_definitions(struct sql_txn *txn, struct sql_error *err)
 {
     return database_holds_lease(txn->database) || database_is_cut_off(txn->database) || schema_log_follow(txn, err);
 }
@@ -300,18 +302,28 @@ static bool take(struct sql_txn *txn, struct request_for_lock *request, bool *ou
     return mode_is_weak(step->mode) && !is_explicit ? lock_weakly(txn, request, err) : ask_leader(txn, request, err);
 }
 
-static bool has_lock(const struct sql_txn *txn, const struct relation *relation)
+bool relation_has_lock(const struct sql_txn *txn, const struct relation *relation)
 {
     if (MUTATION("sql_schema_not_guarded")) return false; /* these locks would mostly hide that bug */
     return (relation->kind == OBJECT_TABLE || relation->kind == OBJECT_VIEW || relation->kind == OBJECT_SEQUENCE) &&
            !relation->temporary && relation->cache != NULL && txn_active(txn->data);
 }
 
+/* A pinned view is a reader's, and a statement that can't start again leaves it to the guard whether the change matters. */
+bool check_current(struct sql_txn *txn, const struct relation *relation, unsigned flags, struct sql_error *err)
+{
+    if ((flags & RELATION_CURRENT) == 0 || txn->catalog.pinned != NULL || txn->run->irrevocable ||
+        !relation_has_changed(txn, relation))
+        return true;
+    txn->run->overtaken = true;
+    return sql_txn_stale(txn, err);
+}
+
 bool relation_lock(struct sql_txn *txn, const struct relation *relation, enum lock_mode mode, unsigned flags,
                    struct sql_error *err)
 {
     ASSERT(lock_is_of_table(mode));
-    if (!has_lock(txn, relation)) return true;
+    if (!relation_has_lock(txn, relation)) return true;
     if (!sql_txn_check_attached(txn, err)) return false; /* the shard may have no definitions to compare with */
     if (!has_relation_locks(txn) || table_is_by_region(relation) || txn->historic)
         return older_lock(txn, relation, mode, flags, err);
@@ -323,12 +335,7 @@ bool relation_lock(struct sql_txn *txn, const struct relation *relation, enum lo
         object_unref(request.relation);
         if (!ok) return false;
     }
-    /* A pinned view is a reader's, and a statement that can't start again leaves it to the guard whether the change matters. */
-    if (!is_new || (flags & RELATION_CURRENT) == 0 || txn->catalog.pinned != NULL || txn->run->irrevocable ||
-        !relation_has_changed(txn, relation))
-        return true;
-    txn->run->overtaken = true;
-    return sql_txn_stale(txn, err);
+    return !is_new || check_current(txn, relation, flags, err);
 }
 
 bool relation_lock_missed(struct sql_txn *txn, struct sql_error *err)
@@ -347,7 +354,7 @@ bool relation_lock_missed(struct sql_txn *txn, struct sql_error *err)
 static bool may_have_writers(const struct sql_txn *txn, const struct relation *table)
 {
     const struct held_lock *held = held_find(txn, table->oid);
-    return has_lock(txn, table) && has_relation_locks(txn) && table->version != DATA_OWN_VERSION &&
+    return relation_has_lock(txn, table) && has_relation_locks(txn) && table->version != DATA_OWN_VERSION &&
            !table_is_by_region(table) && (held == NULL || held->mode < TABLE_EXCLUSIVE);
 }
 
