@@ -424,6 +424,23 @@ static void add_function_columns(struct binder *binder, struct plan_mapper *reco
     }
 }
 
+/* The functions of one item run together. PostgreSQL calls again only those whose arguments have changed. */
+static bool repeats_volatile_call(const struct binder *binder, struct pending_calls sets)
+{
+    bool has_lateral = false, has_fixed_volatile = false;
+    for (size_t i = 0; i < sets.count; i++) {
+        const struct plan_call *call = &sets.items[i].call;
+        bool is_lateral = false, is_volatile = (call->resolved.function->flags & FUNCTION_VOLATILE) != 0;
+        for (size_t k = 0; k < call->args.count; k++) {
+            is_lateral |= call->args.items[k]->columns.count != 0;
+            is_volatile |= (call->args.items[k]->flags & EXPR_VOLATILE) != 0;
+        }
+        has_lateral |= is_lateral;
+        has_fixed_volatile |= is_volatile && !is_lateral;
+    }
+    return has_lateral && has_fixed_volatile && !binder->is_stored && binder->view_depth == 0;
+}
+
 static struct plan *bind_function_item(struct binder *binder, const PgQuery__RangeFunction *syntax,
                                        struct from_item **out)
 {
@@ -449,6 +466,8 @@ static struct plan *bind_function_item(struct binder *binder, const PgQuery__Ran
         if (scope->sets.items[i].level != 0)
             return bind_fail(binder, scope->sets.items[i].location, "0A000",
                              "set-returning functions must appear at top level of FROM");
+    if (repeats_volatile_call(binder, scope->sets))
+        return bind_unsupported(binder, -1, "a volatile function in ROWS FROM beside one with a LATERAL argument");
     bool is_lone_set = syntax->n_functions == 1 && scope->sets.count == 1 && !syntax->ordinality && typmods[0] == NULL;
     struct plan_mapper mapper = {builder, is_lone_set ? bind_inlined_set(binder, scope->sets.items) : NULL};
     if (builder->failed) return NULL;

@@ -80,8 +80,9 @@ static bool resolve_operator(struct binder *binder, const char *name, struct exp
 {
     if ((left != NULL && *left == NULL) || *right == NULL || binder->builder->failed) return false;
     uint32_t types[] = {left != NULL ? (*left)->type : TYPE_NONE, (*right)->type};
-    if (left != NULL && name[0] != '+' && name[0] != '-')
-        take_lsns_for_text(types, 2, (struct expr *[]){*left, *right}, 2);
+    if (left != NULL && name[0] != '+' && name[0] != '-' &&
+        !unify_lsns_with_text(binder, name, types, (struct expr *[]){*left, *right}, 2))
+        return false;
     if (!bind_resolve_operator(binder, name, types, (struct expr *[]){left != NULL ? *left : NULL, *right}, out)) {
         if (binder->names_ctid && left != NULL && ((*left)->type == TYPE_TID || (*right)->type == TYPE_TID))
             bind_unsupported(binder, location, "a ctid as a page and an item");

@@ -331,7 +331,7 @@ bool bind_unify(struct binder *binder, const char *construct, struct expr **expr
     }
     if (binder->builder->failed) return false;
     mix_rows_as_records(binder, types, count);
-    take_lsns_for_text(types, count, exprs, count);
+    if (!unify_lsns_with_text(binder, construct, types, exprs, count)) return false;
     if (!common_type(&binder->builder->context, construct, types, count, out_type)) {
         bind_failed_at(binder, exprs[count - 1]->location);
         return false;

@@ -37,6 +37,9 @@ SELECT DISTINCT pg_typeof(all_items())::text, pg_typeof(i)::text FROM all_items(
 CREATE FUNCTION type_name(anyelement) RETURNS text LANGUAGE sql AS $$ SELECT pg_typeof($1)::text $$;
 SELECT DISTINCT type_name(c) FROM couples c;
 -- refused
+SELECT '0/10'::pg_lsn > '0/9'::text;
+SELECT greatest('0/10'::pg_lsn, '0/9'::text);
+SELECT * FROM generate_series(1, 2) g, ROWS FROM (generate_series(1, g), random());
 ALTER TABLE items DROP COLUMN spare;
 ALTER TABLE items ADD COLUMN yet_more int;
 SELECT * FROM items WHERE ctid = '(0,1)';
