@@ -162,7 +162,7 @@ def cursors_read_the_cache(pair):
         wait_until(lambda: pair.rows_from_cache(table) == 300, "the table is cached")
         pair.both(f"UPDATE {table} SET kind = 7 WHERE id = 200")
         before = pair.own(hits)
-        pair.both(f"BEGIN; DECLARE c CURSOR FOR SELECT FROM {table} WHERE kind = 7 AND ctid IS NOT NULL")
+        pair.both(f"BEGIN; DECLARE c CURSOR FOR SELECT FROM {table} TABLESAMPLE SYSTEM (100) WHERE kind = 7")
         for _ in range(2):
             pair.both(f"MOVE c; UPDATE {table} SET kind = -id WHERE CURRENT OF c")
         pair.both("COMMIT")

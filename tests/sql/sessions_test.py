@@ -139,13 +139,24 @@ class Sessions(unittest.TestCase):
     def test_access_exclusive_and_access_share_keep_out_each_other(self):
         for held, wanted in ("SHARE", "EXCLUSIVE"), ("EXCLUSIVE", "SHARE"):
             self.a(f"BEGIN; LOCK t IN ACCESS {held} MODE")
-            self.c("BEGIN READ ONLY; LOCK t IN ACCESS SHARE MODE; SELECT * FROM t; COMMIT")
             with self.fails("55P03"):
                 self.b(f"BEGIN; LOCK t IN ACCESS {wanted} MODE NOWAIT")
             waiting = self.blocked(self.b, f"ROLLBACK; BEGIN; LOCK t IN ACCESS {wanted} MODE")
             self.a("COMMIT")
             waiting.result()
             self.b("COMMIT")
+
+    def test_a_dump_waits_for_access_exclusive(self):
+        self.a("BEGIN; LOCK t")
+        self.c("SET cairn.consistency = 'eventual'; TABLE t; RESET cairn.consistency")
+        waiting = self.blocked(self.b, "BEGIN READ ONLY; LOCK t IN ACCESS SHARE MODE")
+        self.a("COMMIT")
+        waiting.result()
+        self.a("BEGIN; LOCK t")
+        self.b("SET LOCAL lock_timeout = 50")
+        with self.fails("55P03"):
+            self.b.cursor.copy_expert("COPY t TO STDOUT", io.StringIO())
+        self.a("COMMIT")
 
     def test_metrics(self):
         def metric(name):
@@ -383,6 +394,41 @@ class Sessions(unittest.TestCase):
         self.c("DROP DATABASE second")
         self.assertRaisesRegex(psycopg2.OperationalError, "does not exist", Session, 1, "second")
 
+    def test_a_database_in_use_is_dropped_only_by_force(self):
+        self.a("CREATE DATABASE busy")
+        busy = Session(1, "busy")
+        busy("CREATE TABLE kept AS SELECT 1")
+        with self.fails("55006"):
+            self.c("DROP DATABASE busy")
+        self.assertEqual(busy("TABLE kept"), 1)
+        self.c("DROP DATABASE busy WITH (FORCE)")
+        self.assertRaisesRegex(psycopg2.OperationalError, "administrator command|closed the connection", busy, "SELECT")
+        self.assertRaisesRegex(psycopg2.OperationalError, "does not exist", Session, 1, "busy")
+
+    def test_a_cursor_that_writes_is_never_run_ahead(self):
+        self.a("""CREATE TABLE child AS SELECT generate_series(1, 5) AS n; CREATE TEMP TABLE noted (n int);
+                  CREATE FUNCTION pg_temp.note(n int) RETURNS int
+                      LANGUAGE sql AS 'INSERT INTO noted VALUES (n) RETURNING n';
+                  CREATE FUNCTION pg_temp.opens(c refcursor) RETURNS void SECURITY DEFINER
+                      LANGUAGE plpgsql AS 'BEGIN OPEN c FOR SELECT pg_temp.note(n) FROM child; END'""")
+        with self.fails("0A000"):
+            self.a("SELECT pg_temp.opens('c')")
+        self.a("BEGIN; DECLARE c CURSOR FOR SELECT pg_temp.note(n) FROM child; FETCH c; TRUNCATE child")
+        self.assertEqual(self.a("SELECT count(*) FROM noted"), 1)
+        with self.fails("55006"):
+            self.a("FETCH c")
+        self.a("ROLLBACK")
+
+    def test_a_cursor_with_effects_outlives_the_ddl_of_others(self):
+        self.a("CREATE TABLE child AS SELECT generate_series(1, 3000) AS n")
+        self.b("ALTER TABLE child RENAME n TO m")
+        self.a("BEGIN; DECLARE c CURSOR FOR SELECT m, pg_sleep(0) FROM child; FETCH c")
+        self.b("ALTER TABLE child ADD spare int; TRUNCATE child")
+        self.assertEqual(self.a("SELECT count(*) FROM t"), 2)
+        self.a("MOVE ALL c")
+        self.assertEqual((self.a.cursor.rowcount, self.a("SELECT count(*) FROM child")), (2999, 0))
+        self.a("COMMIT")
+
     def test_copy_goes_out_as_it_came_in(self):
         self.a("CREATE TABLE child (id serial, a text, b text)")
         rows = 'a,b\n"x,""y""\nz",\n"",\\tab\t\n'
@@ -432,6 +478,18 @@ class Sessions(unittest.TestCase):
         wire.send(execute(b"p"), b"S")
         self.assertEqual(wire.answers(), "DCZ")
         self.assertIsNone(self.b(free))
+        wire.close()
+
+    def test_a_portal_with_a_row_limit_writes_for_what_it_has_sent(self):
+        self.a("INSERT INTO t VALUES (3, 0), (4, 0); CREATE OR REPLACE FUNCTION count_up(n int) RETURNS int "
+               "LANGUAGE sql AS 'UPDATE t SET v = v + 1 WHERE id = n RETURNING id'")
+        query = parse(b"", b"SELECT count_up(id) FROM t ORDER BY id")
+        wire = Wire()
+        wire.send(query, bind(b"", b""), execute(b"", 1), b"S")
+        self.assertEqual(wire.answers(), "12DsZ")
+        wire.send(b"QBEGIN\0", query, bind(b"p", b""), execute(b"p", 2), execute(b"p", 1), b"S", b"QCOMMIT\0")
+        self.assertEqual(wire.answers() + wire.answers() + wire.answers(), "CZ12DDsDsZCZ")
+        self.assertEqual(self.b("SELECT array_agg(v ORDER BY id) FROM t"), [2, 1, 1, 0])
         wire.close()
 
     def test_portals_and_pipelines(self):

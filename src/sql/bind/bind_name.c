@@ -12,6 +12,7 @@
 #include "sql/bind/variables.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/txn.h"
+#include "sql/plan/ctid.h"
 
 #define TARGETS_MAX         1664
 #define CASE_OF_MISSING_ROW 1 /* the number of an EXPR_CASE that null_if_missing has made */
@@ -256,14 +257,13 @@ static struct expr *system_column(struct binder *binder, const struct from_item 
         if (strcmp(name, "xmax") == 0 && item->xmax != NULL) return item->xmax;
         if (strcmp(name, "ctid") == 0 && item->scan != NULL && item->relation->kind == OBJECT_TABLE &&
             !is_returned(binder, item)) {
-            binder->names_ctid = binder->statement->needs_snapshot = true;
-            binder->statement->description.ctid_uses++;
+            binder->names_ctid = binder->statement->needs_snapshot = binder->statement->names_xmin = true;
             if (item->member_count != 0) /* an heir's key may be of columns that the user must not see */
                 return bind_unsupported(binder, location, "ctid of a table that others inherit from, without ONLY,");
             const struct index *primary = relation_primary(item->relation); /* whose values it shows */
             for (size_t i = 0; primary != NULL && i < primary->key_count; i++)
                 use_column(binder, &item->columns.items[primary->keys[i].column], location);
-            return row_key(binder, item);
+            return ctid_of_scan(binder->builder, item->scan);
         }
         bool of_heirs = item->scan != NULL && item->relation->heirs.count != 0;
         if (strcmp(name, "tableoid") == 0 && (relation_is_partitioned(item->relation) || of_heirs)) {

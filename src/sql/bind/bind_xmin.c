@@ -3,6 +3,7 @@
 #include "sql/bind/bind_xmin.h"
 
 #include "sql/bind/binder_internal.h"
+#include "sql/plan/ctid.h"
 
 enum { NAME_PARTS_MAX = 4 };
 
@@ -136,11 +137,11 @@ static struct expr *bind_key_beside(struct binder *binder, const PgQuery__Node *
         fields[i] = i + 1 < reference.n_fields ? reference.fields[i] : &last;
     reference.fields = fields;
     node.column_ref = &reference;
-    unsigned *uses = &binder->statement->description.ctid_uses, before = *uses;
-    struct expr *key = bind_expr(binder, &node);
-    bool is_key = key != NULL && key->kind == EXPR_COLUMN && *uses != before;
-    *uses = before;
-    return key == NULL || is_key ? key : bind_unsupported(binder, reference.location, "xmin as a number here");
+    struct expr *ctid = bind_expr(binder, &node);
+    if (ctid == NULL) return NULL;
+    return ctid->kind == EXPR_CALL && ctid->function == ctid_functions
+               ? ctid->args[0]
+               : bind_unsupported(binder, reference.location, "xmin as a number here");
 }
 
 bool bind_xmin_comparison(struct binder *binder, const char *name, const PgQuery__AExpr *syntax, struct expr **out)

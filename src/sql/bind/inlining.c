@@ -170,9 +170,7 @@ static bool bind_reading_query(struct binder *inner, const PgQuery__Node *select
     const struct query_description before = *description;
     description->writes = description->calls_volatile = false;
     if (!bind_query(inner, select, (struct select_options){0}, out) || inner->builder->failed) return false;
-    if (out->plan->is_volatile || description->writes || description->calls_volatile ||
-        description->ctid_uses != before.ctid_uses)
-        give_up(inner);
+    if (out->plan->is_volatile || description->writes || description->calls_volatile) give_up(inner);
     description->writes = before.writes;
     description->calls_volatile = before.calls_volatile;
     return !inner->builder->failed;

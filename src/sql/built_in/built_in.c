@@ -54,6 +54,7 @@ extern const struct function oversight_functions[], verifier_functions[], cursor
 extern const struct function routing_functions[];
 extern const struct function job_functions[];          /* of sql/schedule */
 extern const struct function search_query_functions[]; /* of sql/procedure */
+extern const struct function ctid_functions[];         /* of sql/plan */
 
 /* The additions of those folders. */
 extern const struct function money_functions[], mac_functions[], xml_functions[], uuid_functions[], random_functions[],
@@ -158,6 +159,7 @@ static const struct function *tables[] = {
     row_image_functions,
     tsquery_rewrite_functions,
     search_query_functions,
+    ctid_functions,
 };
 
 static const struct extension extensions[] = {

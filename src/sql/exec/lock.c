@@ -97,12 +97,6 @@ bool lock_and_follow(struct exec_operator *op, const struct plan_target *target,
            table_follow_rows(txn, target->relation, rows, count, how, &op->scratch, outcomes, exec_error(op));
 }
 
-static bool is_newer_than_ctids(struct exec_operator *op, const struct table_row *row)
-{
-    hlc_t read_at = exec_txn(op)->run->ctids_read_at;
-    return read_at != 0 && row->version > read_at && row->version != DATA_OWN_VERSION;
-}
-
 /* Leaves in the batch the rows that it has an outcome for. */
 static bool lock_rows(struct exec_operator *op, const struct plan_target *target, struct locked_rows *locked,
                       enum row_lock_outcome *outcomes)
@@ -138,7 +132,7 @@ static bool lock_target(struct exec_operator *op, size_t target_index, struct lo
             return false;
         if (!judge_row(op, target, &locked->rows[r], outcomes[r], &is_kept)) return false;
         if (is_kept) kept[kept_count++] = r;
-        if (outcomes[r] == ROW_UPDATED || is_newer_than_ctids(op, &locked->rows[r]))
+        if (outcomes[r] == ROW_UPDATED)
             locked->any_updated = locked->updated[r * op->plan->target_count + target_index] = true;
     }
     keep_locked(op, locked, (size_t)target->first_slot, kept, kept_count);
@@ -152,8 +146,8 @@ static bool lock_target(struct exec_operator *op, size_t target_index, struct lo
     return true;
 }
 
-/* In PostgreSQL an update gives a row another ctid, and programs rely on that to take a row only once. Here ctid is the key, so the
- * conditions see an updated row with one that is no row's key. */
+/* As in PostgreSQL, neither a ctid nor WHERE CURRENT OF may match a row that was updated during the wait. The latter compares no stamp,
+ * so the conditions see the row with a key that is no row's. */
 const struct value *lock_ctid_after_update(struct arena *arena, struct value key)
 {
     uint8_t *longer = arena_alloc(arena, key.n + 1);

@@ -254,6 +254,8 @@ static bool runs_here(const struct finished_plan *plan)
     return here;
 }
 
+bool query_is_volatile(const struct query *query) { return query->plan.root->is_volatile; }
+
 bool query_is_worth_pausing(const struct query *query)
 {
     enum { MANY_ROWS = 500 };

@@ -25,6 +25,7 @@ struct planned_run {
 struct planned_run query_planned_run(const struct query *query, const struct value *parameters); /* query.c */
 /* Whether it gives many rows, the same ones whenever they are read, and has no workers on other nodes that would wait meanwhile. */
 bool query_is_worth_pausing(const struct query *query); /* query.c */
+bool query_is_volatile(const struct query *query); /* query.c. It calls a volatile function, or locks or changes rows */
 
 /* *out_regional: all that the statement reads has a home, and its snapshot has been seen to. */
 bool reach_prepare_snapshot(struct sql_txn *txn, struct planned_run run, bool *out_regional, struct sql_error *err);

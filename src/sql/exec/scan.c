@@ -9,6 +9,7 @@
 #include "sql/exec/lookahead.h"
 #include "sql/exec/reach.h"
 #include "sql/exec/segment_rows.h"
+#include "sql/plan/ctid.h"
 #include "sql/storage/late_columns.h"
 #include "sql/storage/pruning.h"
 #include "sql/storage/segment_scan.h"
@@ -254,6 +255,7 @@ static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan
             !compute_keys(state, &tuples, &count))
             return false;
         if (count == 0 || low.null || high.null) return true;
+        for (size_t i = 0; scan->by_row_key && i < count; i++) tuples[i] = value_bytes(ctid_key(value_view(tuples[i])));
         struct table_range *ranges = arena_alloc(&op->scratch, count * sizeof *ranges);
         for (size_t i = 0; i < count; i++) {
             if (!evaluator_work(exec_evaluator(op), 1)) return false;

@@ -15,6 +15,7 @@
 #include "sql/catalog/system_keys.h"
 #include "sql/catalog/txn.h"
 #include "sql/catalog/vector_index.h"
+#include "sql/plan/ctid.h"
 #include "sql/plan/extents.h"
 #include "sql/plan/implied.h"
 #include "sql/plan/inverted.h"
@@ -435,15 +436,24 @@ static bool match_partition_key(const struct request *request, struct path *path
     return path->single_values;
 }
 
+/* WHERE CURRENT OF has the key alone. */
+static bool match_bare_row_key(const struct request *request, struct expr *key, struct path *path)
+{
+    if (!match_equal_key(request, key, path) || path->keys[0].kind != SCAN_KEY_EQUAL) return false;
+    path->keys[0].value = ctid_without_stamp(request->planner->builder, path->keys[0].value);
+    return true;
+}
+
 /* `ctid = …`. The statistics have nothing on that column, and need not: each value names one row. */
 static bool match_row_key(const struct request *request, struct path *path)
 {
     const struct plan *logical = request->logical;
-    const struct relation *relation = logical->scan->relation;
+    struct builder *builder = request->planner->builder;
     *path = (struct path){.scan = *logical->scan};
-    if (relation->kind != OBJECT_TABLE ||
-        !match_equal_key(
-            request, expr_column(request->planner->builder, logical->produces.ids[logical->produces.count - 1]), path))
+    if (logical->scan->relation->kind != OBJECT_TABLE) return false;
+    struct expr *key = expr_column(builder, logical->produces.ids[logical->produces.count - 1]);
+    if (!((plan_scans_stamps(logical) && match_equal_key(request, ctid_of_scan(builder, logical), path)) ||
+          match_bare_row_key(request, key, path)))
         return false;
     path->scan.by_row_key = true;
     path->scan.key_count = 1;

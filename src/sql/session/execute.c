@@ -20,6 +20,7 @@
 #include "sql/session/large_object_functions.h"
 #include "sql/session/lost_locks.h"
 #include "sql/session/memory_wait.h"
+#include "sql/session/parked_portal.h"
 #include "sql/session/session_internal.h"
 #include "sql/storage/copy_lines.h"
 #include "sql/system/call_by_oid.h"
@@ -92,7 +93,7 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
     const PgQuery__Node *node = portal->statement->node;
     if (!statement_is_query(node) && !utility_needs_data(node)) return run_attempt(session, portal, false, err);
     if (!portals_store_running(session, portal, false, err)) return false;
-    if (list_empty(&session->parked_portals)) txn_end_read_guards(session->txn->data, 0);
+    if (!parked_portals_keep_guards(session)) txn_end_read_guards(session->txn->data, 0);
     const struct sql_error *first_error = NULL; /* with the definitions of its first choice */
     struct memory_wait memory = {0};
     session->txn->run->lost_worker = false;

@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "data/txn/snapshot.h"
+#include "data/txn/writers.h"
 #include "sql/bind/variables.h"
 #include "sql/catalog/model_readers.h"
 #include "sql/catalog/old_snapshot.h"
@@ -320,21 +321,6 @@ static bool reads_rows_of(struct sql_txn *txn, const struct query_description *d
     return false;
 }
 
-/* A ctid is a row's key, so it does not tell whether the row was updated since. The transaction remembers when it has read ctids. An
- * UPDATE or DELETE that names the column only once has not read them itself. */
-static bool note_ctids(struct sql_txn *txn, const struct query_description *description, struct sql_error *err)
-{
-    bool takes = description->ctid_uses == 1 &&
-                 (description->kind == QUERY_UPDATE || description->kind == QUERY_DELETE);
-    txn->run->ctids_read_at = takes ? txn->storage->ctids_read_at : 0;
-    if (description->ctid_uses == 0 || takes) return true;
-    txn->storage->ctids_read_at = 0; /* a lock gives rows that are newer than the snapshot */
-    if (description->writes || (txn->run->alone && txn->run->outer == NULL)) return true;
-    if (!storage_snapshot(txn, NULL, 0, err)) return false;
-    txn->storage->ctids_read_at = txn_snapshot_time(txn->data);
-    return true;
-}
-
 static bool prepare_storage(struct sql_session *session, struct planned_run run, struct sql_error *err)
 {
     const struct query_description *description = run.description;
@@ -381,7 +367,7 @@ static bool prepare_storage(struct sql_session *session, struct planned_run run,
            model_reads_begin(session->txn, description, err) &&
            (!description->models.transaction_ids || txn_snapshot_time(session->txn->data) != 0 ||
             storage_snapshot_all(session->txn, err)) &&
-           snapshot_placed_tables(session, run, err) && note_ctids(session->txn, description, err);
+           snapshot_placed_tables(session, run, err);
 }
 
 static bool next_batch(struct sql_session *session, struct portal *portal, struct sql_error *err)
@@ -433,6 +419,7 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
     struct variable_source *variables = portal->variables;
     portal->parks = parked_portal_suits(session, portal);
     bool stays_idle = portal->parks && portal->opens_idle;
+    uint64_t before = txn_active(session->txn->data) ? txn_savepoint(session->txn->data) : 0;
     if (!(portal->variables != NULL ? read_variables(portal, description, err)
                                     : adapt_parameters(session, portal, description, err)))
         return false;
@@ -441,6 +428,7 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
     if ((stays_idle || (portal->parks && !description->writes)) &&
         !parked_portal_take_snapshot(session->txn, description, err))
         return false;
+    if (stays_idle && !parked_portal_check_idle_plan(session, portal, err)) return false;
     struct query *query;
     if (!cursor_row_start(session, portal, err) || !portal_query(session, portal, variables, &query, err)) return false;
     portal->row_buffer = ARENA_ARRAY(&portal->arena, struct value, description->column_count + portal->key_count + 1);
@@ -449,16 +437,25 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
     bool sampled = statement_stats_sample_plan(session, query, err);
     query_unref(query);
     if (portal->first_row_only) query_limit(portal->cursor, 1);
+    /* Sync follows an Execute with a limit, and ends the portal. */
+    bool ends_at_limit = session->txn->run->alone && session->txn->run->depth == 0 && !portal->hold;
+    if (ends_at_limit && portal->rows_wanted != 0 && portal_has_effects(portal))
+        query_limit(portal->cursor, portal->rows_wanted);
     portal->state = PORTAL_RUNNING;
+    /* Its later batches must not see what the first one writes. */
+    if (portal->parks && description->calls_volatile) parked_statement_save(session->txn->data, &portal->parked);
     if (!sampled || (!stays_idle && !next_batch(session, portal, err))) return false;
     if (portal->parks) {
-        if (portal->state == PORTAL_RUNNING) parked_portal_park(session, portal);
-        return !description->writes || storage_finish_statement(session->txn, err);
+        if (portal->state == PORTAL_RUNNING) parked_portal_park(session, portal, before);
+        return !(description->writes || description->calls_volatile) || storage_finish_statement(session->txn, err);
     }
     bool changes_rows = (description->writes && description->kind != QUERY_SELECT) || description->calls_volatile;
     bool of_routine = portal->scroll && session->txn->run->depth != 0; /* its further statements run beside it */
     if ((changes_rows || of_routine || (description->writes && session->txn->run->alone)) &&
         !portal_store(session, portal, err))
+        return false;
+    if (description->calls_volatile && txn_active(session->txn->data) &&
+        txn_has_written_since(session->txn->data, before) && !portal_refuse_writes_ahead(session, portal, err))
         return false;
     return !(description->writes || description->calls_volatile) || storage_finish_statement(session->txn, err);
 }
@@ -545,10 +542,13 @@ static bool store_batch(struct sql_session *session, struct portal *portal, stru
 
 bool portal_store(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
+    uint64_t rows_wanted = portal->rows_wanted;
+    bool ok = true;
     portal->rows_wanted = UINT64_MAX;
-    while (portal->state == PORTAL_RUNNING)
-        if (!store_batch(session, portal, err) || !next_batch(session, portal, err)) return false;
-    return true;
+    while (ok && portal->state == PORTAL_RUNNING)
+        ok = store_batch(session, portal, err) && next_batch(session, portal, err);
+    portal->rows_wanted = rows_wanted; /* for another attempt */
+    return ok;
 }
 
 static bool next_row_leaves_result_short(const struct portal *portal)

@@ -157,7 +157,7 @@ static void end_transaction(struct sql_session *session, bool committed)
 
 bool transaction_commit(struct sql_session *session, struct sql_error *err)
 {
-    if (!portals_store_running(session, NULL, true, err)) {
+    if (!portals_store_running(session, NULL, true, err) || !parked_portals_store(session, PORTALS_WITH_HOLD, err)) {
         transaction_abort(session);
         return false;
     }
@@ -197,7 +197,7 @@ bool transaction_end_in_routine(struct sql_session *session, bool commit, struct
     ASSERT(session->txn->bottom.alone);
     if (!sql_txn_check_attached(session->txn, err)) return false;
     session->txn->run->irrevocable = true;
-    if (!parked_portals_store(session, err)) return false;
+    if (!parked_portals_store(session, PORTALS_ALL, err)) return false;
     cursor_row_end_transaction(session);
     if (!commit) transaction_id_abort(session->txn);
     if (!commit) abort_data(session);

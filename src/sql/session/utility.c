@@ -567,7 +567,7 @@ bool statement_frees_space(const PgQuery__Node *node)
 static bool run_ddl(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
     struct sql_run *run = session->txn->run;
-    if (!parked_portals_store(session, err)) return false;
+    if (!parked_portals_store(session, PORTALS_WITHOUT_EFFECTS, err)) return false;
     run->portal = portal;
     bool ok = ddl_run(session->txn, portal->statement->node, portal->tag, err);
     run->portal = NULL;
