@@ -74,7 +74,7 @@ struct s3_account {
     const char *region;   /* NULL: that of the process's settings */
     const char *key, *secret, *session_token;
     bool
-        is_users; /* it comes from a user's statement. Nothing of the process's is used: without a key, nothing is signed */
+        is_users; /* it comes from a user's statement. The process's keys are not used: without a key, nothing is signed */
 };
 bool s3_is_encrypted(const struct s3_account *account);
 

@@ -295,7 +295,6 @@ enum status storage_open_s3(const struct s3_client *client, const char *url, con
     struct s3_storage *s3 = mem_zalloc(sizeof *s3);
     *s3 = (struct s3_storage){{&ops, url, .has_fresh_listings = true}, *client, client->tls};
     s3->connections = client->connections != NULL ? client->connections : http_pool_new(client->loop);
-    s3->may_use_proxy = !account->is_users;
     enum status st = parse_url(url, s3, err);
     if (st == ST_OK) st = choose_endpoint(s3, account->endpoint, err);
     if (st == ST_OK && s3->endpoint.is_https && s3->tls == NULL) st = tls_context_open(NULL, TLS_CLIENT, &s3->tls, err);

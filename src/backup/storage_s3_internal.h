@@ -21,7 +21,7 @@ struct s3_storage {
     char region[AWS_REGION_BYTES], bucket[64];
     char prefix[800];     /* empty, or ends with '/' */
     char bucket_path[66]; /* "/BUCKET"; empty if the endpoint's host names the bucket */
-    bool may_use_proxy, lacks_batches;
+    bool lacks_batches;
 
     /* storage_s3_request.c */
     bool has_worked;           /* the service has answered some request as S3 does */

@@ -164,8 +164,7 @@ static enum status exchange(struct sending *s)
                                                                           : STORAGE_OBJECT_MAX,
                                         .is_cancelled = s3->client.stop.is_due,
                                         .cancel_ctx = s3->client.stop.ctx};
-    enum status st = (s3->may_use_proxy ? http_pool_request_by_proxy : http_pool_request)(
-        s3->connections, &s3->endpoint, s3->tls, &request, &s->err);
+    enum status st = http_pool_request_by_proxy(s3->connections, &s3->endpoint, s3->tls, &request, &s->err);
     *s->answer = request.answer;
     if (st == ST_OK) call->status = request.status;
     buf_deinit(&headers);

@@ -475,7 +475,8 @@ static enum status open_place(struct command *c, const char *place)
     enum status st = aws_config_load(env_loop_env(o->loop), o->worker, &c->aws, &run->err);
     if (st != ST_OK) return st;
     /* Nodes of earlier releases expect a secret even without a key. */
-    struct s3_account account = {options.endpoint != NULL ? options.endpoint : aws_s3_endpoint(&c->aws), .secret = ""};
+    struct s3_account account = {options.endpoint, .secret = ""};
+    if (account.endpoint == NULL) account.endpoint = aws_endpoint(&c->aws, "AWS_ENDPOINT_URL_S3", "s3");
     if (account.endpoint == NULL)
         return error_set(&run->err, ST_INVALID,
                          "name the S3 service with --s3-endpoint https://HOST, or $AWS_ENDPOINT_URL");

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Backups reach S3 through a proxy, past one that does not work, and by a bucket's own host name."""
+"""Backups reach S3 through a proxy and never past it, at the endpoint that the SDKs take, and by a bucket's host name."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import select
@@ -9,8 +9,8 @@ import sys
 import threading
 
 from backup_client import ENVIRONMENT, cairn, keys_client, next_second, refused
-from cluster import Cluster, free_port
-from mock_aws import Identities, Store, error, make_certificate
+from cluster import Cluster, by_tier, free_port
+from mock_aws import Identities, Store, make_certificate
 from schedule_client import wait_archived
 
 HOST = "127.1"  # Cairn takes it for a name, and the resolver reads it as 127.0.0.1 without asking anybody
@@ -29,8 +29,8 @@ class Relay(socketserver.StreamRequestHandler):
             head.append(line)
         method, target, version = head[0].split()
         self.server.asked.append((method, target))
-        if refusal := self.server.refusal if LOGIN in head else 407:
-            self.wfile.write(f"HTTP/1.1 {refusal} No\r\nContent-Length: 2\r\nConnection: close\r\n\r\nno".encode())
+        if LOGIN not in head:
+            self.wfile.write(b"HTTP/1.1 407 No\r\nContent-Length: 2\r\nConnection: close\r\n\r\nno")
             return
         address, _, path = target.removeprefix("http://").partition("/")
         with socket.create_connection(("127.0.0.1", int(address.split(":")[1]))) as service:
@@ -62,7 +62,7 @@ class Proxy(socketserver.ThreadingTCPServer):
 
     def __init__(self):
         super().__init__(("127.0.0.1", free_port()), Relay)
-        self.asked, self.ports, self.refusal = [], set(), None
+        self.asked, self.ports = [], set()
         self.url = f"http://me:p%40ss@127.0.0.1:{self.server_address[1]}"
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -115,35 +115,28 @@ def only_sts_is_asked_through_the_proxy():
         assert source in plain.signers() and bool(proxy.asked) == is_by_proxy, (source, proxy.asked)
 
 
-def what_worked_without_a_proxy_still_works():
+def a_proxy_that_fails_is_not_bypassed():
     for store, name in (plain, "HTTP_PROXY"), (secure, "HTTPS_PROXY"):
-        for url in f"http://127.0.0.1:{free_port()}", "socks5://127.0.0.1:1", proxy.url.replace("me:", "you:"):
-            assert routes_of_backup(endpoint(store), **{name: url}) == {"direct"}, url
-            assert len(proxy.asked) <= 2, "each command asks the proxy once"
-    plain.interfere = lambda request: error(403, "AccessDenied") if "Via" in request.headers else None
-    routes_of_backup(endpoint(plain), HTTP_PROXY=proxy.url)
-    watch(plain)
+        for url in "socks5://127.0.0.1:1", proxy.url.replace("me:", "you:"), f"http://127.0.0.1:{free_port()}":
+            routes.clear()
+            cairn(node, "backup", "list", "--from", "s3://vault/shop", "--s3-endpoint", endpoint(store), code=1,
+                  **(keys | {name: url}))
+            assert not routes, url
+            if by_tier(store is secure, False):  # each failure to connect takes seconds of attempts
+                break
 
 
-def a_proxy_that_has_worked_is_not_bypassed():
-    def fail_later(request):
-        routes.add("proxy" if "Via" in request.headers else "direct")
-        proxy.refusal = 403
-
-    routes.clear()
-    plain.interfere = fail_later
-    refused("HTTP status 403", node, "backup", "verify", "--from", "s3://vault/shop", "--s3-endpoint", endpoint(plain),
-            HTTP_PROXY=proxy.url, **keys)
-    assert routes == {"proxy"}
-    proxy.refusal = None
-    watch(plain)
+def the_variable_of_s3_goes_first():
+    cairn(node, "backup", "create", "--to", "s3://vault/both", AWS_ENDPOINT_URL=plain.service.url,
+          AWS_ENDPOINT_URL_S3=secure.service.url, **keys)
+    assert secure.names("vault/both/") and not plain.names("vault/both/")
 
 
 def a_tunnel_checks_the_name():
     said = cairn(node, "backup", "list", "--from", "s3://vault/shop", "--s3-endpoint", endpoint(secure, "127.0.1"),
                  HTTPS_PROXY=proxy.url, code=1, **keys)
-    assert "through the proxy" in said.split("; without the proxy")[0] and "p%40ss" not in said, said
-    assert "certificate" in said.split("; without the proxy")[0], said
+    assert "through the proxy" in said and "p%40ss" not in said, said
+    assert "certificate" in said, said
 
 
 def the_host_names_the_bucket():
@@ -177,7 +170,7 @@ with Cluster(sys.argv[1], 0) as cluster:
     proxies_are_used()
     exceptions_never_reach_the_proxy()
     only_sts_is_asked_through_the_proxy()
-    what_worked_without_a_proxy_still_works()
-    a_proxy_that_has_worked_is_not_bypassed()
+    a_proxy_that_fails_is_not_bypassed()
+    the_variable_of_s3_goes_first()
     a_tunnel_checks_the_name()
     the_host_names_the_bucket()

@@ -45,6 +45,17 @@ static void profiles_are_read_as_the_sdks_do(void **state)
     aws_config_deinit(&config);
 }
 
+static void a_services_own_endpoint_goes_first(void **state)
+{
+    struct aws_config config = {&without_variables, "default"};
+    struct bytes text = BYTES_LIT("[default]\nendpoint_url = general\nservices = own\n"
+                                  "[services own]\ndynamodb =\n  endpoint_url = items\ns3 =\n  endpoint_url = objects\n");
+    assert_int_equal(aws_config_parse(&config, AWS_FILE_CONFIG, text, &(struct error){0}), ST_OK);
+    assert_string_equal(aws_endpoint(&config, "AWS_ENDPOINT_URL_S3", "s3"), "objects");
+    assert_string_equal(aws_endpoint(&config, "AWS_ENDPOINT_URL_STS", "sts"), "general");
+    aws_config_deinit(&config);
+}
+
 static void amazons_endpoints_name_their_region(void **state)
 {
     static const char *const cases[][2] = {{"https://s3.eu-west-1.amazonaws.com", "eu-west-1"},
@@ -85,7 +96,8 @@ static void an_allowed_place_includes_those_below_it(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(profiles_are_read_as_the_sdks_do),
-                                       cmocka_unit_test(amazons_endpoints_name_their_region),
+                                       cmocka_unit_test(a_services_own_endpoint_goes_first),
+ cmocka_unit_test(amazons_endpoints_name_their_region),
                                        cmocka_unit_test(an_allowed_place_includes_those_below_it)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -49,11 +49,12 @@ static struct bytes without_comment(struct bytes line)
     return line;
 }
 
-/* Empty if the section is not a profile. */
+/* A section [services NAME] is stored like a profile, under its whole heading. Empty for any other that is not a profile. */
 static struct bytes profile_of_section(enum aws_file file, struct bytes section)
 {
     size_t length = length_until(section, " \t");
     if (file == AWS_FILE_CREDENTIALS || bytes_equal(section, BYTES_LIT("default"))) return section;
+    if (bytes_equal(bytes_of(section.p, length), BYTES_LIT("services"))) return section;
     return bytes_equal(bytes_of(section.p, length), BYTES_LIT("profile")) ? trimmed(after(section, length))
                                                                           : (struct bytes){0};
 }
@@ -69,17 +70,31 @@ static void put_value(struct buf *values, struct bytes profile, struct bytes key
     buf_put_u8(values, 0);
 }
 
+/* An indented line belongs to the key above it, and is stored as "OUTER.INNER". */
+static void put_nested_value(struct buf *values, struct bytes profile, struct bytes outer, struct bytes line)
+{
+    struct buf key = {0};
+    size_t length = length_until(line, "=:");
+    buf_put_bytes(&key, outer);
+    buf_put_u8(&key, '.');
+    buf_put_bytes(&key, trimmed(bytes_of(line.p, length)));
+    put_value(values, profile, buf_view(&key), trimmed(after(line, length + 1)));
+    buf_deinit(&key);
+}
+
 enum status aws_config_parse(struct aws_config *config, enum aws_file file, struct bytes text, struct error *err)
 {
-    struct bytes profile = {0};
+    struct bytes profile = {0}, key = {0};
     size_t key_indent = SIZE_MAX;
     if (text.n != 0 && memchr(text.p, 0, text.n) != NULL) return error_set(err, ST_INVALID, "it is not text");
     for (unsigned number = 1; text.n != 0; number++) {
         struct bytes whole = bytes_of(text.p, length_until(text, "\n")), line = trimmed(without_comment(whole));
         size_t indent = (size_t)(line.p - whole.p), key_length = length_until(line, "=:");
         text = after(text, whole.n + 1);
-        if (line.n == 0 || (indent > key_indent && line.p[0] != '[')) continue;
-        if (line.p[0] == '[' && length_until(line, "]") < line.n) {
+        if (line.n == 0) continue;
+        if (indent > key_indent && line.p[0] != '[') {
+            put_nested_value(&config->values, profile, key, line);
+        } else if (line.p[0] == '[' && length_until(line, "]") < line.n) {
             profile = profile_of_section(file, trimmed(bytes_of(line.p + 1, length_until(line, "]") - 1)));
             if (profile.n > PROFILE_NAME_MAX)
                 return error_set(err, ST_INVALID, "line %u: the profile's name is longer than %d bytes", number,
@@ -87,8 +102,8 @@ enum status aws_config_parse(struct aws_config *config, enum aws_file file, stru
             put_value(&config->values, profile, (struct bytes){0}, (struct bytes){0}); /* so that an empty one exists */
             key_indent = SIZE_MAX;
         } else if (key_length != 0 && key_length < line.n) {
-            put_value(&config->values, profile, trimmed(bytes_of(line.p, key_length)),
-                      trimmed(after(line, key_length + 1)));
+            key = trimmed(bytes_of(line.p, key_length));
+            put_value(&config->values, profile, key, trimmed(after(line, key_length + 1)));
             key_indent = indent;
         } else {
             return error_set(err, ST_INVALID, "line %u is neither [PROFILE] nor KEY = VALUE", number);
@@ -140,11 +155,17 @@ const char *aws_region(const struct aws_config *config)
     return region != NULL ? region : aws_setting(config, "AWS_DEFAULT_REGION", "region");
 }
 
-/* The SDKs prefer the second variable. Earlier releases read only the first, and their users' backups must not move. */
-const char *aws_s3_endpoint(const struct aws_config *config)
+const char *aws_endpoint(const struct aws_config *config, const char *variable, const char *service)
 {
-    const char *endpoint = env_variable(config->env, "AWS_ENDPOINT_URL");
-    return endpoint != NULL ? endpoint : aws_setting(config, "AWS_ENDPOINT_URL_S3", "endpoint_url");
+    char section[PROFILE_NAME_MAX + 1], key[32];
+    const char *endpoint = either_variable(config->env, variable, "AWS_ENDPOINT_URL");
+    const char *services = aws_profile_value(config, config->profile, "services");
+    if (endpoint == NULL && services != NULL) {
+        snprintf(section, sizeof section, "services %s", services);
+        snprintf(key, sizeof key, "%s.endpoint_url", service);
+        endpoint = aws_profile_value(config, section, key);
+    }
+    return endpoint != NULL ? endpoint : aws_profile_value(config, config->profile, "endpoint_url");
 }
 
 /* As in s3.eu-west-1.amazonaws.com, or s3.dualstack.eu-west-1.amazonaws.com. */

@@ -29,8 +29,10 @@ const char *aws_profile_value(const struct aws_config *config, const char *profi
 /* The variable, or else the key of the chosen profile. NULL: neither is set. */
 const char *aws_setting(const struct aws_config *config, const char *variable, const char *key);
 
-const char *aws_region(const struct aws_config *config);      /* NULL: none is set */
-const char *aws_s3_endpoint(const struct aws_config *config); /* NULL: none is set */
+const char *aws_region(const struct aws_config *config); /* NULL: none is set */
+/* In the SDKs' order: the service's own variable, $AWS_ENDPOINT_URL, the service's entry in the profile's `services`, and the profile's
+ * `endpoint_url`. NULL: none is set. */
+const char *aws_endpoint(const struct aws_config *config, const char *variable, const char *service);
 /* An endpoint's host may begin with this, which stands for the bucket's name. */
 #define AWS_BUCKET_IN_HOST "{bucket}."
 enum { AWS_REGION_BYTES = 64 };

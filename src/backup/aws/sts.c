@@ -14,9 +14,8 @@
 
 static enum status find_endpoint(struct key_search *search, const char *region, struct http_url *out)
 {
-    const char *endpoint = env_variable(search->config.env, "AWS_ENDPOINT_URL_STS");
+    const char *endpoint = aws_endpoint(&search->config, "AWS_ENDPOINT_URL_STS", "sts");
     char usual[128] = "https://sts.amazonaws.com";
-    if (endpoint == NULL) endpoint = aws_setting(&search->config, "AWS_ENDPOINT_URL", "endpoint_url");
     if (region != NULL &&
         (strlen(region) >= AWS_REGION_BYTES || !aws_is_word(region) || strpbrk(region, "/:.") != NULL))
         return error_set(search->err, ST_INVALID, "'%.100s' is not the name of a region", region);

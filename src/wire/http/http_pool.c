@@ -1,25 +1,11 @@
 /* http_pool.c - requests to services outside the cluster, over connections that are used again.
- * SPDX-License-Identifier: Apache-2.0
- *
- * A process may inherit the variables of a proxy that can't reach an internal service, or whose address the service refuses. Earlier
- * releases ignored them. So until a request to a service has succeeded, one that fails through the proxy is also sent directly. The route of
- * the first success stays: a proxy that has worked is not bypassed, and a direct route is given up only when it gets no answer. */
+ * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/http/http_pool.h"
 
-#include "base/diag.h"
 #include "base/mem.h"
 #include "wire/http/http_proxy.h"
 
-#define TIMEOUT_NS       (60 * NS_PER_S) /* in which nothing moves */
-#define TRIAL_TIMEOUT_NS (10 * NS_PER_S) /* likewise, on a route that has not worked yet */
-enum { ROUTES_MAX = 16 };
-
-enum route { ROUTE_UNKNOWN, ROUTE_DIRECT, ROUTE_PROXY };
-
-struct known_route {
-    struct http_url url;
-    enum route route;
-};
+#define TIMEOUT_NS (60 * NS_PER_S) /* in which nothing moves */
 
 struct pooled_link {
     struct link in_idle;
@@ -33,9 +19,7 @@ struct http_pool {
     struct env_loop *loop;
     struct list idle; /* the most recently used first, so that those which are not needed grow old */
     size_t idle_count;
-    struct env_timer timer;                /* runs while any connection is idle */
-    struct known_route routes[ROUTES_MAX]; /* of services that have a proxy; a new one replaces the oldest */
-    size_t routes_added;
+    struct env_timer timer; /* runs while any connection is idle */
 };
 
 static struct pooled_link *pooled_of(struct link *k) { return CONTAINER_OF(k, struct pooled_link, in_idle); }
@@ -112,72 +96,14 @@ enum status http_pool_request(struct http_pool *pool, const struct http_url *url
     return send_request(pool, url, tls, NULL, request, err);
 }
 
-/* ---- proxies ---- */
-
-/* Valid until the fiber next waits. */
-static enum route *route_to(struct http_pool *pool, const struct http_url *url)
-{
-    for (size_t i = 0; i < MIN(pool->routes_added, (size_t)ROUTES_MAX); i++)
-        if (http_url_same_origin(&pool->routes[i].url, url)) return &pool->routes[i].route;
-    struct known_route *added = &pool->routes[pool->routes_added++ % ROUTES_MAX];
-    *added = (struct known_route){*url};
-    return &added->route;
-}
-
-/* After the proxy's attempt, whose result is in `request` or `by_proxy`. That result stands unless this one is better. */
-static enum status try_directly(struct http_pool *pool, const struct http_url *url, struct tls_context *tls,
-                                struct http_link_request *request, const struct error *by_proxy, struct error *err)
-{
-    struct http_link_request direct = *request;
-    struct error failure = {0};
-    direct.answer = (struct buf){0};
-    enum status st = send_request(pool, url, tls, NULL, &direct, &failure);
-    bool has_succeeded = st == ST_OK && direct.status / 100 == 2;
-    if (has_succeeded && *route_to(pool, url) == ROUTE_UNKNOWN) {
-        *route_to(pool, url) = ROUTE_DIRECT;
-        diag(DIAG_WARN, "proxy.bypassed service=%s", url->address);
-    }
-    if (has_succeeded || (st == ST_OK && (direct.status == 404 || by_proxy->status != ST_OK))) {
-        buf_deinit(&request->answer);
-        *request = direct;
-        return ST_OK;
-    }
-    buf_deinit(&direct.answer);
-    if (by_proxy->status == ST_OK) return ST_OK;
-    return error_set(err, st, "%s; without the proxy, %s", by_proxy->text, failure.text);
-}
-
-static enum status find_route(struct http_pool *pool, const struct http_url *url, struct tls_context *tls,
-                              const struct http_proxy *proxy, struct http_link_request *request, struct error *err)
-{
-    struct error by_proxy = {0};
-    enum status st = send_request(pool, url, tls, proxy, request, &by_proxy);
-    if (st == ST_CANCELLED) return error_set(err, st, "%s", by_proxy.text);
-    if (st != ST_OK || request->status / 100 != 2) return try_directly(pool, url, tls, request, &by_proxy, err);
-    *route_to(pool, url) = ROUTE_PROXY;
-    return ST_OK;
-}
-
 enum status http_pool_request_by_proxy(struct http_pool *pool, const struct http_url *url, struct tls_context *tls,
                                        struct http_link_request *request, struct error *err)
 {
     struct http_proxy proxy;
-    struct error unusable = {0};
     ASSERT(request->source == NULL && request->sink == NULL);
-    enum status st = http_proxy_find(env_loop_env(pool->loop), url, &proxy, &unusable);
-    if (st == ST_NOT_FOUND) return send_request(pool, url, tls, NULL, request, err);
-    if (st != ST_OK) return try_directly(pool, url, tls, request, &unusable, err);
-    enum route route = *route_to(pool, url);
-    if (route == ROUTE_UNKNOWN) {
-        uint64_t timeout_ns = request->timeout_ns;
-        if (timeout_ns == 0) request->timeout_ns = TRIAL_TIMEOUT_NS;
-        st = find_route(pool, url, tls, &proxy, request, err);
-        request->timeout_ns = timeout_ns;
-        return st;
-    }
-    st = send_request(pool, url, tls, route == ROUTE_PROXY ? &proxy : NULL, request, err);
-    if (route == ROUTE_DIRECT && st != ST_OK && st != ST_CANCELLED) *route_to(pool, url) = ROUTE_UNKNOWN;
-    return st;
+    enum status st = http_proxy_find(env_loop_env(pool->loop), url, &proxy, err);
+    if (st != ST_OK && st != ST_NOT_FOUND) return st;
+    return send_request(pool, url, tls, st == ST_OK ? &proxy : NULL, request, err);
 }
 
 struct http_pool *http_pool_new(struct env_loop *loop)

@@ -20,8 +20,8 @@ void http_pool_free(struct http_pool *pool); /* no request may be under way; NUL
 /* As http_link_request. `tls` is used if the URL has https, and must be the same in all calls. The URL's path is not used. */
 enum status http_pool_request(struct http_pool *pool, const struct http_url *url, struct tls_context *tls,
                               struct http_link_request *request, struct error *err);
-/* Likewise, but through the proxy that the process's variables name for the URL (http_proxy.h), if that works. The request must have no
- * source or sink, and it may be sent twice. */
+/* Likewise, but through the proxy that the process's variables name for the URL (http_proxy.h). If that proxy fails, so does the
+ * request, since a proxy may be what keeps data from leaving. The request must have no source or sink. */
 enum status http_pool_request_by_proxy(struct http_pool *pool, const struct http_url *url, struct tls_context *tls,
                                        struct http_link_request *request, struct error *err);
 
