@@ -14,13 +14,16 @@ function archiveFigure(archive, ago) {
 
 function restorableCard(restorable) {
   if (!restorable) return false;
-  const { place, spans, unarchived_tables: unarchived = [], backups, oldest_backup_ms: oldest, newest_backup_ms: newest, verified_backup_ms: verified } = restorable;
+  const { place, spans, backups, oldest_backup_ms: oldest, newest_backup_ms: newest, verified_backup_ms: verified } = restorable;
+  const absent = restorable.tables_in_no_backup ?? [];
+  const unarchived = (restorable.unarchived_tables ?? []).filter(name => !absent.includes(name));
   return card('What can be restored', `from ${place}`, table(['Moments', 'From', 'To'], [
     ...spans.map(span => ['Any second', moment(span.from_ms), moment(span.until_ms)]),
     backups === 0 ? ['No backup is known to be whole', '', '']
       : [backups === 1 ? '1 backup' : `${backups} backups`, moment(oldest), moment(newest)],
     verified ? ['The verified backup', moment(verified), ''] : ['No backup is verified', '', ''],
-  ]), unarchived.length > 0 && h('p.muted', {}, `These tables are only in the backups, and not in the archive: ${unarchived.join(', ')}`));
+  ]), unarchived.length > 0 && h('p.muted', {}, `These tables are only in the backups, and not in the archive: ${unarchived.join(', ')}`),
+  absent.length > 0 && h('p.muted', {}, `These tables can't be restored at all: ${absent.join(', ')}`));
 }
 
 function scheduleFigure(schedule) {

@@ -94,9 +94,14 @@ struct create_options {
     uint64_t keep; /* remove all but so many afterwards, and the schedule's verified one; 0: none is removed */
     /* For a schedule, in place of `keep`: see schedule_choose_kept. With a retain_ms of 0 none is removed. */
     uint64_t retain_ms, verified_ms;
-    struct error *out_retention_error; /* why old backups were not removed; may be NULL */
+    struct error *out_retention_error; /* why old backups were not removed, or the store expires them; may be NULL */
 };
 enum status backup_create(struct backup_run *run, struct create_options options, char out_name[BACKUP_NAME_BYTES]);
+/* After a backup. Fails if the store expires objects of the place, or if it has a backup that is known to be lost or damaged. */
+enum status backup_check_place(struct backup_run *run, const char *just_made);
+enum status backup_check_expiry(struct backup_run *run, struct error *err); /* only the former */
+/* Removes a backup that can't be restored, so that checks no longer fail for it. ST_INVALID: it is whole. */
+enum status backup_forget(struct backup_run *run, const char *name);
 /* Has the cluster raise an alert when its last good backup is older than this. 0: never. */
 enum status backup_expect(struct backup_run *run, uint64_t max_age_ms);
 
@@ -130,7 +135,7 @@ enum status backup_open(struct backup_run *run, const char *name, struct backup_
  * storage, so that the next backup writes them again. */
 enum status backup_verify(struct backup_run *run, const struct backup_manifest *manifest);
 /* Verifies the named backup, or with NULL the newest, the older ones (check_older.c) and the archive.
- * For a command, damage in an older backup is only a note. It calls `on_whole`, unless that is NULL, with the backup's name
+ * It calls `on_whole`, unless that is NULL, with the backup's name
  * and then with NULL for the archive. It tells the cluster what it has found, if options.address is a node of the backup's cluster.
  * *out_is_recorded says whether that has happened; the pointer may be NULL. */
 enum status backup_verify_place(struct backup_run *run, const char *name,
@@ -176,9 +181,10 @@ enum status backup_restore(struct backup_run *run, const struct backup_manifest 
 enum status backup_dismiss_reminders(struct backup_run *run);
 
 struct restore_time {
-    uint64_t second;                  /* 0: the newest moment, be it of the archive or of a backup */
-    const char *backup;               /* to begin with; NULL: the newest before that time */
-    struct storage *scratch;          /* an empty one, for the blocks that have changed; it is left empty */
+    uint64_t second;         /* 0: the newest moment, be it of the archive or of a backup */
+    const char *backup;      /* to begin with; NULL: the newest before that time */
+    struct storage *scratch; /* an empty one, for the blocks that have changed; it is left empty */
+    bool takes_unarchived;   /* a table that the archive has left out since that backup comes from the backup */
     char restored[BACKUP_NAME_BYTES]; /* result: the second as text, or the backup's name */
 };
 /* Likewise for what the cluster held at the beginning of a second. What comes from the archive passes through the client. */

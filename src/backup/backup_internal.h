@@ -160,6 +160,7 @@ enum status repository_prune(struct backup_run *run, const struct buf *kept);
 /* These backups, which are a part of what backup_list gives, and the seconds that the archive reaches from them. */
 struct backup_window window_of_backups(struct backup_run *run, const struct buf *names);
 enum status record_window(struct backup_run *run, const struct buf *names, struct error *err);
+enum status record_tables(struct backup_run *run); /* those of the backup that the run has made */
 enum status record_chain(struct backup_run *run, struct backup_chain chain);
 /* The newest backup in the place that the cluster's schedule relies on as verified; 0: there is none. */
 enum status record_ask_verified(struct backup_run *run, uint64_t *out_ms);

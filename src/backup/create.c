@@ -1,6 +1,7 @@
 /* create.c - makes a backup: holds the cluster's history, chooses a moment, and has tables and chunks copied as they were then.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "backup/block_list.h"
+#include "backup/ledger.h"
 #include "backup/listed_blocks.h"
 #include "backup/memos.h"
 #include "backup/protocol.h"
@@ -315,7 +316,7 @@ static enum status copy_any_moment(struct creation *c)
     }
 }
 
-static void choose_kept(struct backup_run *run, struct create_options options, const char *just_made,
+static void choose_kept(const struct backup_run *run, struct create_options options, const char *just_made,
                         const struct buf *names, struct buf *out_kept)
 {
     if (options.retain_ms != 0) {
@@ -327,10 +328,29 @@ static void choose_kept(struct backup_run *run, struct create_options options, c
     for (size_t i = 0, count = names->n / BACKUP_NAME_BYTES; i < count; i++) {
         const char *name = backup_name_at(names, i);
         bool is_new = options.keep == 0 || count - i <= options.keep || strcmp(name, just_made) == 0;
-        if (!is_new && strcmp(name, verified) != 0) continue;
-        if (!is_new) run_note(run, "the backup %s stays too: it is the schedule's newest verified one", name);
-        buf_put(out_kept, name, BACKUP_NAME_BYTES);
+        if (is_new || strcmp(name, verified) == 0) buf_put(out_kept, name, BACKUP_NAME_BYTES);
     }
+}
+
+/* A lost backup stays in the ledger until retention would have removed it. */
+static enum status write_ledger(struct backup_run *run, struct create_options options, const char *just_made,
+                                const struct buf *kept)
+{
+    struct buf lost = {0}, all = {0}, retained = {0}, expected = {0};
+    enum status st = ledger_find_lost(run, just_made, &lost);
+    names_merge(&all, kept);
+    names_merge(&all, &lost);
+    choose_kept(run, options, just_made, &all, &retained);
+    for (size_t i = 0; i < all.n / BACKUP_NAME_BYTES; i++) {
+        const char *name = backup_name_at(&all, i);
+        if (names_include(kept, name) || names_include(&retained, name)) buf_put(&expected, name, BACKUP_NAME_BYTES);
+    }
+    if (st == ST_OK) st = ledger_write(run, &expected);
+    buf_deinit(&lost);
+    buf_deinit(&all);
+    buf_deinit(&retained);
+    buf_deinit(&expected);
+    return st;
 }
 
 /* The cluster learns what will stay before anything goes, so that it never names a moment which can't be restored. A command goes on
@@ -342,7 +362,11 @@ static void record_and_prune(struct backup_run *run, struct create_options optio
     enum status st = backup_list(run, &names);
     if (st == ST_OK && options.keep != 0) st = record_ask_verified(run, &options.verified_ms);
     if (st == ST_OK) choose_kept(run, options, just_made, &names, &kept);
+    if (options.keep != 0 && kept.n / BACKUP_NAME_BYTES > options.keep)
+        run_note(run, "the backup %s stays too: it is the schedule's newest verified one", backup_name_at(&kept, 0));
     if (st == ST_OK && record_window(run, &kept, &run->err) != ST_OK && run->host != NULL) st = run->err.status;
+    if (st == ST_OK && record_tables(run) != ST_OK && run->host != NULL) st = run->err.status;
+    if (st == ST_OK) st = write_ledger(run, options, just_made, &kept);
     if (st == ST_OK && prunes && kept.n != 0) st = repository_prune(run, &kept);
     if (st != ST_OK && prunes) run_note(run, "old backups were not removed: %s", run->err.text);
     if (st != ST_OK) error_set(options.out_retention_error, st, "%s", run->err.text);
@@ -375,6 +399,8 @@ enum status backup_create(struct backup_run *run, struct create_options options,
     c.has_new_key = run->progress.has_used_other_key;
     if (st == ST_OK) st = take_hold(&c);
     if (st == ST_OK && !repair_reported_blocks(run)) c.mode = PUT_ALWAYS;
+    /* A block's age counts from when it was written, so a backup that shared one could be gone a moment later. */
+    if (st == ST_OK && backup_check_expiry(run, options.out_retention_error) != ST_OK) c.mode = PUT_ALWAYS;
     if (st == ST_OK) st = ask_version(&c);
     if (st == ST_OK && c.cluster_version >= FEATURE_UNCHANGED_PARTITIONS)
         memos_begin(&c.memos, c.mode == PUT_IF_ABSENT);

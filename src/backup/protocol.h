@@ -17,6 +17,7 @@
  *   remove-schedule  -                                             whether there was one u8
  *   record-window    place: location, endpoint; the other numbers of struct backup_window  -
  *   record-findings  the same, the settled ms that `verified` gave, and the numbers of struct backup_older and backup_holes  -
+ *   record-tables    place, and the highest id of a table in its newest backup  -
  *   record-chain     place, and likewise of struct backup_chain    -
  *   record-check     place, enum check_outcome, whether it was of the newest backup and the archive, the backup's ms, cause,
  *                    and 1 if record-findings has told what the damage costs  -

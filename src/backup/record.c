@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "backup/findings.h"
+#include "backup/ledger.h"
 #include "backup/protocol.h"
 #include "backup/segment.h"
 #include "base/buf_array.h"
@@ -96,6 +97,17 @@ enum status record_window(struct backup_run *run, const struct buf *names, struc
     return run_call(run, "record-window", &body, NULL, err);
 }
 
+enum status record_tables(struct backup_run *run)
+{
+    struct buf body = {0};
+    uint32_t last = 0;
+    for (size_t i = 0; i < run->cluster.table_count; i++) last = MAX(last, run->cluster.tables[i].id);
+    put_place(run, &body);
+    buf_put_varint(&body, last);
+    enum status st = run_call(run, "record-tables", &body, NULL, &run->err);
+    return st == ST_STALE ? ST_OK : st; /* a node of an earlier release */
+}
+
 enum status record_chain(struct backup_run *run, struct backup_chain chain)
 {
     struct buf body = {0};
@@ -162,8 +174,12 @@ static enum status verify_archive(struct verification *v)
     enum status st = check_archive(v->run, &v->findings, &v->has_read_archive);
     /* A listing may miss the segment that grows, because its name changes. */
     if (st == ST_OK && archive_lacks_end(v)) st = check_archive(v->run, &v->findings, &v->has_read_archive);
-    if (archive_lacks_end(v)) findings_add_loss(&v->findings, hlc_ms(v->findings.archive_end), v->known.archived_ms);
-    return st;
+    if (!archive_lacks_end(v)) return st;
+    char end[BACKUP_NAME_BYTES];
+    findings_add_loss(&v->findings, hlc_ms(v->findings.archive_end), v->known.archived_ms);
+    if (st != ST_OK || v->known.archived_ms <= v->backup_ms) return st;
+    return error_set(&v->run->err, ST_CORRUPT, "the archive is damaged: its end is missing, up to %s",
+                     backup_time_text(v->known.archived_ms / 1000, end));
 }
 
 /* The rest of a segment's name may change while it grows. */
@@ -264,6 +280,9 @@ static enum status verify_the_rest(struct verification *v)
     backup_name(hlc_from_ms(v->backup_ms), verified);
     enum status st = ask_before_findings(v);
     if (st == ST_OK) st = check_older_backups(v->run, verified, &v->findings);
+    if (st == ST_OK) ledger_note_damage(v->run, v->findings.cause.status != ST_OK);
+    if (st == ST_OK && v->findings.cause.status == ST_OK) st = ledger_check(v->run, &v->findings.cause);
+    if (st == ST_CORRUPT && v->findings.cause.status != ST_OK) st = ST_OK;
     if (st == ST_OK) st = verify_beside_retention(v, verify_archive, segment_list);
     if (st == ST_OK && v->on_whole != NULL) v->on_whole(v->run, NULL);
     if (st != ST_BUSY) record_findings(v);
@@ -279,6 +298,7 @@ static void survey_place(struct verification *v)
     struct backup_run *run = v->run;
     struct error failure = run->err;
     run->failed = false;
+    if (failure.status == ST_CORRUPT) ledger_note_damage(run, true);
     if (v->backup_ms != 0) findings_add_backup(&v->findings, v->backup_ms);
     if (ask_before_findings(v) == ST_OK && v->known.keeps_findings &&
         check_older_backups(run, NULL, &v->findings) == ST_OK &&
@@ -322,8 +342,6 @@ enum status backup_verify_place(struct backup_run *run, const char *name,
     bool has_outcome = st == ST_OK || st == ST_CORRUPT || (st == ST_NOT_FOUND && name == NULL);
     bool is_recorded = has_outcome && record_check(&v, st == ST_OK ? CHECK_WHOLE : outcome);
     if (out_is_recorded != NULL) *out_is_recorded = is_recorded;
-    /* Scripts take the command's success to mean that the newest moment can be restored, and that is still so. */
-    if (only_older_is_damaged && run->host == NULL) st = ST_OK;
-    if (older.status != ST_OK && (st == ST_OK || !only_older_is_damaged)) run_note(run, "%s", older.text);
+    if (older.status != ST_OK && !only_older_is_damaged) run_note(run, "%s", older.text);
     return st;
 }

@@ -197,7 +197,7 @@ static enum status open_inventory(struct replay *replay)
 enum status replay_open(struct backup_run *run, const struct restore_time *time, struct replay *out)
 {
     ASSERT(time->second != 0);
-    *out = (struct replay){run, time->second};
+    *out = (struct replay){run, time->second, time->takes_unarchived};
     enum status st = open_base(out, time->backup);
     if (st == ST_OK) st = find_segments(out);
     if (st == ST_OK) st = open_inventory(out);
@@ -238,8 +238,9 @@ enum status replay_refuse_gap(struct replay *replay, const struct table_gap *gap
     if (gap->project != PROJECT_DEFAULT) snprintf(project, sizeof project, " of project %u", gap->project);
     bool ends = gap->until != GAP_OPEN;
     return error_set(
-        &replay->run->err, ST_UNSUPPORTED, "table '%s'%s was not archived after %s%s%s: %s. Choose another time%s",
-        gap->name, project, backup_time_text(hlc_ms(gap->after) / 1000, after), ends ? " and before " : "",
+        &replay->run->err, ST_UNSUPPORTED,
+        "table '%s'%s was not archived after %s%s%s: %s. Choose another time with --at, or name a backup%s", gap->name,
+        project, backup_time_text(hlc_ms(gap->after) / 1000, after), ends ? " and before " : "",
         ends ? backup_time_text(hlc_ms(gap->until) / 1000, until) : "", causes[gap->cause],
         gap->name[0] != TABLE_INTERNAL_MARK && gap->project == PROJECT_DEFAULT ? ", or leave it out with --except"
                                                                                : "");

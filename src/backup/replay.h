@@ -23,6 +23,7 @@ struct replayed_segment {
 struct replay {
     struct backup_run *run;
     uint64_t second;
+    bool takes_unarchived; /* as in struct restore_time */
     struct backup_manifest base;
     struct backup_manifest manifest; /* it has the ranges of the tables that have been replayed */
     struct buf segments;             /* struct replayed_segment */

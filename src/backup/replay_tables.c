@@ -418,6 +418,27 @@ static void table_free(struct replayed_table *t)
     mem_free(t);
 }
 
+static bool has_table(const struct inventory *inventory, const struct inventory_table *table)
+{
+    for (size_t i = 0; i < inventory->table_count; i++)
+        if (inventory->tables[i].id == table->id) return inventory->tables[i].rows == table->rows;
+    return false;
+}
+
+/* Whether the backup has the table and its salted keys as they are laid out now, and the archive nothing newer of them. */
+static bool is_whole_in_backup(const struct replay *replay, const struct table_gap *gap)
+{
+    const struct inventory *inventories[] = {&replay->base.inventory, &replay->manifest.inventory};
+    for (size_t side = 0; side < 2; side++) {
+        for (size_t i = 0; i < inventories[side]->table_count; i++) {
+            const struct inventory_table *table = &inventories[side]->tables[i];
+            bool is_meant = table->id == gap->table || table->salted_in == gap->table;
+            if (is_meant && !has_table(inventories[!side], table)) return false;
+        }
+    }
+    return gap->cause == GAP_UNFOLLOWED && gap->after <= replay->base.inventory.moment;
+}
+
 static enum status choose_tables(struct table_replay *all, const bool *wanted)
 {
     struct replay *replay = all->replay;
@@ -431,8 +452,13 @@ static enum status choose_tables(struct table_replay *all, const bool *wanted)
         mem_free(map_set(&all->tables, inventory->tables[i].id, t));
         replay->replayed[i] = true;
     }
-    for (size_t at = 0; (gap = replay_next_gap(replay, &at)) != NULL;)
-        if (map_get(&all->tables, gap->table) != NULL) return replay_refuse_gap(replay, gap);
+    for (size_t at = 0; (gap = replay_next_gap(replay, &at)) != NULL;) {
+        char backup[BACKUP_NAME_BYTES];
+        if (map_get(&all->tables, gap->table) == NULL) continue;
+        if (!replay->takes_unarchived || !is_whole_in_backup(replay, gap)) return replay_refuse_gap(replay, gap);
+        backup_name(replay->base.inventory.moment, backup);
+        run_note(replay->run, "table '%s' is not archived, so it comes from the backup %s", gap->name, backup);
+    }
     return ST_OK;
 }
 

@@ -402,6 +402,9 @@ static enum status restore_second(struct backup_run *run, struct restore_time *t
                                   const struct restore_options *options)
 {
     struct replay replay;
+    if (run->options.via == VIA_NODES)
+        return error_set(&run->err, ST_INVALID,
+                         "the archive's changes pass through this machine: leave out --via nodes, or name a backup");
     run->options.via = VIA_CLIENT; /* nodes can't see its scratch */
     backup_time_text(time->second, time->restored);
     enum status st = replay_open(run, time, &replay);
@@ -417,6 +420,7 @@ static enum status restore_newest(struct backup_run *run, struct restore_time *t
     struct newest_moment newest;
     struct backup_manifest manifest;
     enum status st = replay_find_newest(run, &newest);
+    if (st == ST_CORRUPT) return error_prefix(&run->err, st, "the newest moment is not known, so name a backup: ");
     if (st != ST_OK) return st;
     const char *backup = time->backup != NULL ? time->backup : newest.backup;
     if (archive_ends_after(&newest, backup)) {

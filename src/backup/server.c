@@ -237,6 +237,7 @@ static const struct {
     {"check-schedule", serve_check_schedule},
     {"remove-schedule", serve_remove_schedule},
     {"record-window", serve_record_window},
+    {"record-tables", serve_record_tables},
     {"record-findings", serve_record_findings},
     {"record-chain", serve_record_chain},
     {"record-check", serve_record_check},

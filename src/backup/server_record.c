@@ -4,8 +4,10 @@
  * The record is about one place: the schedule's, or else the one that is being archived to, or else that of the last backup. Only
  * damage is recorded of any place. Each part of the record is a setting of its own, so reports of different kinds can't undo each other. */
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "backup/server_internal.h"
+#include "backup/unprotected.h"
 #include "base/diag.h"
 #include "data/bulk/transfer.h"
 #include "data/clock.h"
@@ -93,6 +95,20 @@ enum status serve_record_window(struct served *r)
     if (st != ST_OK || !replaces_window(&record, &window)) return st;
     st = note_resumption(r, &record, &window);
     return st == ST_OK ? served_write_window(r, &window, location) : st;
+}
+
+enum status serve_record_tables(struct served *r)
+{
+    struct backup_record record;
+    struct backup_setting tables = {BACKUP_TABLES_SETTING};
+    const char *location;
+    uint64_t place = take_place(&r->in, &location), last = reader_varint(&r->in);
+    if (!reader_done(&r->in)) return served_malformed(r);
+    if (gate_cluster_version(r->gate) < FEATURE_BACKED_UP_TABLES) return ST_OK;
+    enum status st = served_read_record(r, &record);
+    snprintf(tables.value, sizeof tables.value, "%" PRIu64 " %" PRIu64, place, last);
+    bool is_known = strcmp(data_setting(data_of(r->session), tables.name), tables.value) == 0;
+    return st == ST_OK && place == record.place && !is_known ? served_write(r, tables) : st;
 }
 
 /* ---- findings ---- */

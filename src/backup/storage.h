@@ -35,6 +35,8 @@ struct storage_ops {
     void (*check_rules)(struct storage *s, struct buf *out_warnings);
     /* Copies an object within the store. False: it has not, and `to` may hold anything. May be NULL. */
     bool (*copy)(struct storage *s, struct storage_name from, struct storage_name to);
+    /* ST_INVALID if one of those rules removes objects of the place, or makes them unreadable. May be NULL. */
+    enum status (*check_expiry)(struct storage *s, struct error *err);
 };
 
 struct storage {

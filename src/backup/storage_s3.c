@@ -290,8 +290,8 @@ static enum status choose_keys(struct s3_storage *s3, const struct s3_account *a
 enum status storage_open_s3(const struct s3_client *client, const char *url, const struct s3_account *account,
                             struct storage **out, struct error *err)
 {
-    static const struct storage_ops ops = {s3_put,  s3_get,   s3_remove,       s3_has,         s3_list,
-                                           s3_sync, s3_close, s3_remove_batch, s3_check_rules, s3_copy};
+    static const struct storage_ops ops = {s3_put,   s3_get,          s3_remove,      s3_has,  s3_list,        s3_sync,
+                                           s3_close, s3_remove_batch, s3_check_rules, s3_copy, s3_check_expiry};
     struct s3_storage *s3 = mem_zalloc(sizeof *s3);
     *s3 = (struct s3_storage){{&ops, url, .has_fresh_listings = true}, *client, client->tls};
     s3->connections = client->connections != NULL ? client->connections : http_pool_new(client->loop);

@@ -44,5 +44,6 @@ struct s3_call {
 enum status s3_send(struct s3_storage *s3, struct s3_call *call, struct buf *answer, struct error *err);
 
 void s3_check_rules(struct storage *s, struct buf *out_warnings);
+enum status s3_check_expiry(struct storage *s, struct error *err);
 
 #endif

@@ -82,14 +82,15 @@ static bool warn_of_action(const struct s3_element *rule, const struct s3_elemen
     if (!(expires || freezes) || (days[0] == 0 && date[0] == 0)) return false;
     warn(
         out,
-        "warning: the bucket's lifecycle rule '%.80s' %s objects of this place %s %.30s%s. New backups share old blocks, so "
+        "the bucket's lifecycle rule '%.80s' %s objects of this place %s %.30s%s. New backups share old blocks, so "
         "even the newest can't be restored then. Take the place out of that rule, and let --retain or --keep remove old backups",
         text_of(rule, "ID"), expires ? "expires" : "moves to cold storage", days[0] != 0 ? "after" : "from",
         days[0] != 0 ? days : date, days[0] != 0 ? " days" : " on");
     return true;
 }
 
-static void check_lifecycle(struct s3_storage *s3, struct buf *out)
+/* Returns whether a rule is harmful. */
+static bool check_lifecycle(struct s3_storage *s3, struct buf *out)
 {
     struct s3_element *root = read_configuration(s3, "lifecycle", "LifecycleConfiguration", "GetLifecycleConfiguration",
                                                  out);
@@ -101,6 +102,7 @@ static void check_lifecycle(struct s3_storage *s3, struct buf *out)
             warnings += warn_of_action(rule, action, out);
     }
     s3_xml_free(root);
+    return warnings != 0;
 }
 
 static void check_object_lock(struct s3_storage *s3, struct buf *out)
@@ -124,4 +126,13 @@ void s3_check_rules(struct storage *s, struct buf *out_warnings)
     struct s3_storage *s3 = CONTAINER_OF(s, struct s3_storage, storage);
     check_lifecycle(s3, out_warnings);
     check_object_lock(s3, out_warnings);
+}
+
+enum status s3_check_expiry(struct storage *s, struct error *err)
+{
+    struct buf warnings = {0};
+    bool is_harmful = check_lifecycle(CONTAINER_OF(s, struct s3_storage, storage), &warnings);
+    enum status st = is_harmful ? error_set(err, ST_INVALID, "%s", (const char *)warnings.p) : ST_OK;
+    buf_deinit(&warnings);
+    return st;
 }

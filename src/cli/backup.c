@@ -26,6 +26,7 @@
 #include "env/yielding.h"
 
 #define PATIENCE_NS (120 * NS_PER_S)
+#define FORGET_HINT "`cairn backup forget NAME --from PLACE` gives up a backup that can't be mended"
 #define RETRY_NS    (300 * NS_PER_S) /* after a scheduled backup has failed */
 
 static struct {
@@ -40,7 +41,7 @@ static struct buf new_login;           /* of a project that was restored under a
 
 static const struct cli_option option_table[] = {
     {"to", CLI_TEXT, &options.to, "PLACE", "create, schedule, archive: a directory, or s3://BUCKET/PREFIX"},
-    {"from", CLI_TEXT, &options.from, "PLACE", "list, verify, restore: likewise"},
+    {"from", CLI_TEXT, &options.from, "PLACE", "list, verify, forget, restore: likewise"},
     {"s3-endpoint", CLI_TEXT, &options.endpoint, "URL", "the S3 service of an s3:// place [$AWS_ENDPOINT_URL]"},
     {"key-file", CLI_TEXT, &options.key_file, "FILE",
      "the place is encrypted with the 64 hexadecimal digits in this file; further lines have earlier keys"},
@@ -49,9 +50,9 @@ static const struct cli_option option_table[] = {
     {"every", CLI_DURATION, &options.every_ns, "TIME", "schedule: the time between two backups", NS_PER_S,
      8760 * (3600 * NS_PER_S)},
     {"at", CLI_TEXT, &options.at, "TIME",
-     "restore: this second of the archive, such as 2026-12-28T09:14:00Z; or latest, the place's newest moment"},
+     "restore: this second of the archive, such as 2026-12-28T09:14:00Z, or latest [the newest moment]"},
     {"sort-memory", CLI_SIZE, &options.sort_memory, "SIZE",
-     "restore --at: sorts the archive's changes in $TMPDIR once they take more than this [64MiB]", 64 << 10,
+     "restore: sorts the archive's changes in $TMPDIR once they take more than this [64MiB]", 64 << 10,
      UINT64_C(64) << 30},
     {"project", CLI_TEXT, &options.project, "NAME",
      "restore: only this project, or its --table; a project with --as prints a new environment file"},
@@ -144,9 +145,9 @@ static void print_nodes(const struct backup_progress *progress, FILE *out)
     fputc('\n', out);
 }
 
-static enum status create(struct backup_run *run, const char *unused)
+static enum status make_backup(struct backup_run *run, char name[BACKUP_NAME_BYTES])
 {
-    char name[BACKUP_NAME_BYTES], keys[32], bytes[32], stored[32], took[32];
+    char keys[32], bytes[32], stored[32], took[32];
     uint64_t began_ns = now_ns(run);
     enum status st = backup_create(run, (struct create_options){options.full, options.keep}, name);
     if (st != ST_OK) return error_prefix(&run->err, st, "no backup was made: ");
@@ -157,6 +158,20 @@ static enum status create(struct backup_run *run, const char *unused)
     print_nodes(&run->progress, stdout);
     fflush(stdout);
     return ST_OK;
+}
+
+static enum status check_place(struct backup_run *run, const char *just_made)
+{
+    enum status st = backup_check_place(run, just_made);
+    if (st == ST_CORRUPT) print_note(FORGET_HINT);
+    return st == ST_OK ? ST_OK : error_prefix(&run->err, st, "the backup is whole, but ");
+}
+
+static enum status create(struct backup_run *run, const char *unused)
+{
+    char name[BACKUP_NAME_BYTES];
+    enum status st = make_backup(run, name);
+    return st == ST_OK ? check_place(run, name) : st;
 }
 
 /* So that a restart does not shift the schedule. */
@@ -179,10 +194,10 @@ static enum status schedule(struct backup_run *run, const char *unused)
         *run = (struct backup_run){run->options};
         run->options.storage->was_used = false; /* an operator may move the place away between two backups */
         due_ns = now_ns(run) + options.every_ns;
-        if (create(run, NULL) != ST_OK) {
-            print_note(run->err.text);
-            due_ns = MIN(due_ns, now_ns(run) + RETRY_NS);
-        }
+        char name[BACKUP_NAME_BYTES];
+        enum status made = make_backup(run, name);
+        if (made != ST_OK || check_place(run, name) != ST_OK) print_note(run->err.text);
+        if (made != ST_OK) due_ns = MIN(due_ns, now_ns(run) + RETRY_NS);
         expected = expected || backup_expect(run, 2 * options.every_ns / NS_PER_MS) == ST_OK;
     }
     return ST_OK;
@@ -302,6 +317,14 @@ static enum status verify(struct backup_run *run, const char *wanted)
                run->progress.has_used_other_key ? "still needs more than the first key" : "needs only the first key");
     if (st == ST_CORRUPT && !is_recorded)
         print_note("no cluster raises an alert for this: that needs --address of the backup's cluster, and a login");
+    return st == ST_OK ? backup_check_expiry(run, &run->err) : st;
+}
+
+static enum status forget(struct backup_run *run, const char *name)
+{
+    if (name == NULL) return error_set(&run->err, ST_INVALID, "name the backup that can't be restored");
+    enum status st = backup_forget(run, name);
+    if (st == ST_OK) printf("the place no longer has the backup %s\n", name);
     return st;
 }
 
@@ -315,9 +338,9 @@ static enum status restore_at(struct backup_run *run, const char *backup, const 
                               char out_name[BACKUP_NAME_BYTES])
 {
     struct env *env = env_loop_env(run->options.loop);
-    struct restore_time time = {.backup = backup};
+    struct restore_time time = {.backup = backup, .takes_unarchived = options.at == NULL};
     char directory[PATH_MAX], blocks[PATH_MAX + 8];
-    backup_time_parse(options.at, &time.second);
+    if (options.at != NULL) backup_time_parse(options.at, &time.second);
     snprintf(directory, sizeof directory, "%s/cairn-restore-%016" PRIx64, variable("TMPDIR", "/tmp"),
              env_random_u64(env));
     snprintf(blocks, sizeof blocks, "%s/blocks", directory);
@@ -366,7 +389,7 @@ static enum status restore(struct backup_run *run, const char *wanted)
 
     char name[BACKUP_NAME_BYTES], keys[32], bytes[32], took[32];
     uint64_t began_ns = now_ns(run);
-    enum status st = (options.at != NULL ? restore_at : restore_backup)(run, wanted, &what, name);
+    enum status st = (options.at != NULL || wanted == NULL ? restore_at : restore_backup)(run, wanted, &what, name);
     clear_progress();
     if (st != ST_OK) return st;
     FILE *report = restores_whole_project() ? stderr : stdout; /* the output may go into an environment file */
@@ -387,6 +410,7 @@ static const struct verb {
     {"schedule", schedule, &options.to},
     {"list", list, &options.from},
     {"verify", verify, &options.from, true},
+    {"forget", forget, &options.from, true},
     {"restore", restore, &options.from, true},
     {"expect", expect, NULL, true},
     {"archive", archive, &options.to},
@@ -408,11 +432,11 @@ static const char *misuse(const struct verb *verb, int argc)
     int parts = (options.table != NULL || options.database != NULL) + (options.bucket != NULL) +
                 (options.collection != NULL) + restores_whole_project();
     if (verb == NULL || (argc == 3 && !verb->takes_argument))
-        return "write: cairn backup create | schedule [set | show | remove] | archive | end-archive | list | verify [NAME] | restore [NAME] | dismiss | expect AGE";
+        return "write: cairn backup create | schedule [set | show | remove] | archive | end-archive | list | verify [NAME] | forget NAME | restore [NAME] | dismiss | expect AGE";
     if ((verb->place == &options.to) != (options.to != NULL))
         return "create, schedule and archive, and nothing else, need --to PLACE";
     if ((verb->place == &options.from) != (options.from != NULL))
-        return "list, verify and restore, and nothing else, need --from PLACE";
+        return "list, verify, forget and restore, and nothing else, need --from PLACE";
     if ((verb->run == schedule) != (options.every_ns != 0)) return "schedule, and nothing else, needs --every TIME";
     if (verb->run != create && verb->run != schedule && (options.keep != 0 || options.full))
         return "--keep and --full are for create and schedule";
@@ -420,7 +444,7 @@ static const char *misuse(const struct verb *verb, int argc)
         return "a backup is always of the whole cluster: --project, --table, --database, --collection, --bucket, --except and --resume are for restore";
     if (options.key_file != NULL && verb->place == NULL) return "--key-file goes with --to or --from";
     if (options.at != NULL && verb->run != restore) return "--at is for restore";
-    if (options.sort_memory != 0 && options.at == NULL) return "--sort-memory is for restore with --at";
+    if (options.sort_memory != 0 && verb->run != restore) return "--sort-memory is for restore";
     if (options.at != NULL && !backup_time_parse(options.at, &(uint64_t){0}))
         return "--at takes a whole second with its zone, such as 2026-12-28T09:14:00Z or '2026-12-28 10:14:00+01'; or latest";
     if (options.at != NULL && chosen_via() == VIA_NODES)

@@ -78,24 +78,38 @@ static void print_schedule(const json_t *schedule)
     putchar('\n');
 }
 
+static bool has_name(const json_t *names, const json_t *name)
+{
+    for (size_t i = 0; i < json_array_size(names); i++)
+        if (json_equal(json_array_get(names, i), name)) return true;
+    return false;
+}
+
+static void print_tables(const char *heading, const json_t *names, const json_t *except)
+{
+    size_t printed = 0;
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const json_t *name = json_array_get(names, i);
+        if (json_is_string(name) && !has_name(except, name))
+            printf("%s%s", printed++ == 0 ? heading : ", ", json_string_value(name));
+    }
+    if (printed != 0) putchar('\n');
+}
+
 static void print_restorable(const json_t *restorable)
 {
     char from[BACKUP_NAME_BYTES], until[BACKUP_NAME_BYTES];
     uint64_t count = num(restorable, "backups");
     size_t i;
-    json_t *span, *name;
+    json_t *span;
     json_array_foreach(json_object_get(restorable, "spans"), i, span)
     {
         printf("  can restore any second from %s to %s\n", time_of(span, "from_ms", from),
                time_of(span, "until_ms", until));
     }
-    const json_t *unarchived = json_object_get(restorable, "unarchived_tables");
-    json_array_foreach(unarchived, i, name)
-    {
-        printf("%s%s", i == 0 ? "    but these tables only from a backup: " : ", ",
-               json_is_string(name) ? json_string_value(name) : "?");
-    }
-    if (json_array_size(unarchived) != 0) putchar('\n');
+    const json_t *absent = json_object_get(restorable, "tables_in_no_backup");
+    print_tables("    but these tables only from a backup: ", json_object_get(restorable, "unarchived_tables"), absent);
+    print_tables("    but these tables not at all: ", absent, NULL);
     time_of(restorable, "oldest_backup_ms", from);
     time_of(restorable, "newest_backup_ms", until);
     if (count == 0)

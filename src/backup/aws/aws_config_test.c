@@ -48,8 +48,9 @@ static void profiles_are_read_as_the_sdks_do(void **state)
 static void a_services_own_endpoint_goes_first(void **state)
 {
     struct aws_config config = {&without_variables, "default"};
-    struct bytes text = BYTES_LIT("[default]\nendpoint_url = general\nservices = own\n"
-                                  "[services own]\ndynamodb =\n  endpoint_url = items\ns3 =\n  endpoint_url = objects\n");
+    struct bytes text = BYTES_LIT(
+        "[default]\nendpoint_url = general\nservices = own\n"
+        "[services own]\ndynamodb =\n  endpoint_url = items\ns3 =\n  endpoint_url = objects\n");
     assert_int_equal(aws_config_parse(&config, AWS_FILE_CONFIG, text, &(struct error){0}), ST_OK);
     assert_string_equal(aws_endpoint(&config, "AWS_ENDPOINT_URL_S3", "s3"), "objects");
     assert_string_equal(aws_endpoint(&config, "AWS_ENDPOINT_URL_STS", "sts"), "general");
@@ -97,7 +98,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(profiles_are_read_as_the_sdks_do),
                                        cmocka_unit_test(a_services_own_endpoint_goes_first),
- cmocka_unit_test(amazons_endpoints_name_their_region),
+                                       cmocka_unit_test(amazons_endpoints_name_their_region),
                                        cmocka_unit_test(an_allowed_place_includes_those_below_it)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -21,6 +21,7 @@
 #include "backup/schedule/key_watch.h"
 #include "backup/schedule/place.h"
 #include "backup/schedule/policy.h"
+#include "backup/unprotected.h"
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
@@ -81,7 +82,11 @@ static const char *lease_of(const struct runner *runner) { return data_setting(r
 /* A backup of a cluster that is half restored would pass for a good one. */
 static enum schedule_step step_of(const struct runner *runner, const struct backup_record *record)
 {
-    return data_is_being_restored(runner->data) ? STEP_NONE : schedule_next_step(record, data_wall_ms(runner->data));
+    if (data_is_being_restored(runner->data)) return STEP_NONE;
+    enum schedule_step step = schedule_next_step(record, data_wall_ms(runner->data));
+    bool may_add_backup = step == STEP_NONE && record->schedule.id != 0 && !record->schedule.is_torn;
+    const struct catalog *catalog = gate_catalog(data_gate(runner->data));
+    return may_add_backup && protection_is_found(catalog, record, UNPROTECTED_IN_NO_BACKUP) ? STEP_BACKUP : step;
 }
 
 static bool has_work(const struct runner *runner, const struct backup_record *record)

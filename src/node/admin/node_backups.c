@@ -7,6 +7,7 @@
 
 #include "backup/backup.h"
 #include "backup/schedule/runner.h"
+#include "backup/unprotected.h"
 #include "backup/unrestored.h"
 #include "data/bulk/transfer.h"
 
@@ -54,14 +55,16 @@ static void put_schedule(struct json *j, const struct shard *s, const struct bac
     json_end_object(j);
 }
 
-static void put_unarchived_tables(struct json *j, const struct catalog *catalog)
+static void put_unarchived_tables(struct json *j, const struct catalog *catalog, const struct backup_record *record)
 {
+    const struct catalog_table *end = catalog->tables + catalog->table_count;
     json_begin_array(j, "unarchived_tables");
-    for (const struct catalog_table *t = catalog->tables; t < catalog->tables + catalog->table_count; t++) {
-        if (t->id != TABLE_CATALOG && t->successor_of == 0 && t->salt.of == 0 &&
-            (t->salted_count != 0 || !backup_can_archive(&t->is)))
-            json_put_text(j, NULL, t->is.name);
-    }
+    for (const struct catalog_table *t = catalog->tables; t < end; t++)
+        if (protection_of(catalog, record, t) != PROTECTED_BY_ARCHIVE) json_put_text(j, NULL, t->is.name);
+    json_end_array(j);
+    json_begin_array(j, "tables_in_no_backup"); /* among those */
+    for (const struct catalog_table *t = catalog->tables; t < end; t++)
+        if (protection_of(catalog, record, t) == UNPROTECTED_IN_NO_BACKUP) json_put_text(j, NULL, t->is.name);
     json_end_array(j);
 }
 
@@ -87,7 +90,7 @@ static void put_restorable(struct json *j, const struct shard *s, const struct b
         json_end_object(j);
     }
     json_end_array(j);
-    if (window->spans[0].first_second != 0) put_unarchived_tables(j, s->catalog);
+    if (window->spans[0].first_second != 0) put_unarchived_tables(j, s->catalog, record);
     json_end_object(j);
 }
 
@@ -112,8 +115,20 @@ static void put_archive_problem(struct json *j, const struct backup_view *view)
     else put_problem(j, "the archive is %" PRIu64 " s behind: %s", view->health.archive_lag_ms / 1000, cause);
 }
 
+static void put_unprotected_tables(struct json *j, const struct catalog *catalog, const struct backup_record *record)
+{
+    for (const struct catalog_table *t = catalog->tables; t < catalog->tables + catalog->table_count; t++) {
+        enum protection protection = protection_of(catalog, record, t);
+        if (protection == UNPROTECTED_SALTED)
+            put_problem(j, "table '%s' is no longer archived, because one of its keys is salted: unsalt it",
+                        t->is.name);
+        if (protection == UNPROTECTED_IN_NO_BACKUP)
+            put_problem(j, "table '%s' is not archived, and no backup has it yet: make one", t->is.name);
+    }
+}
+
 /* There is one if, and only if, an alert of backups has its condition. */
-static void put_problems(struct json *j, const struct backup_view *view)
+static void put_problems(struct json *j, const struct catalog *catalog, const struct backup_view *view)
 {
     const struct backup_record *record = &view->record;
     char time[BACKUP_NAME_BYTES];
@@ -128,6 +143,7 @@ static void put_problems(struct json *j, const struct backup_view *view)
             put_problem(j, "the scheduled %s has failed since %s: %s", backup_activity_names[activity],
                         backup_time_text(record->failures[activity].since_ms / 1000, time),
                         record->failures[activity].cause);
+    if (view->health.wants_archive) put_unprotected_tables(j, catalog, record);
     if (view->health.is_overdue && view->health.newest_ms == 0) put_problem(j, "a backup is overdue: there is none");
     else if (view->health.is_overdue)
         put_problem(j, "a backup is overdue: the last good one is of %s",
@@ -165,7 +181,7 @@ void node_put_backups(struct json *j, const struct shard *s)
         json_put_u64(j, "until_ms", record->hold_ms);
         json_end_object(j);
     }
-    put_problems(j, &view);
+    put_problems(j, s->catalog, &view);
     put_unrestored(j, s->catalog);
 }
 
