@@ -531,7 +531,8 @@ static void test_restore_wants_repairs(void **state)
     world_enter(d.g.c->servers[0].machine);
     assert_int_equal(checkpoint_find(env, "/data", &list, &err), ST_OK);
     snprintf(from, sizeof from, "/data/checkpoints/%s", list.names[0]);
-    if (checkpoint_restore(env, from, "/restored", &report, &err) != ST_OK) fail_msg("%s", err.text);
+    if (checkpoint_restore(env, from, "/restored", REFUSE_LARGE_FILES, &report, &err) != ST_OK)
+        fail_msg("%s", err.text);
     assert_int_equal(control_load(env, "/restored", &restored, &err), ST_OK);
     assert_int_equal(catalog_table(restored, id)->salt.repairs, SALT_REFILL | SALT_RESEAL);
     catalog_unref(restored);

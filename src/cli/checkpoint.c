@@ -15,6 +15,7 @@
 
 static struct {
     const char *address, *from, *data, *key_file;
+    bool without_large_files;
 } options;
 static const struct cli_option checkpoint_options[] = {
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of the node to back up [" DEFAULT_ADDRESS "]", 0,
@@ -24,6 +25,8 @@ static const struct cli_option restore_options[] = {
     {"from", CLI_TEXT, &options.from, "DIR", "a checkpoint: DATA/checkpoints/NAME, or a copy of it", 0, 0},
     {"data", CLI_TEXT, &options.data, "DIR", "data directory of the new node, which must be empty or missing", 0, 0},
     {"encryption-key-file", CLI_TEXT, &options.key_file, "FILE", "the key of an encrypted checkpoint", 0, 0},
+    {"without-large-files", CLI_FLAG, &options.without_large_files, NULL,
+     "accepts that files above 64 KiB, whose content no checkpoint has, are unreadable", 0, 0},
 };
 void checkpoint_help(void)
 {
@@ -85,12 +88,14 @@ int restore_main(int argc, char **argv)
     enum status st = key_file_read(options.key_file, &key_file, &err);
     if (st == ST_OK) st = encryption_open_checkpoint(env, options.from, &key_file, &err);
     cipher_erase(&key_file, sizeof key_file);
-    if (st == ST_OK) st = checkpoint_restore(env, options.from, options.data, &report, &err);
+    enum large_files large_files = options.without_large_files ? LOSE_LARGE_FILES : REFUSE_LARGE_FILES;
+    if (st == ST_OK) st = checkpoint_restore(env, options.from, options.data, large_files, &report, &err);
     env_real_free(env);
     if (st != ST_OK) {
         cli_error("not restored: %s. " FOR_BACKUPS, err.text);
         return EXIT_FAILED;
     }
+    if (report.large_files != 0) cli_error("large files that have lost their content: %" PRIu64, report.large_files);
     printf("restored %s keys in %" PRIu64
            " partitions, %s rows, all read and checked: a new cluster, of one node. Start it with cairn "
            "serve --data %s\n",

@@ -105,8 +105,13 @@ struct names {
 
 static void add_name(void *ctx, const char *name) { buf_put(&((struct names *)ctx)->text, name, strlen(name) + 1); }
 
-/* A half checkpoint: files, and the engines' directories of files. */
 static enum status remove_tree(struct env *env, const char *dir, unsigned depth, struct error *err)
+{
+    enum status st = checkpoint_empty_dir(env, dir, depth, err);
+    return st == ST_OK ? env_dir_remove(env, dir, err) : st;
+}
+
+enum status checkpoint_empty_dir(struct env *env, const char *dir, unsigned depth, struct error *err)
 {
     struct names names = {0};
     enum status st = env_dir_list(env, dir, add_name, &names, err);
@@ -118,7 +123,7 @@ static enum status remove_tree(struct env *env, const char *dir, unsigned depth,
         st = depth == 0 ? error_set(err, ST_IO, "%s", ignored.text) : remove_tree(env, path, depth - 1, err);
     }
     buf_deinit(&names.text);
-    return st == ST_OK ? env_dir_remove(env, dir, err) : st;
+    return st;
 }
 
 enum status checkpoint_clean(struct env *env, const char *node_dir, struct error *err)

@@ -46,9 +46,14 @@ void checkpoint_begin(struct node *n, void (*done)(void *ctx, enum status st, co
 
 struct restore_report {
     uint64_t partitions, rows, keys;
+    uint64_t large_files; /* whose content a checkpoint does not have; each part of an upload counts */
 };
-/* `to` must not hold a node's data. Blocking. ST_NOT_FOUND: a partition has no copy in the checkpoint. */
-enum status checkpoint_restore(struct env *env, const char *from, const char *to, struct restore_report *out,
-                               struct error *err);
+enum large_files { REFUSE_LARGE_FILES, LOSE_LARGE_FILES };
+/* `to` must be empty or missing, and is so again after an error. Blocking. ST_NOT_FOUND: a partition has no copy in the checkpoint.
+ * ST_UNSUPPORTED: it has large files. */
+enum status checkpoint_restore(struct env *env, const char *from, const char *to, enum large_files large_files,
+                               struct restore_report *out, struct error *err);
+/* Removes what is in a directory, down to so many levels below it. Blocking. */
+enum status checkpoint_empty_dir(struct env *env, const char *dir, unsigned depth, struct error *err);
 
 #endif

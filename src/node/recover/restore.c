@@ -2,11 +2,16 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The identity is written last: until then the directory is no node's. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/map.h"
 #include "base/mem.h"
+#include "blob/attached/attached_rows.h"
 #include "blob/attached/saved.h"
+#include "blob/chunk/chunk_row.h"
+#include "blob/rows.h"
 #include "cluster/control/control.h"
 #include "env/file_copy.h"
 #include "model/catalog/catalog_loss.h"
@@ -28,6 +33,8 @@ struct restoring {
     struct catalog *old, *new;
     struct identity identity;
     struct restore_partition *parts; /* of all stores, in the catalog's order */
+    struct buf blobs;                /* of files: the first eight bytes of each id, which are random */
+    struct map tickets;              /* a set of the same */
     struct error *err;
 };
 
@@ -204,6 +211,30 @@ static void give_catalog(void *ctx, void (*each)(void *each_ctx, struct bytes ro
 
 /* ---- all of it ---- */
 
+/* A file names a blob if, and only if, that has no ticket (blob invariant 2). The rows come in any order. */
+static void note_blob(void *restoring, struct bytes key)
+{
+    struct restoring *r = restoring;
+    struct chunk_id chunk;
+    if (chunk_key_decode(key, &chunk) && chunk.index == 0 && !blob_is_attached(chunk.blob))
+        buf_put(&r->blobs, chunk.blob.bytes, sizeof(uint64_t));
+    if (key.n == TICKET_KEY_BYTES && key.p[0] == ROW_TICKET) map_set(&r->tickets, get_u64(key.p + 1) | 1, r);
+}
+
+static uint64_t count_large_files(const struct restoring *r)
+{
+    uint64_t count = 0;
+    for (size_t at = 0; at < r->blobs.n; at += sizeof(uint64_t))
+        count += map_get(&r->tickets, get_u64(r->blobs.p + at) | 1) == NULL;
+    return count;
+}
+
+static bool is_table_of_files(const struct catalog *catalog, uint32_t rows)
+{
+    const struct catalog_table *table = catalog_table_of_rows(catalog, rows);
+    return table != NULL && table->rows == rows && strcmp(table->is.name, "_" BLOB_TABLE) == 0;
+}
+
 static enum status restore_store(struct restoring *r, uint16_t store, struct restore_report *out)
 {
     char dir[700];
@@ -215,6 +246,9 @@ static enum status restore_store(struct restoring *r, uint16_t store, struct res
         if (mine[n].table == TABLE_CATALOG) {
             mine[n].rows = give_catalog;
             mine[n].ctx = r->new;
+        } else if (is_table_of_files(r->new, mine[n].table)) {
+            mine[n].see_key = note_blob;
+            mine[n].ctx = r;
         }
         n++;
     }
@@ -240,8 +274,8 @@ static enum status check_empty(struct env *env, const char *dir, struct error *e
     return st;
 }
 
-enum status checkpoint_restore(struct env *env, const char *from, const char *to, struct restore_report *out,
-                               struct error *err)
+enum status checkpoint_restore(struct env *env, const char *from, const char *to, enum large_files large_files,
+                               struct restore_report *out, struct error *err)
 {
     struct restoring r = {.env = env, .from = from, .to = to, .err = err};
     *out = (struct restore_report){0};
@@ -253,16 +287,26 @@ enum status checkpoint_restore(struct env *env, const char *from, const char *to
     if (st == ST_OK) st = engine_check_version(env, first_engine, err);
     if (st == ST_OK) st = check_empty(env, to, err);
     if (st == ST_OK) st = env_dir_create(env, to, err);
+    bool has_begun = st == ST_OK;
     if (st == ST_OK) st = encryption_save(env, to, err);
     if (st == ST_OK) make_identity(&r);
     if (st == ST_OK) st = make_catalog(&r);
     for (uint16_t i = 0; st == ST_OK && i < r.info.stores; i++) st = restore_store(&r, i, out);
+    out->large_files = count_large_files(&r);
+    if (st == ST_OK && out->large_files != 0 && large_files == REFUSE_LARGE_FILES)
+        st = error_set(err, ST_UNSUPPORTED,
+                       "a checkpoint lacks the content of large files, and this one has %" PRIu64
+                       ". --without-large-files restores the rest, and leaves those unreadable",
+                       out->large_files);
     if (st == ST_OK) st = copy_volumes(&r);
     if (st == ST_OK) st = control_save(env, to, r.new, err);
     if (st == ST_OK) st = env_dir_sync(env, to, err);
     if (st == ST_OK) st = identity_save(env, to, &r.identity, err);
+    if (st != ST_OK && has_begun) (void)checkpoint_empty_dir(env, to, 2, &(struct error){0});
     catalog_unref(r.old);
     catalog_unref(r.new);
     mem_free(r.parts);
+    buf_deinit(&r.blobs);
+    map_deinit(&r.tickets);
     return st;
 }

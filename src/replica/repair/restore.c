@@ -135,6 +135,16 @@ static enum status copy_rows(struct engine *e, const struct restore_partition *f
     return st;
 }
 
+static bool show_key(void *partition, struct bytes row, struct bytes value)
+{
+    const struct restore_partition *p = partition;
+    struct row_parts parts;
+    struct buf scratch = {0};
+    if (row_parse(row, &parts) && parts.space == SPACE_HEAD) p->see_key(p->ctx, row_key_of(&parts, &scratch));
+    buf_deinit(&scratch);
+    return true;
+}
+
 static enum status check(struct engine *e, struct restore_partition *p, struct replica *r, struct error *err)
 {
     struct row_ranges rows;
@@ -152,6 +162,10 @@ static enum status check(struct engine *e, struct restore_partition *p, struct r
     row_ranges_init(&rows, p->table, &p->lo, &p->hi);
     enum status st = host_hash_rows(e, NULL, &rows, NULL, NULL, &hash, &p->out_rows, err);
     if (st == ST_OK && p->table != TABLE_CATALOG) st = kv_check(&view, err);
+    for (unsigned i = 0; st == ST_OK && p->see_key != NULL && i < rows.n; i++) {
+        st = disk_view_scan(&disk, buf_view(&rows.at[i].lo), buf_view(&rows.at[i].hi), false, show_key, p);
+        if (st != ST_OK) error_set(err, st, "its rows can't be read");
+    }
     if (st != ST_OK) error_prefix(err, st, "partition %llu: ", (unsigned long long)p->partition_id);
     p->out_keys = (uint64_t)r->counters.keys;
     disk_view_deinit(&disk);

@@ -25,6 +25,7 @@ struct restore_partition {
     store_addr_t store; /* the new replica's */
     /* A partition whose rows are replaced (the catalog's): gives them, in rising or any order; NULL: the rows stay. */
     void (*rows)(void *ctx, void (*each)(void *each_ctx, struct bytes row, struct bytes value), void *each_ctx);
+    void (*see_key)(void *ctx, struct bytes key); /* is shown each key that stays; may be NULL */
     void *ctx;
     uint64_t out_rows, out_keys;
 };
