@@ -177,6 +177,8 @@ struct restore_options {
 enum status backup_restore(struct backup_run *run, const struct backup_manifest *manifest,
                            const struct restore_options *options);
 
+/* Opens what an unfinished restore has closed, as incomplete as it is. That restore can't be resumed afterwards. */
+enum status backup_abandon_restore(struct backup_run *run, bool *out_existed);
 /* The status no longer names what a restore has not brought back (unrestored.h). */
 enum status backup_dismiss_reminders(struct backup_run *run);
 

@@ -45,6 +45,8 @@
  *   salt       table name lp, key lp, kind, parts                  the id of the table of its parts
  *   database   name: an SQL database, which is created if need be  its oid
  *   project-database  the id of an open project, and the same      likewise
+ *   finish-database   its oid, whether it has another name u8, its settings lp and grants lp (sql/catalog/defaults.h), its name  notes,
+ *                     each with its terminating zero
  *   import     table, kind and argument of the source, salt, records
  *   insert     table, key lp, value                                -
  *   put-chunk  blob id, index, data slots, parity slots, bytes     -

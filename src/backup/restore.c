@@ -3,11 +3,10 @@
  *
  *   choose ─► check the blocks ─► check the cluster ─► mark ─► tables ─► chunks ─► records ─► users, and unmark
  *
- * Every step from the mark on can be repeated, so an interrupted restore is resumed by running it again. A single project
- * takes no mark, and is not resumed (restore_projects.c). */
-#include <inttypes.h>
+ * Every step from the mark on can be repeated, so an interrupted restore is resumed by running it again. Meanwhile the mark
+ * closes what is being filled (model/catalog/catalog_restore.h). A single project takes no mark, and is
+ * not resumed (restore_projects.c). */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "backup/replay.h"
 #include "backup/restore_internal.h"
@@ -16,10 +15,11 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "data/bulk/transfer.h"
+#include "model/catalog/catalog_restore.h"
 #include "sql/catalog/database_registry.h"
 #include "table/replica_sets.h"
 
-enum { BOUNDARIES_MAX = TABLE_PARTITIONS_MAX - 1, MARK_BYTES = 64 };
+enum { BOUNDARIES_MAX = TABLE_PARTITIONS_MAX - 1 };
 
 static const struct inventory_table *source_table(const struct restore *r, size_t index)
 {
@@ -43,12 +43,6 @@ enum status restore_call_for_id(struct restore *r, const char *verb, struct buf 
 }
 
 /* ---- before anything is written ---- */
-
-static bool restore_pauses_cluster(const struct inventory *cluster)
-{
-    struct bytes prefix = BYTES_LIT(DATA_RESTORING_ALL), mark = cluster->restore_mark;
-    return bytes_equal(bytes_of(mark.p, MIN(mark.n, prefix.n)), prefix);
-}
 
 static bool has_table(const void *ctx, uint32_t table) { return ((const struct restore *)ctx)->tables[table].chosen; }
 static bool has_chunk(const void *ctx, const struct chunk_block *chunk) { return restore_has_chunk(ctx, chunk); }
@@ -108,56 +102,100 @@ static bool pauses_background_work(const struct restore_options *options)
            (options->scope == RESTORE_DATABASE && database_built_in_oid(options->new_name) == OID_DEFAULT_DATABASE);
 }
 
-/* A cluster has one mark. If a restore of a part took it, the other could not be resumed, and jobs would start on half the data. */
-static enum status check_no_other_restore(struct restore *r)
+/* The other scopes appear in one step. */
+static enum closed_part part_to_close(enum restore_scope scope)
 {
-    if (r->options->scope == RESTORE_ALL || r->options->resume || !restore_pauses_cluster(&r->run->cluster))
-        return ST_OK;
-    return error_set(&r->run->err, ST_BUSY,
-                     "a restore into this cluster is unfinished: wait for it, or run it again with --resume");
+    static const enum closed_part parts[RESTORE_PROJECT + 1] = {[RESTORE_ALL] = CLOSED_CLUSTER,
+                                                                [RESTORE_TABLE] = CLOSED_TABLE,
+                                                                [RESTORE_DATABASE] = CLOSED_DATABASE,
+                                                                [RESTORE_BUCKET] = CLOSED_BUCKET};
+    return parts[scope];
 }
 
-/* The mark is "IDENTITY SALT" in hex, after a prefix if background work must wait. It says that what the tables hold was put
- * there by this restore. */
+static bool closes_part(const struct restore_mark *mark, enum restore_scope scope, uint32_t project, const char *name)
+{
+    return mark->closed != CLOSED_NOTHING && mark->closed == part_to_close(scope) &&
+           (scope == RESTORE_ALL || (mark->project == project && strcmp(mark->name, name) == 0));
+}
+
+/* A cluster has one mark. If another restore took it, half of the data would be opened, and jobs would start on it. A restore into the
+ * same part may, once it has found that part empty. */
+static enum status check_no_other_restore(struct restore *r)
+{
+    const struct restore_options *options = r->options;
+    struct restore_mark found = restore_mark_parse(r->run->cluster.restore_mark);
+    bool is_in_the_way = found.closed != CLOSED_NOTHING || (found.pauses_jobs && options->scope != RESTORE_ALL);
+    if (!is_in_the_way || options->resume || closes_part(&found, options->scope, r->part_of.target, options->new_name))
+        return ST_OK;
+    return restore_mark_refuse(&found, &r->run->err);
+}
+
+/* Backups go on while a part of their cluster is being restored. */
+static enum status check_source_was_whole(struct restore *r)
+{
+    const struct restore_options *options = r->options;
+    struct restore_mark then = restore_mark_parse(r->manifest->inventory.restore_mark);
+    enum restore_scope scope = options->scope == RESTORE_SQL_TABLE ? RESTORE_DATABASE : options->scope;
+    if (closes_part(&then, scope, r->part_of.source, options->name))
+        return error_set(&r->run->err, ST_INVALID, "'%s' was itself being restored at that moment: choose another",
+                         then.name);
+    if (then.closed != CLOSED_NOTHING && scope == RESTORE_ALL)
+        run_note(r->run, "'%s' was itself being restored at that moment, and is incomplete: drop it", then.name);
+    return ST_OK;
+}
+
+static enum status send_mark(struct restore *r, struct restore_mark mark)
+{
+    const struct restore_options *options = r->options;
+    struct buf body = {0};
+    if (r->cluster_version >= FEATURE_CLOSED_RESTORES) {
+        mark.closed = part_to_close(options->scope);
+        mark.ms = hlc_ms(r->manifest->inventory.moment);
+        mark.is_of_archive = r->replay != NULL;
+        mark.project = r->part_of.target;
+        mark.oid = r->oid;
+        if (options->scope != RESTORE_ALL) snprintf(mark.name, sizeof mark.name, "%s", options->new_name);
+    }
+    restore_mark_format(&mark, &body);
+    return run_call(r->run, "mark", &body, NULL, &r->run->err);
+}
+
+/* The mark says that what the tables hold was put there by this restore. */
 static enum status claim_target(struct restore *r)
 {
-    struct bytes found = r->run->cluster.restore_mark;
-    struct buf body = {0};
-    char identity[MARK_BYTES], mark[MARK_BYTES];
-    snprintf(identity, sizeof identity, "%s%016" PRIx64 " ",
-             pauses_background_work(r->options) ? DATA_RESTORING_ALL : "", restore_identity(r));
-    snprintf(mark, sizeof mark, "%.*s", (int)found.n, found.n != 0 ? (const char *)found.p : "");
-    bool interrupted = strncmp(mark, identity, strlen(identity)) == 0;
+    struct restore_mark found = restore_mark_parse(r->run->cluster.restore_mark);
+    struct restore_mark own = {true, pauses_background_work(r->options), restore_identity(r), r->rules.salt};
+    bool interrupted = found.is_set && found.identity == own.identity;
     if (r->options->resume && !interrupted)
         return error_set(&r->run->err, ST_INVALID,
                          "there is nothing to resume: the cluster's last restore was finished, or was another");
-    if (r->options->resume) {
-        r->rules.salt = strtoull(mark + strlen(identity), NULL, 16);
-        return ST_OK;
-    }
-    enum status st = restore_check_empty(r);
-    if (st == ST_EXISTS && interrupted)
+    enum status st = check_no_other_restore(r);
+    if (st == ST_OK && !r->options->resume) st = restore_check_empty(r);
+    if (st == ST_EXISTS && (interrupted || found.closed != CLOSED_NOTHING))
         return error_set(&r->run->err, st,
-                         "the same restore was begun before and not finished: add --resume to finish it");
+                         "a restore was begun there before and not finished: add --resume to finish it");
     if (st != ST_OK) return st;
-    if (interrupted &&
-        r->options->scope == RESTORE_COLLECTION) { /* or the keys that it has written would stay for ever */
-        r->rules.salt = strtoull(mark + strlen(identity), NULL, 16);
-        return ST_OK;
-    }
-    buf_printf(&body, "%s%016" PRIx64, identity, r->rules.salt);
-    return run_call(r->run, "mark", &body, NULL, &r->run->err);
+    /* Otherwise the keys that the restore of a collection has written would stay for ever. */
+    if (interrupted && (r->options->resume || r->options->scope == RESTORE_COLLECTION))
+        own.salt = r->rules.salt = found.salt;
+    return send_mark(r, own);
+}
+
+enum status backup_abandon_restore(struct backup_run *run, bool *out_existed)
+{
+    enum status st = run_call_inventory(run, "inventory", &(struct buf){0});
+    *out_existed = st == ST_OK && restore_mark_parse(run->cluster.restore_mark).is_set;
+    return *out_existed ? run_call(run, "finish", &(struct buf){0}, NULL, &run->err) : st;
 }
 
 static enum status open_database(struct restore *r)
 {
     struct buf body = {0};
-    uint32_t oid = 0;
     bool is_in_project = r->part_of.target != PROJECT_DEFAULT;
     if (is_in_project) buf_put_varint(&body, r->part_of.target);
     buf_put_bytes(&body, bytes_str(r->options->new_name));
-    enum status st = restore_call_for_id(r, is_in_project ? "project-database" : "database", &body, &oid);
-    return st == ST_OK ? restore_name_database(r, oid) : st;
+    enum status st = restore_call_for_id(r, is_in_project ? "project-database" : "database", &body, &r->oid);
+    return st == ST_OK ? restore_name_database(r, r->oid) : st;
 }
 
 /* ---- tables ---- */
@@ -311,6 +349,10 @@ static enum status finish(struct restore *r)
     if (st == ST_OK) st = restore_open_projects(r);
     if (st != ST_OK || r->options->scope == RESTORE_PROJECT) return st;
     if (r->options->scope == RESTORE_ALL) buf_put_bytes(&body, r->manifest->inventory.policy);
+    else st = run_call_inventory(r->run, "inventory", &body);
+    /* A restore that closes nothing may have lost the mark to one that does. */
+    struct restore_mark mark = restore_mark_parse(r->run->cluster.restore_mark);
+    if (st != ST_OK || (r->options->scope != RESTORE_ALL && mark.identity != restore_identity(r))) return st;
     st = run_call(r->run, "finish", &body, &kept, &r->run->err);
     if (st == ST_OK && kept.n != 0)
         run_note(r->run, "these users and roles exist already, and were left as they are: %.*s", (int)kept.n,
@@ -326,6 +368,7 @@ static enum status write_all(struct restore *r)
     if (st == ST_OK) st = restore_chunks(r);
     if (st == ST_OK) st = restore_ranges(r);
     if (st == ST_OK && r->options->scope == RESTORE_COLLECTION) st = alone_publish_collection(r);
+    if (st == ST_OK && r->options->scope == RESTORE_DATABASE) st = restore_finish_database(r);
     if (st == ST_OK) st = restore_settings(r);
     if (st == ST_OK) st = finish(r);
     if (st == ST_OK && r->options->scope == RESTORE_ALL) note_unrestored(r);
@@ -336,6 +379,13 @@ static enum status write_all(struct restore *r)
                        : error_prefix(&r->run->err, st, "the restore is unfinished, and --resume continues it: ");
 }
 
+/* A node of cluster version 2 knows no such request. */
+static enum status ask_version(struct restore *r)
+{
+    enum status st = restore_call_for_id(r, "version", &(struct buf){0}, &r->cluster_version);
+    return st == ST_STALE ? ST_OK : st;
+}
+
 static enum status restore(struct backup_run *run, const struct backup_manifest *manifest,
                            const struct restore_options *options, struct replay *replay)
 {
@@ -344,8 +394,10 @@ static enum status restore(struct backup_run *run, const struct backup_manifest 
     enum status st = restore_read_users(&r);
     if (st == ST_OK) st = restore_choose(&r);
     if (st == ST_OK) st = run_call_inventory(run, "inventory", &(struct buf){0});
-    if (st == ST_OK) st = check_no_other_restore(&r);
+    if (st == ST_OK) st = ask_version(&r);
     if (st == ST_OK) st = restore_check_projects(&r);
+    if (st == ST_OK) st = check_no_other_restore(&r);
+    if (st == ST_OK) st = check_source_was_whole(&r);
     if (st == ST_OK) st = restore_replay_chosen(&r);
     if (st == ST_OK) st = check_backup(&r);
     if (st == ST_OK && fills_database(options->scope)) st = open_database(&r);
@@ -436,7 +488,26 @@ static enum status restore_newest(struct backup_run *run, struct restore_time *t
     return st;
 }
 
+/* The place may have a newer moment by now than the interrupted restore found. */
+static enum status resume_newest(struct backup_run *run, struct restore_time *time,
+                                 const struct restore_options *options)
+{
+    struct backup_manifest manifest;
+    enum status st = run_call_inventory(run, "inventory", &(struct buf){0});
+    if (st != ST_OK) return st;
+    struct restore_mark mark = restore_mark_parse(run->cluster.restore_mark);
+    if (mark.ms == 0) return restore_newest(run, time, options);
+    time->second = mark.is_of_archive ? mark.ms / 1000 : 0;
+    if (mark.is_of_archive) return restore_second(run, time, options);
+    backup_name(hlc_from_ms(mark.ms), time->restored);
+    st = backup_open(run, time->restored, &manifest);
+    if (st == ST_OK) st = backup_restore(run, &manifest, options);
+    backup_manifest_deinit(&manifest);
+    return st;
+}
+
 enum status backup_restore_at(struct backup_run *run, struct restore_time *time, const struct restore_options *options)
 {
+    if (time->second == 0 && options->resume) return resume_newest(run, time, options);
     return (time->second != 0 ? restore_second : restore_newest)(run, time, options);
 }

@@ -120,7 +120,8 @@ static const char *within_database(const char *table, uint32_t oid)
 static bool is_registry_row(const char *table, struct bytes key)
 {
     struct table_name registry;
-    return database_registry_has_key(key) && strcmp(table, database_table(&registry, OID_DEFAULT_DATABASE)) == 0;
+    return (database_registry_has_key(key) || restore_is_list_of_databases(key)) &&
+           strcmp(table, database_table(&registry, OID_DEFAULT_DATABASE)) == 0;
 }
 
 static enum status find_database(struct restore *r, void *key, const struct key_record *record, bool *stop)
@@ -533,8 +534,8 @@ bool import_target_get(struct reader *in, struct import_target *out)
 
 static bool detaches_subscriptions(const struct import_target *target)
 {
-    return target->rules.scope == RESTORE_PROJECT && restore_renames(&target->rules) &&
-           is_own_table_of_database(target->source_name);
+    return (target->rules.scope == RESTORE_PROJECT || target->rules.scope == RESTORE_DATABASE) &&
+           restore_renames(&target->rules) && is_own_table_of_database(target->source_name);
 }
 
 bool needs_translation(const struct import_target *target)
@@ -546,7 +547,7 @@ bool needs_translation(const struct import_target *target)
         return strcmp(table, FILES_TABLE) == 0 || detaches_subscriptions(target);
     if (target->rules.scope == RESTORE_SQL_TABLE) return is_own_table_of_database(table);
     if (target->rules.scope == RESTORE_DATABASE)
-        return strcmp(table, database_table(&registry, OID_DEFAULT_DATABASE)) == 0;
+        return strcmp(table, database_table(&registry, OID_DEFAULT_DATABASE)) == 0 || detaches_subscriptions(target);
     return strcmp(table, FILES_TABLE) == 0 || strcmp(table, JOBS_TABLE) == 0;
 }
 
@@ -640,8 +641,8 @@ static enum status rewrite_row(struct translator *t, const struct key_record *re
                      bucket.name, value.p[0], value.p[1]);
         t->value.p[0] = layout.data;
         t->value.p[1] = layout.parity;
-        const char *how = bucket_row_for_restore(&t->value,
-                                                 options->scope == RESTORE_BUCKET && restore_renames(options));
+        const char *old_name = options->scope == RESTORE_BUCKET ? options->name : bucket.name;
+        const char *how = bucket_row_for_restore(&t->value, old_name, bucket.name);
         if (how != NULL) run_note(t->run, "bucket '%s' comes back %s", bucket.name, how);
     }
     if (st != ST_OK) return st;

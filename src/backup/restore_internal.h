@@ -38,7 +38,8 @@ struct restore {
     struct restored_table *tables; /* as in the manifest's inventory */
     struct restore_rules rules;
     bool is_exact;                 /* no row is translated, as for a standby */
-    uint32_t source_oid;           /* of a database */
+    uint32_t cluster_version;      /* 0: the node does not tell */
+    uint32_t source_oid, oid;      /* of a database: in the backup, and in the cluster */
     struct buf blobs;              /* if chooses_files: struct blob_id, sorted */
     struct buf ids;                /* for the rules */
     struct buf descriptor;         /* RESTORE_COLLECTION: as the backup has it */
@@ -149,6 +150,12 @@ enum status alone_check_no_collection(struct restore *r);
 /* False: the record belongs to something else. It may get another key, which lies in `key_memory`. */
 bool alone_translate(const struct restore_rules *rules, struct key_record *record, struct buf *key_memory);
 enum status alone_publish_collection(struct restore *r); /* once its keys are there */
+
+/* ---- restored_database.c ---- */
+
+/* Once its rows are there, gives a single database what lies outside its tables: its settings, its owner and its jobs. */
+enum status restore_finish_database(struct restore *r);
+bool restore_is_list_of_databases(struct bytes key); /* a key of the default database that has such things of all */
 
 /* ---- restore_content.c ---- */
 

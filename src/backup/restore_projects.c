@@ -91,11 +91,10 @@ enum status restore_check_projects(struct restore *r)
 {
     struct error *err = &r->run->err;
     struct policy existing;
-    uint32_t version = 0;
+    uint32_t version = r->cluster_version;
     bool is_part = r->options->project != NULL;
     if (!brings_projects(r) && !is_part) return ST_OK;
-    enum status st = restore_call_for_id(r, "version", &(struct buf){0}, &version);
-    if (st != ST_OK && st != ST_STALE) return st;
+    enum status st = ST_OK;
     if (version < FEATURE_PROJECTS) return error_set(err, ST_UNSUPPORTED, "projects: not until all nodes are upgraded");
     if (is_part &&
         cluster_version_require(version, FEATURE_PROJECT_TABLE_RESTORE, "one table of a project", err) != ST_OK)

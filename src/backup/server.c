@@ -17,6 +17,8 @@
 #include "data/bulk/transfer_stamp.h"
 #include "data/read_only.h"
 #include "model/catalog/catalog.h"
+#include "router/gate/gate_restore.h"
+#include "router/gate/gate_role.h"
 
 #define OWNERLESS_HOLD "0 0"
 
@@ -251,6 +253,7 @@ static const struct {
     {"salt", serve_salt},
     {"database", serve_database},
     {"project-database", serve_project_database},
+    {"finish-database", serve_finish_database},
     {"import", serve_import},
     {"insert", serve_insert},
     {"put-chunk", serve_put_chunk},
@@ -305,12 +308,20 @@ static int http_status_of(enum status st)
     }
 }
 
-/* A standby has no backups of its own: they would be of another cluster's place, or have its progress in them. */
+/* A standby has no backups of its own: they would be of another cluster's place, or have its progress in them.
+ * These requests are the only ones that pass into what a restore has closed. */
 static enum status check_role(struct served *r, const char *verb)
 {
     bool begins_backups = strcmp(verb, "hold") == 0 || strcmp(verb, "archive") == 0 ||
                           strcmp(verb, "set-schedule") == 0;
     bool is_standby = catalog_standby_id(gate_catalog(r->gate)) != 0;
+    const struct restore_mark *restore = gate_restore_mark(r->gate);
+    if (restore->closed == CLOSED_CLUSTER && begins_backups && strcmp(verb, "set-schedule") != 0) {
+        struct error why;
+        (void)restore_mark_refuse(restore, &why);
+        return error_set(r->err, ST_DENIED, "%s", why.text); /* so that the client does not try again */
+    }
+    if (restore->closed != CLOSED_NOTHING && gate_role(r->gate) == CLUSTER_PRIMARY) data_pass_read_only(r->session);
     bool is_refused = strcmp(verb, "mark") == 0 || (is_standby && begins_backups);
     return is_refused ? data_check_writable(data_of(r->session), r->err) : ST_OK;
 }

@@ -9,23 +9,33 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "blob/transfer.h"
+#include "data/access/project_life.h"
 #include "data/bulk/bulk.h"
 #include "model/catalog/catalog.h"
 #include "model/catalog/catalog_cluster_settings.h"
 #include "model/catalog/catalog_home.h"
+#include "model/catalog/catalog_restore.h"
 #include "router/admin/table_change.h"
 #include "sql/catalog/database_registry.h"
 #include "table/clone_family.h"
 
 #define SPLITS_NS (20 * NS_PER_S) /* after which a restore begins with the partitions that there are */
 
+/* A client that comes right after the restore's first or last request may ask any node. */
+static enum status set_mark(struct served *r, const char *value)
+{
+    enum status st = data_set_setting(r->session, DATA_RESTORE_SETTING, value, r->err);
+    if (st == ST_OK) project_await_nodes(data_of(r->session));
+    return st;
+}
+
 enum status serve_mark(struct served *r)
 {
-    char value[64];
+    char value[RESTORE_MARK_BYTES];
     struct bytes mark = served_rest(r);
     if (mark.n == 0 || mark.n >= sizeof value) return served_malformed(r);
     snprintf(value, sizeof value, "%.*s", (int)mark.n, (const char *)mark.p);
-    return served_audit(r, "restore_begun", data_set_setting(r->session, DATA_RESTORE_SETTING, value, r->err));
+    return served_audit(r, "restore_begun", set_mark(r, value));
 }
 
 /* ---- tables ---- */
@@ -273,7 +283,5 @@ enum status serve_finish(struct served *r)
     enum status st = data_catch_up_settings(r->session, r->err);
     if (st == ST_OK) st = add_roles(r, &policy);
     policy_deinit(&policy);
-    return st == ST_OK
-               ? served_audit(r, "restore_finished", data_set_setting(r->session, DATA_RESTORE_SETTING, "", r->err))
-               : st;
+    return st == ST_OK ? served_audit(r, "restore_finished", set_mark(r, "")) : st;
 }

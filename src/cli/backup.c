@@ -233,6 +233,16 @@ static enum status dismiss(struct backup_run *run, const char *unused)
     return st;
 }
 
+static enum status abandon(struct backup_run *run, const char *unused)
+{
+    bool existed;
+    enum status st = backup_abandon_restore(run, &existed);
+    if (st == ST_OK)
+        puts(existed ? "the restore is given up. Clients now see the part of the data that it has written"
+                     : "no restore is unfinished");
+    return st;
+}
+
 static enum status list_archive(struct backup_run *run)
 {
     struct buf spans = {0};
@@ -416,6 +426,7 @@ static const struct verb {
     {"archive", archive, &options.to},
     {"end-archive", end_archive},
     {"dismiss", dismiss},
+    {"abandon", abandon},
 };
 
 /* ---- running one ---- */
@@ -432,7 +443,7 @@ static const char *misuse(const struct verb *verb, int argc)
     int parts = (options.table != NULL || options.database != NULL) + (options.bucket != NULL) +
                 (options.collection != NULL) + restores_whole_project();
     if (verb == NULL || (argc == 3 && !verb->takes_argument))
-        return "write: cairn backup create | schedule [set | show | remove] | archive | end-archive | list | verify [NAME] | forget NAME | restore [NAME] | dismiss | expect AGE";
+        return "write: cairn backup create | schedule [set | show | remove] | archive | end-archive | list | verify [NAME] | forget NAME | restore [NAME] | abandon | dismiss | expect AGE";
     if ((verb->place == &options.to) != (options.to != NULL))
         return "create, schedule and archive, and nothing else, need --to PLACE";
     if ((verb->place == &options.from) != (options.from != NULL))

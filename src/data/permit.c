@@ -12,6 +12,7 @@
 #include "data/as_node.h"
 #include "data/data_internal.h"
 #include "model/catalog/catalog_dropped.h"
+#include "router/gate/gate_restore.h"
 
 struct principal data_principal(const struct data_session *s) { return s->principal; }
 
@@ -62,6 +63,8 @@ enum status session_permit(struct data_session *s, uint32_t table_id, enum table
 {
     enum status st = session_check_role(s, use, err);
     if (st != ST_OK) return st;
+    if (gate_table_is_closed(s->data->gate, table_id) && !s->passes_read_only)
+        return restore_mark_refuse(gate_restore_mark(s->data->gate), err);
     const struct access *access = session_access(s);
     bool is_node = s->principal.is_node && s->principal.only_database == NULL;
     bool needs_no_grant = is_node || (!access_is_locked(access) && !s->principal.set_role.is_set);

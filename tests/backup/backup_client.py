@@ -4,6 +4,7 @@ import base64
 import calendar
 import contextlib
 import http.client
+import json
 import os
 import random
 import re
@@ -196,3 +197,11 @@ class Archiver:
     def __exit__(self, *_):
         self.process.kill()
         self.process.wait()
+
+
+def restored_keys(node, table="default"):
+    """How many the node holds, which no client can ask while a restore has closed the table."""
+    status = json.loads(request(node, "GET", "/status.json")[1])
+    table_id, = (each["id"] for each in status["tables"] if each["name"] == table)
+    partitions = {each["id"] for each in status["partitions"] if each["table"] == table_id}
+    return sum(each["keys"] for each in status["replicas"] if each["partition"] in partitions)

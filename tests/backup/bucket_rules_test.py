@@ -1,10 +1,10 @@
 #!/usr/bin/python3
-"""Setting a schedule, and a place's first backup, name the bucket's rules that endanger backups."""
+"""Backups and verifications fail if a rule of the bucket expires the place. Other dangers are named."""
 # SPDX-License-Identifier: Apache-2.0
 import re
 import sys
 
-from backup_client import cairn, keys_client
+from backup_client import cairn, keys_client, refused
 from cluster import Cluster
 from mock_aws import Identities, Store, error
 
@@ -35,6 +35,17 @@ def create(place):
     return cairn(node, "backup", "create", "--to", place, **variables)
 
 
+def keep_only_what_was_written(prefix):
+    written = {name for method, name, _ in list(store.served) if method == "PUT"}
+    for name in set(store.names(prefix)) - written:
+        del store.objects[name]
+
+
+def verify_newest(place, code=0):
+    name = max(store.names(f"{place}/manifests/")).split("/")[-1]
+    return cairn(node, "backup", "verify", name, "--from", f"s3://{place}", code=code, **variables)
+
+
 def lifecycle_rules_are_named():
     assert set_schedule() == "the schedule is set, and 1 of 1 nodes can run it\n"
     rules = "".join(f"<Rule><ID>{name}</ID><Status>Enabled</Status>{rule}</Rule>"
@@ -44,8 +55,13 @@ def lifecycle_rules_are_named():
     said = set_schedule()
     assert re.findall(r"lifecycle rule '(\w+)'", said) == list(HARMFUL), said
     assert "'all' expires objects of this place after 30 days" in said
-    assert re.findall(r"lifecycle rule '(\w+)'", create("s3://vault/other")) == ["all", "cold"]
-    assert "lifecycle" not in create("s3://vault/other")
+    for _ in range(2):
+        store.served.clear()
+        refused("the backup is whole, but the bucket's lifecycle rule 'all'", node, "backup", "create", "--to",
+                "s3://vault/other", **variables)
+    keep_only_what_was_written("vault/other/")
+    said = verify_newest("vault/other", code=1)
+    assert "is whole" in said and "lifecycle rule 'all'" in said, said
     store.interfere = lambda request: error(403, "AccessDenied") if "?lifecycle" in request.path else None
     assert "s3:GetLifecycleConfiguration" in set_schedule()
     store.interfere = lambda request: None
@@ -64,10 +80,8 @@ def object_lock_is_named():
     # The advice holds: a full backup relies on no object that it has not written.
     store.served.clear()
     cairn(node, "backup", "create", "--to", "s3://locked/Days", "--full", **variables)
-    written = {name for method, name, _ in list(store.served) if method == "PUT"}
-    for name in set(store.names("locked/Days/")) - written:
-        del store.objects[name]
-    assert "is whole" in cairn(node, "backup", "verify", "--from", "s3://locked/Days", **variables)
+    keep_only_what_was_written("locked/Days/")
+    assert "is whole" in verify_newest("locked/Days")
 
 
 with Cluster(sys.argv[1], 0) as cluster:

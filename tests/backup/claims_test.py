@@ -94,7 +94,7 @@ def segment_with(second):
     return list(place.glob(f"archive/{begins}*")), tables, sorted(blocks, key=lambda path: path.stat().st_size)
 
 
-def damage(paths, content, code, names, lost, kept, name=()):
+def damage(paths, content, names, lost, kept, name=()):
     """Of the seconds `lost` none may be claimed, and of `kept` all must be. Content None removes the objects."""
     if next(cases) % by_tier(4, 1) != 0:
         return
@@ -102,7 +102,7 @@ def damage(paths, content, code, names, lost, kept, name=()):
     assert saved
     for path in paths:
         path.unlink() if content is None else path.write_bytes(content)
-    said = verify(*name, code=code)
+    said = verify(*name, code=1)
     claimed, spans = claim()
     seconds = {second for first, last in spans for second in range(first, last + 1)}
     assert claimed == names and not seconds & set(lost) and seconds >= set(kept), (paths, said, claimed, spans, steps)
@@ -119,21 +119,21 @@ def each_kind_of_object():
     after_middle, after_newest = (ms_of(name) // 1000 + 1 for name in (middle, newest))
     segment, tables, blocks = segment_with(steps[1])
     for paths, content in (segment, None), (segment, b"rotten"), (blocks[-1:], None), (blocks[-1:], b"rotten"):
-        damage(paths, content, 1, everything, [steps[1], after_middle - 1], [begin, steps[0], after_middle, end])
-    damage([tables], b"rotten", 1, everything, [steps[1]], [begin, steps[0], steps[2], end])
+        damage(paths, content, everything, [steps[1], after_middle - 1], [begin, steps[0], after_middle, end])
+    damage([tables], b"rotten", everything, [steps[1]], [begin, steps[0], steps[2], end])
     picture = segment_with(steps[2])[2][-1]
     assert picture.stat().st_size > len(PICTURE)
-    damage([picture], None, 1, everything, [steps[2], after_newest - 1], [steps[1], after_newest, end])
-    for content, code in (None, 0), (b"rotten", 1):
-        damage(segment_with(end)[0], content, code, everything, [end], [begin, steps[2]])
-        damage(segment_with(begin)[0], content, code, everything, [begin, steps[0]], [after_middle, end])
+    damage([picture], None, everything, [steps[2], after_newest - 1], [steps[1], after_newest, end])
+    for content in None, b"rotten":
+        damage(segment_with(end)[0], content, everything, [end], [begin, steps[2]])
+        damage(segment_with(begin)[0], content, everything, [begin, steps[0]], [after_middle, end])
 
     for paths, content in (of_newest, None), (of_newest, b"rotten"), ([place / "manifests" / newest], b"rotten"):
-        damage(paths, content, 1, [first, middle], [after_newest, end], [begin, after_newest - 1])
-    damage([place / "manifests" / newest], None, 0, [first, middle], [], [begin, end])
-    damage(of_middle, b"rotten", 1, [newest], [begin, after_newest - 1], [after_newest, end], name=[middle])
-    damage(list(place.glob("blocks/" + "[0-9a-f]" * 64)), b"rotten", 1, [], range(begin, end + 1), [])
-    damage(list(place.glob("manifests/*Z")), None, 1, [], range(begin, end + 1), [])
+        damage(paths, content, [first, middle], [after_newest, end], [begin, after_newest - 1])
+    damage([place / "manifests" / newest], None, [first, middle], [], [begin, end])
+    damage(of_middle, b"rotten", [newest], [begin, after_newest - 1], [after_newest, end], name=[middle])
+    damage(list(place.glob("blocks/" + "[0-9a-f]" * 64)), b"rotten", [], range(begin, end + 1), [])
+    damage(list(place.glob("manifests/*Z")), None, [], range(begin, end + 1), [])
 
 
 def a_client_that_brings_no_findings():

@@ -1,12 +1,14 @@
 #!/usr/bin/python3
-"""`--at latest` gives the newest moment of the backups and the archive. Other restores say if there is a newer one."""
+"""A restore takes the newest moment of the backups and the archive, or says that there is a newer one than it was given.
+The status fails for a table that neither of them protects."""
 # SPDX-License-Identifier: Apache-2.0
 import itertools
 import sys
 import time
 
 from backup_client import Archiver, cairn, keys_client, refused
-from cluster import Cluster
+from cluster import Cluster, wait_until
+from schedule_client import restorable, state
 
 copies = itertools.count()
 
@@ -23,6 +25,35 @@ def back_up(value):
     return cairn(node, "backup", "create", "--to", place).split(":")[0]
 
 
+def tables_outside_the_archive(archiver):
+    archiver.wait_for(time.time())
+    wait_until(lambda: restorable(node)["place"] == str(place) and restorable(node)["spans"], "the archive is recorded")
+    cairn(node, "table", "create", "carts", "--replication", "multi", "--replicas", 1, "--partitions", "1")
+    keys_client(node, "carts").set("k", "in the backup")
+    said = cairn(node, "status", "--check", code=1)
+    assert "'carts' is not archived, and no backup has it yet" in said and "not at all: carts" in said, said
+    archiver.wait_for(time.time() + 1)
+    alone = "backup", "restore", "--from", place, "--table", "carts", "--as", "carts-then"
+    refused("'carts' was not archived", node, *alone)
+
+    back_up("before the salting")
+    assert state(node)["problems"] == [] and "only from a backup: carts" in cairn(node, "backup", "schedule", "show")
+    archiver.wait_for(time.time() + 1)
+    refused("'carts' was not archived", node, *alone, "--at", "latest")
+    assert "comes from the backup" in cairn(node, *alone)
+    assert keys_client(node, "carts-then").get("k") == b"in the backup"
+
+    keys_client(node).set("hot", 7)
+    cairn(node, "table", "salt", "default", "hot", "--parts", 2)
+    refused("'default' is no longer archived, because one of its keys is salted", node, "status", "--check")
+    archiver.wait_for(time.time() + 1)
+    refused("'default' was not archived", node, "backup", "restore", "--from", place, "--table", "default", "--as", "x")
+    back_up("after the salting")
+    archiver.wait_for(time.time() + 1)
+    cairn(node, "backup", "restore", "--from", place, "--table", "default", "--as", "salted")
+    assert [keys_client(node, "salted").get(key) for key in ("hot", "k")] == [b"7", b"after the salting"]
+
+
 with Cluster(sys.argv[1], 1) as cluster:
     node, place = cluster.nodes[0], cluster.directory / "backups"
     refused("holds no finished backup", node, "backup", "restore", "--from", place, "--at", "latest")
@@ -34,10 +65,11 @@ with Cluster(sys.argv[1], 1) as cluster:
         archiver.wait_for(time.time())
         keys_client(node).set("k", "archived")
         archiver.wait_for(time.time())
-    value, output = restore()
+    value, output = restore(first)
     assert value == "first" and "has a newer moment: its archive reaches" in output, output
-    value, output = restore("--at", "latest")
-    assert value == "archived" and "newer" not in output, output
+    for words in [], ["--at", "latest"]:
+        value, output = restore(*words)
+        assert value == "archived" and "newer" not in output, output
 
     beginning = max(place.glob("manifests/*Z")).name
     last = back_up("after the archiver's death")
@@ -51,4 +83,10 @@ with Cluster(sys.argv[1], 1) as cluster:
     for segment in place.glob("archive/*"):
         segment.write_text("damaged")
     refused("is damaged", node, "backup", "restore", "--from", place, "--at", "latest")
-    assert "its archive can't be read" in restore()[1]
+    refused("name a backup", node, "backup", "restore", "--from", place)
+    assert "its archive can't be read" in restore(last)[1]
+
+    cairn(node, "backup", "end-archive")
+    place = cluster.directory / "unarchived"
+    with Archiver(node, place) as archiver:
+        tables_outside_the_archive(archiver)

@@ -10,7 +10,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from backup_client import (ENVIRONMENT, Bank, cairn, check_bank, command, keys_client, put_file, refused,
+from backup_client import (ENVIRONMENT, Bank, cairn, check_bank, command, keys_client, put_file, refused, restored_keys,
                            request, sql)
 from cluster import Cluster, wait_until
 
@@ -52,7 +52,7 @@ def check_content(node):
     assert pipeline.hgetall("hash").execute() == [*VALUES.values(), FIELDS]
     assert request(node, "GET", "/files/large") == (200, FILE)
     ordered = keys_client(node, "ordered")
-    assert ordered.mget(ORDERED) == list((ORDERED | {"key 02000": b"mine"}).values())
+    assert ordered.mget(ORDERED) == list(ORDERED.values())
     assert ordered.dbsize() == len(ORDERED) and ordered.execute_command("PEXPIRETIME", "key 00100") == 4_000_000_000_000
     check_items(node, "cairn")
     check_bank(node)
@@ -157,15 +157,12 @@ with tempfile.TemporaryDirectory() as scratch, Cluster(sys.argv[1], 1) as vault:
         sql(node, "SELECT count(*) FROM pg_tables")  # the node has seen the database while it was empty
         restore = ["backup", "restore", "--from", first_backup]
         with start(node, *restore, "--rate", "2MiB", "--parallel", "1") as interrupted:
-            wait_until(lambda: keys_client(node).dbsize() > 0, "the restore is under way")
+            wait_until(lambda: restored_keys(node) > 0, "the restore is under way")
             interrupted.kill()
         refused("add --resume", node, *restore)
-        # Whether or not the table was restored already, some of its keys now exist and some do not.
-        keys_client(node, "ordered").set("key 02000", "mine")
-        keys_client(node, "ordered").delete("key 03000")
         with start(node, *restore, "--resume", "--rate", "8MiB", "--parallel", "1") as resumed:
-            restored = keys_client(node).dbsize()
-            wait_until(lambda: keys_client(node).dbsize() > restored or resumed.poll() is not None, "it goes on")
+            restored = restored_keys(node)
+            wait_until(lambda: restored_keys(node) > restored or resumed.poll() is not None, "it goes on")
             third.kill()
             output = resumed.communicate()[0]
         assert resumed.returncode == 0 and re.search(r"by \d nodes", output), output

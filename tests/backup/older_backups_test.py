@@ -9,8 +9,12 @@ from cluster import Cluster, wait_until
 from schedule_client import alerts, restorable, wait_archived
 
 
-def create(place):
-    return cairn(node, "backup", "create", "--to", place).split(":")[0]
+def create(place, *options, code=0):
+    return cairn(node, "backup", "create", "--to", place, *options, code=code).split(":")[0]
+
+
+def forget(place, name):
+    return "backup", "forget", name, "--from", place
 
 
 def verify(place):
@@ -38,7 +42,7 @@ def the_claim_follows_the_place(place):
     for path, damaged in (own_blocks[1], None), (own_blocks[1], b"rotten"), (manifests[1], b"rotten"):
         content = path.read_bytes()
         path.write_bytes(damaged) if damaged else path.unlink()
-        assert f"the older backup {names[1]} can't be restored" in cairn(node, *verify(place))
+        refused(f"the older backup {names[1]} can't be restored", node, *verify(place))
         assert claim() == (2, times[2], times[3]) and restorable(node)["verified_backup_ms"] == times[3]
         path.write_bytes(content)
         assert "older backup" not in cairn(node, *verify(place))
@@ -46,12 +50,24 @@ def the_claim_follows_the_place(place):
 
     manifests[0].unlink()
     manifests[3].unlink()
-    cairn(node, *verify(place))
+    refused(f"{names[3]} can't be restored: its manifest is gone", node, *verify(place))
     assert claim() == (2, times[1], times[2]) and restorable(node)["verified_backup_ms"] == times[2]
     own_blocks[1].unlink()
-    assert names[1] in cairn(node, *verify(place))
-    create(place)
+    refused(names[1], node, *verify(place))
+    newest = create(place, code=1)
     assert claim()[:2] == (2, times[2]), "a new backup must not bring the claim back"
+    cairn(node, *verify(place), newest)
+
+    refused("is whole, so it stays", node, *forget(place, names[2]))
+    for name in names[3], names[0], names[1]:
+        refused(f"{name} can't be restored", node, "backup", "create", "--to", place)
+        cairn(node, *forget(place, name))
+    create(place)
+    cairn(node, *verify(place))
+
+    manifests[2].unlink()
+    create(place, "--keep", 9, code=1)
+    create(place, "--keep", 2)  # retention would have removed the lost one
 
 
 def blocks_are_read_in_turn(place):
@@ -71,13 +87,14 @@ def blocks_are_read_in_turn(place):
     wait_until(newest_has_no_files, "the files are freed")
     for manifest in sorted(place.glob("manifests/*"))[1:-1]:
         manifest.unlink()
+        cairn(node, *forget(place, manifest.name))
     chunks = {path for path in blocks(place) if path.stat().st_size > 70_000}
     assert len(chunks) == len(paths)
     for path in chunks:
         path.write_bytes(b"rotten")
     found = []
     for _ in range(8):
-        assert "can't be restored" in cairn(node, *verify(place))
+        refused("can't be restored", node, *verify(place))
         found.append(len(list(place.glob("blocks/damaged-*"))))
     assert 0 < found[0] < len(chunks) == found[-1], found
 

@@ -85,7 +85,8 @@ def another_node_takes_over():
     assert outsider.metric("cairn_restorable_until_timestamp_seconds") >= late
     cairn(outsider, "table", "create", "quick", "--replication", "primary:async")
     status = cairn(outsider, "status")
-    assert f"any second from {time_text(span['from_ms'] // 1000)}" in status and "from a backup: quick\n" in status
+    assert f"any second from {time_text(span['from_ms'] // 1000)}" in status and "quick\n" in status
+    wait_until(lambda: "from a backup: quick\n" in cairn(outsider, "status"), "the schedule has backed the table up")
     shown = cairn(outsider, "backup", "schedule", "show", "--json")
     assert json.loads(shown)["schedule"]["key_file"] == str(key) and key.read_text() not in shown
 

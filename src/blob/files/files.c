@@ -13,6 +13,7 @@
 #include "blob/files/permit.h"
 #include "blob/service_internal.h"
 #include "data/audited.h"
+#include "router/gate/gate_restore.h"
 
 /* ---- rows ---- */
 
@@ -148,6 +149,10 @@ static enum status take_shown_bucket(struct blob_client *c, const char *name, co
                                      struct bucket *out)
 {
     struct bucket_key key;
+    struct data *data = data_of(c->session);
+    const struct restore_mark *restore = gate_restore_mark(data_gate(data));
+    if (restore->closed == CLOSED_BUCKET && restore->project == data_project(data) && strcmp(restore->name, name) == 0)
+        return restore_mark_refuse(restore, &c->err);
     if (!row->found) return no_such_bucket(c, name);
     enum status st = bucket_decode(c, bucket_key(c, name, &key), row->value, out);
     if (st != ST_OK || !out->is_hidden) return st;

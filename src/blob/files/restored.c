@@ -4,6 +4,7 @@
 
 #include "blob/files/homes.h"
 #include "blob/files/lifecycle.h"
+#include "blob/files/policy_rename.h"
 
 enum { LAYOUT_BYTES = 2 }; /* before the manifest */
 
@@ -24,27 +25,30 @@ static bool put_disabled_rules(const struct bucket *bucket, struct buf *attribut
     return changed;
 }
 
-const char *bucket_row_for_restore(struct buf *value, bool is_renamed)
+const char *bucket_row_for_restore(struct buf *value, const char *old_name, const char *name)
 {
+    bool is_renamed = strcmp(old_name, name) != 0;
     struct bucket bucket = {0};
-    struct buf attributes = {0};
+    struct buf attributes = {0}, policy = {0};
     if (value->n < LAYOUT_BYTES ||
         !manifest_decode(bytes_of(value->p + LAYOUT_BYTES, value->n - LAYOUT_BYTES), &bucket.root))
         return NULL;
     struct bytes old = bucket.root.attributes;
-    bool drops_policy = is_renamed && pairs_get(old, BUCKET_POLICY) != NULL;
-    for (struct pair a; pairs_next(&old, &a);)
+    for (struct pair a; pairs_next(&old, &a);) {
+        if (is_renamed && strcmp(a.name, BUCKET_POLICY) == 0) {
+            bucket_policy_rename(a.value, old_name, name, &policy);
+            a.value = (const char *)policy.p;
+        }
         if (strcmp(a.name, BUCKET_LIFECYCLE) != 0 && strcmp(a.name, BUCKET_CONVERTED) != 0 &&
-            !(is_renamed && (strcmp(a.name, BUCKET_BRANCH) == 0 || strcmp(a.name, BUCKET_EVENTS) == 0)) &&
-            !(drops_policy && strcmp(a.name, BUCKET_POLICY) == 0))
+            !(is_renamed && (strcmp(a.name, BUCKET_BRANCH) == 0 || strcmp(a.name, BUCKET_EVENTS) == 0)))
             pairs_put(&attributes, a.name, a.value);
+    }
     bool disables = put_disabled_rules(&bucket, &attributes);
     bucket.root.attributes = buf_view(&attributes);
     bucket.root.extents = (struct bytes){0};
     value->n = LAYOUT_BYTES;
     manifest_encode(&bucket.root, value);
     buf_deinit(&attributes);
-    if (drops_policy && disables) return "without its policy, and with its lifecycle rules disabled";
-    if (drops_policy) return "without its policy, which has its former name in it";
+    buf_deinit(&policy);
     return disables ? "with its lifecycle rules disabled" : NULL;
 }

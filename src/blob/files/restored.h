@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    lifecycle rules would act on a half-restored bucket, and then delete what has aged in the backup. A policy names
- *             its bucket, so under another name it would allow and deny other things than it did.
+ *             its bucket, so a copy under another name gets one that names the copy.
  * Threading:  pure. */
 #ifndef CAIRN_BLOB_FILES_RESTORED_H
 #define CAIRN_BLOB_FILES_RESTORED_H
@@ -10,6 +10,6 @@
 #include "base/bytes.h"
 
 /* Changes the value of a bucket's row. Returns what it changed, in words for the operator; NULL: nothing. */
-const char *bucket_row_for_restore(struct buf *value, bool is_renamed);
+const char *bucket_row_for_restore(struct buf *value, const char *old_name, const char *name);
 
 #endif

@@ -10,6 +10,7 @@
 #include "backup/unprotected.h"
 #include "backup/unrestored.h"
 #include "data/bulk/transfer.h"
+#include "model/catalog/catalog_restore.h"
 
 struct backup_view {
     struct backup_record record;
@@ -28,6 +29,10 @@ struct backup_health node_backup_health(const struct shard *s)
 {
     struct backup_view view;
     look(s, &view);
+    /* A schedule makes the backup that a new table lacks, or raises an alert of its own. */
+    view.health.is_archive_lagging |= protection_is_found(s->catalog, &view.record, UNPROTECTED_SALTED) ||
+                                      (view.record.schedule.id == 0 &&
+                                       protection_is_found(s->catalog, &view.record, UNPROTECTED_IN_NO_BACKUP));
     return view.health;
 }
 
@@ -127,7 +132,7 @@ static void put_unprotected_tables(struct json *j, const struct catalog *catalog
     }
 }
 
-/* There is one if, and only if, an alert of backups has its condition. */
+/* There is one for each alert of backups that has its condition, and for a restore or a backup that is still to end. */
 static void put_problems(struct json *j, const struct catalog *catalog, const struct backup_view *view)
 {
     const struct backup_record *record = &view->record;
@@ -143,6 +148,12 @@ static void put_problems(struct json *j, const struct catalog *catalog, const st
             put_problem(j, "the scheduled %s has failed since %s: %s", backup_activity_names[activity],
                         backup_time_text(record->failures[activity].since_ms / 1000, time),
                         record->failures[activity].cause);
+    struct restore_mark restore = catalog_restore_mark(catalog);
+    struct error unfinished;
+    if (restore.closed != CLOSED_NOTHING || restore.pauses_jobs) {
+        (void)restore_mark_refuse(&restore, &unfinished);
+        put_problem(j, "%s", unfinished.text);
+    }
     if (view->health.wants_archive) put_unprotected_tables(j, catalog, record);
     if (view->health.is_overdue && view->health.newest_ms == 0) put_problem(j, "a backup is overdue: there is none");
     else if (view->health.is_overdue)

@@ -196,13 +196,15 @@ static void partition_answered(struct request *r)
 
 static void ask_partition(struct table_change *t)
 {
-    struct point at = border(t, gate_table(t->gate, t->id));
+    const struct catalog_table *table = gate_table(t->gate, t->id);
+    struct point at = border(t, table);
     /* Without OP_PLACED the router would take this for a read of a Paxos register, and hold it until its deadline. */
     uint8_t flags = definition_agrees(&t->definition) ? OP_READ | OP_PLACED : OP_READ;
     buf_clear(&t->request.body);
     t->request = (struct request){.kind = REQUEST_READ,
                                   .table = t->id,
                                   .at = at,
+                                  .of_rows = table != NULL ? table->rows : t->id,
                                   .opcode = KV_DBSIZE,
                                   .op_flags = flags,
                                   .body = t->request.body};

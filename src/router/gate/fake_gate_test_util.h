@@ -17,6 +17,7 @@
 #include "model/view/memory_view.h"
 #include "router/gate/gate.h"
 #include "router/gate/gate_nodes.h"
+#include "router/gate/gate_restore.h"
 #include "router/gate/gate_role.h"
 #include "router/gate/gate_writer.h"
 #include "table/place.h"
@@ -283,6 +284,14 @@ bool gate_answer_counts(struct gate *g, const struct request *r) { return true; 
 uint32_t gate_cluster_version(const struct gate *g) { return g->catalog->cluster_version; }
 uint64_t gate_epoch(const struct gate *g) { return g->catalog->epoch; }
 enum cluster_role gate_role(const struct gate *g) { return CLUSTER_PRIMARY; }
+bool gate_table_is_closed(const struct gate *g, uint32_t table) { return false; }
+
+const struct restore_mark *gate_restore_mark(const struct gate *g)
+{
+    static const struct restore_mark none;
+    return &none;
+}
+
 const struct catalog_table *gate_table(struct gate *g, uint32_t id) { return catalog_table(g->catalog, id); }
 bool gate_table_gone(struct gate *g, uint32_t id) { return false; }
 const struct catalog *gate_catalog(const struct gate *g) { return g->catalog; }

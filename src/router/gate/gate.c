@@ -20,6 +20,7 @@
 #include "replica/host/host.h"
 #include "replica/shared/shared_reads.h"
 #include "router/gate/flight_internal.h"
+#include "router/gate/gate_restore.h"
 #include "router/gate/gate_role.h"
 #include "router/gate/gate_shared.h"
 #include "router/gate/gate_writer.h"
@@ -283,6 +284,22 @@ static bool awaits_seed(const struct gate *g, const struct request *r)
            !txn_is_op(r->opcode) && r->opcode != KV_DBSIZE;
 }
 
+/* A restore writes by ops of transactions, and salts keys. The creation of a table asks for the size of particular rows. */
+static bool awaits_restore(const struct gate *g, const struct request *r)
+{
+    if (g->restore.closed == CLOSED_NOTHING || txn_is_op(r->opcode) ||
+        op_has(r->opcode, OP_HANDS_OVER | OP_PASSES_SEALS))
+        return false;
+    return gate_table_is_closed(g, r->table) && !(r->opcode == KV_DBSIZE && r->of_rows != 0);
+}
+
+static void refuse_closed(struct gate *g, struct flight *f)
+{
+    struct error why;
+    (void)restore_mark_refuse(&g->restore, &why);
+    flight_give_up(f, why.text);
+}
+
 static void on_answer(struct env_task *task)
 {
     struct gate *g = CONTAINER_OF(task, struct gate, answer);
@@ -290,6 +307,7 @@ static void on_answer(struct env_task *task)
         struct flight *f = CONTAINER_OF(k, struct flight, queue);
         if (g->refusal != NULL) flight_give_up(f, g->refusal);
         else if (awaits_seed(g, f->request)) flight_give_up(f, SEEDING_TEXT);
+        else if (awaits_restore(g, f->request)) refuse_closed(g, f);
         else if (flight_end_if_gone(f)) continue;
         else if (f->place == NULL || beyond_limit(f))
             flight_finish(f, ST_OVERLOADED, (struct bytes){0},
@@ -306,7 +324,7 @@ void gate_submit(struct gate *g, struct request *r)
     r->deadline_ns = now + (r->timeout_ns != 0 ? r->timeout_ns : g->options.timeout_ns) +
                      2 * r->body.n * SLOW_NS_PER_BYTE;
     struct op_need need = gate_unmet_need(g, r);
-    if (need.version == 0 && is_agreed_on(g, r)) {
+    if (need.version == 0 && is_agreed_on(g, r) && !awaits_restore(g, r)) {
         agreed_submit(g->agreed, r);
         return;
     }
@@ -322,7 +340,7 @@ void gate_submit(struct gate *g, struct request *r)
     *(await ? &g->stats.awaiting : &g->stats.under_way) += 1;
     if (r->kind == REQUEST_WRITE) g->stats.writes++;
     else g->stats.reads++;
-    if (g->refusal != NULL || awaits_seed(g, r) || beyond_limit(f)) {
+    if (g->refusal != NULL || awaits_seed(g, r) || awaits_restore(g, r) || beyond_limit(f)) {
         list_push_back(&g->answered, &f->queue);
         env_defer(g->options.loop, &g->answer);
         return;
@@ -439,7 +457,7 @@ static bool read_other_shard(struct gate *g, store_addr_t store, uint64_t partit
 bool gate_read_now(struct gate *g, struct request *r, struct buf *out)
 {
     if (g->catalog == NULL || g->catalog->epoch < r->epoch || g->refusal != NULL || is_agreed_on(g, r)) return false;
-    if (gate_is_barred_by_drop(g, r) || awaits_seed(g, r)) return false;
+    if (gate_is_barred_by_drop(g, r) || awaits_seed(g, r) || awaits_restore(g, r)) return false;
     if ((r->near_node != 0 && r->near_node != g->node_id) || gate_unmet_need(g, r).version != 0) return false;
     if ((!g->in_touch && r->consistency.level.kind != LEVEL_STRONG) || aim(g, r) != FITS) return false;
     uint64_t id, unused;

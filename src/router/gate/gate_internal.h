@@ -7,6 +7,7 @@
 #include "base/map.h"
 #include "base/mutation.h"
 #include "model/catalog/catalog_dropped.h"
+#include "model/catalog/catalog_restore.h"
 #include "model/op_table.h"
 #include "router/gate/gate.h"
 
@@ -59,10 +60,11 @@ struct gate {
     struct flight *pool;
     size_t pool_count;
     struct gate_stats stats;
-    struct agreed *agreed; /* requests to tables whose replicas agree on each write */
-    bool any_agree;        /* the catalog has some */
-    uint8_t role;          /* enum cluster_role */
-    bool keeps_dropped;    /* the catalog has dropped tables whose partitions still exist */
+    struct agreed *agreed;       /* requests to tables whose replicas agree on each write */
+    bool any_agree;              /* the catalog has some */
+    uint8_t role;                /* enum cluster_role */
+    struct restore_mark restore; /* the catalog's */
+    bool keeps_dropped;          /* the catalog has dropped tables whose partitions still exist */
     struct {
         struct request read; /* of the cluster version, from the metadata leader (gate_version.c) */
         bool is_reading;

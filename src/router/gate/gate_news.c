@@ -4,6 +4,7 @@
 #include "base/mutation.h"
 #include "mesh/mesh_silence.h"
 #include "router/gate/flight_internal.h"
+#include "router/gate/gate_restore.h"
 #include "router/gate/gate_role.h"
 
 #define NEAR_NS        (200 * NS_PER_MS) /* a near copy that has not answered by then: the leader is asked */
@@ -259,6 +260,17 @@ static bool forget_places(struct gate *g)
 
 enum cluster_role gate_role(const struct gate *g) { return (enum cluster_role)g->role; }
 
+const struct restore_mark *gate_restore_mark(const struct gate *g) { return &g->restore; }
+
+/* The parts of a salted key bear the name of their table. */
+bool gate_table_is_closed(const struct gate *g, uint32_t table)
+{
+    if (g->restore.closed != CLOSED_TABLE) return g->restore.closed == CLOSED_CLUSTER && table != TABLE_CATALOG;
+    const struct catalog_table *found = catalog_table(g->catalog, table);
+    return found != NULL && definition_project(&found->is) == g->restore.project &&
+           strcmp(found->is.name, g->restore.name) == 0;
+}
+
 void gate_set_catalog(struct gate *g, struct catalog *c)
 {
     uint64_t since = g->catalog != NULL ? g->catalog->epoch : 0;
@@ -268,6 +280,7 @@ void gate_set_catalog(struct gate *g, struct catalog *c)
     gate_note_losses(g);
     g->map_version++;
     g->role = (uint8_t)catalog_role(c);
+    g->restore = catalog_restore_mark(c);
     g->any_agree = false;
     for (size_t i = 0; i < c->table_count; i++) g->any_agree = g->any_agree || definition_agrees(&c->tables[i].is);
     for (struct catalog_at at = {0}; catalog_each_since(c, since, &at, &q);) {

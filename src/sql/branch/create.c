@@ -16,6 +16,7 @@
 #include "data/clock.h"
 #include "data/shares.h"
 #include "router/gate/gate.h"
+#include "router/gate/gate_restore.h"
 #include "sql/branch/branch_internal.h"
 #include "sql/storage/load_memory.h"
 
@@ -199,6 +200,9 @@ static enum status keep_attempting(struct branch_work *work, struct sql_txn *txn
 static enum status make_branch(struct branch_work *work, struct sql_txn *txn, struct branch *branch,
                                struct branch *replaced)
 {
+    const struct restore_mark *restore = gate_restore_mark(branch_work_gate(work));
+    if (restore->closed != CLOSED_NOTHING && restore->project == data_project(data_of(work->session)))
+        return restore_mark_refuse(restore, &work->err);
     if (data_is_being_restored(data_of(work->session)))
         return error_set(&work->err, ST_BUSY, "a restore into this cluster is unfinished");
     enum status st = keep_attempting(work, txn, branch, replaced);

@@ -16,6 +16,7 @@
 #include "data/changes/holds.h"
 #include "model/catalog/catalog_standby.h"
 #include "router/gate/gate.h"
+#include "router/gate/gate_restore.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/privileges.h"
@@ -262,6 +263,10 @@ bool dropped_database_refuse(struct sql_txn *txn, struct sql_error *err)
 {
     struct sql_database *database = txn->database;
     struct data *data = data_of(txn->data);
+    const struct restore_mark *restore = gate_restore_mark(data_gate(data));
+    if (restore->closed == CLOSED_CLUSTER ||
+        (restore->closed == CLOSED_DATABASE && restore->oid == database->oid && data_project(data) == PROJECT_DEFAULT))
+        return sql_txn_ok(txn, restore_mark_refuse(restore, &txn->data_error), err);
     if (database->oid < OID_FIRST_USER) return true;
     uint64_t epoch = gate_epoch(data_gate(data));
     if (database->named_at_epoch == epoch) return true;

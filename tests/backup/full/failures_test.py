@@ -13,7 +13,7 @@ from cluster import Cluster, wait_until
 
 sys.path.insert(0, str(Path(__file__).parent.parent))
 from backup_client import (Bank, cairn, check_bank, command, keys_client, put_file, refused,  # noqa: E402
-                           request, sql)
+                           request, restored_keys, sql)
 
 VALUES = {f"value:{number}": random.Random(number).randbytes(20_000) for number in range(1000)}
 FILE = random.Random(0).randbytes(9_000_000)
@@ -92,7 +92,7 @@ with Cluster(sys.argv[1], 3) as source:
     with Cluster(sys.argv[1], 5) as target:
         node = target.nodes[0]
         interrupted = subprocess.Popen(command(node, "backup", "restore", "--from", place, "--rate", "2MiB"))
-        wait_until(lambda: keys_client(node).dbsize() > 100, "the restore is under way")
+        wait_until(lambda: restored_keys(node) > 20, "the restore is under way")
         interrupted.kill()
         interrupted.wait()
         refused("add --resume", node, "backup", "restore", "--from", place)

@@ -13,7 +13,7 @@ import pymongo
 from cluster import Cluster, wait_until
 
 sys.path.insert(0, str(Path(__file__).parent.parent))
-from backup_client import cairn, command, refused  # noqa: E402
+from backup_client import cairn, command, refused, request, restored_keys  # noqa: E402
 
 TOKENS = [f"{number:0800}" for number in range(60)]
 
@@ -22,6 +22,10 @@ def collections(node):
     """Many, because the order in which documents and indexes are stored differs from one to the next."""
     database = pymongo.MongoClient(node.host, node.port, directConnection=True).shop
     return [database[f"sessions{number}"] for number in range(25)]
+
+
+def is_under_way(node):
+    return b'"_documents"' in request(node, "GET", "/status.json")[1] and restored_keys(node, "_documents") > 100
 
 
 with Cluster(sys.argv[1], 1) as source, Cluster(sys.argv[1], 1) as target:
@@ -37,10 +41,10 @@ with Cluster(sys.argv[1], 1) as source, Cluster(sys.argv[1], 1) as target:
     restore, restored = ["backup", "restore", "--from", place], collections(new)
     slowly = ["--parallel", 1, "--rate", "150KiB"]  # so that expiry has its turn among the index entries
     with subprocess.Popen(command(new, *restore, *slowly)) as interrupted:
-        wait_until(lambda: any(collection.find_one() for collection in restored), "the restore is under way")
+        wait_until(lambda: is_under_way(new), "the restore is under way")
         interrupted.kill()
     refused("a restore into this cluster is unfinished", new, *restore, "--table", "default", "--as", "other")
-    assert "is unfinished" in cairn(new, "backup", "create", "--to", target.directory / "half")
+    refused("is unfinished", new, "backup", "create", "--to", target.directory / "half")
     cairn(new, *restore, *slowly, "--resume")
 
     for collection in restored:
