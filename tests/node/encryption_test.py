@@ -138,7 +138,8 @@ with Cluster(sys.argv[1], nodes=0, options=OPTIONS, aged=False) as cluster:
 
     node.stop()
     node.directory = cluster.directory / "restored"
-    must_run(node, f"cairn restore --from {checkpoint} --data {node.directory} --encryption-key-file {key}")
+    must_run(node, f"cairn restore --from {checkpoint} --data {node.directory} --without-large-files "
+                   f"--encryption-key-file {key}")
     node.start()
     node.wait_ready()
     assert_readable(node, but="large")  # a checkpoint need not have large files

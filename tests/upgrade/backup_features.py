@@ -33,10 +33,10 @@ def check_features(node: Node, place: Path, are_there: bool) -> None:
     assert (place / "memos").exists() == are_there
     for verb in (("start", "--from", place), ("demote",)):  # at version 6 both are refused for other reasons
         assert ("needs cluster version 6" in cairn(node, "standby", *verb, code=1)) != are_there
-    for manifest, code in (newer, 1), (older, 0):
+    for manifest in newer, older:
         content = manifest.read_bytes()
         manifest.write_bytes(b"rotten")
-        assert manifest.name in cairn(node, "backup", "verify", "--from", place, code=code)
+        assert manifest.name in cairn(node, "backup", "verify", "--from", place, code=1)
         assert restorable(node)["backups"] == (1 if are_there else 2)
         manifest.write_bytes(content)
     needs_version_6("restore", "--from", place, "--project", "shop", "--table", "default", "--as", "copy")

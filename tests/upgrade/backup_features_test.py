@@ -23,7 +23,8 @@ def start_at_version_5(cluster):
     node = Node(cluster.binary, cluster.directory / "restored",
                 cluster.options + options + ["--hold-upgrade", "--backup-places", str(cluster.directory)])
     cluster.nodes.append(node)
-    must_run(node, f"cairn restore --from {checkpoint} --data {node.directory} {' '.join(options)}")
+    must_run(node, f"cairn restore --from {checkpoint} --data {node.directory} --without-large-files "
+                   + " ".join(options))
     node.start()
     node.wait_ready()
     assert node.status()["cluster_version"] == 5

@@ -38,7 +38,8 @@ def wait_for_newest_version(node):
 
 def check_checkpoint(cluster, reads):
     checkpoint, = (cluster.nodes[0].directory / "checkpoints").iterdir()
-    must_run(cluster.nodes[0], f"cairn restore --from {checkpoint} --data restored {' '.join(key_options(cluster))}")
+    must_run(cluster.nodes[0], f"cairn restore --from {checkpoint} --data restored --without-large-files "
+             + " ".join(key_options(cluster)))
     node = Node(cluster.binary, cluster.directory / "restored", cluster.options + key_options(cluster))
     cluster.nodes.append(node)
     node.start()

@@ -63,7 +63,7 @@ with Cluster(sys.argv[1], 0, OPTIONS) as cluster:
     node = Node(cluster.binary, cluster.directory / "restored", cluster.options + options + ["--hold-upgrade"])
     cluster.nodes.append(node)
     must_run(node, f"cairn restore --from {min(cluster.directory.glob('*/checkpoints/*'))} --data {node.directory} "
-                   + " ".join(options))
+                   + " ".join(["--without-large-files", *options]))
     node.start()
     node.wait_ready()
     session = connect(node.port)

@@ -28,7 +28,7 @@ with Cluster(sys.argv[1], 0, OPTIONS, aged=False) as cluster:
     node = Node(cluster.binary, cluster.directory / "held", [*cluster.options, *keys, "--hold-upgrade"])
     cluster.nodes.append(node)
     source = min(cluster.directory.glob("*/checkpoints/*"))
-    must_run(node, f"cairn restore --from {source} --data {node.directory} {' '.join(keys)}")
+    must_run(node, f"cairn restore --from {source} --data {node.directory} --without-large-files {' '.join(keys)}")
     node.start()
     node.wait_ready()
 

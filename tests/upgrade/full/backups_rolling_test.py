@@ -55,7 +55,7 @@ def an_old_client_keeps_the_claim_true(place):
     keys_client(first).set("k", "later")
     cairn(old, "backup", "create", "--to", place)
     only_first.unlink()
-    assert "the older backup" in cairn(first, "backup", "verify", "--from", place)
+    assert "the older backup" in cairn(first, "backup", "verify", "--from", place, code=1)
     wait_for_claim(1)
     cairn(old, "backup", "create", "--to", place)
     cairn(old, "backup", "verify", "--from", place)
