@@ -7,9 +7,9 @@
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/object.h"
 #include "sql/catalog/predefined_roles.h"
+#include "sql/catalog/role_references.h"
 #include "sql/catalog/routine.h"
-
-#define ID_OF_NO_ROLE UINT64_MAX
+#include "sql/catalog/row_security.h"
 
 static void add_change(struct buf *changes, struct policy_change change) { buf_put(changes, &change, sizeof change); }
 
@@ -76,10 +76,24 @@ static void renumber_defaults(struct role_renumbering roles, struct bytes value,
 {
     struct arena arena = {0};
     struct default_list list = defaults_decode(&arena, value);
-    for (size_t i = 0; i < list.count; i++)
-        renumber(roles, list.entries[i].grant.role_name, &list.entries[i].grant.role_id);
+    for (size_t i = 0; i < list.count; i++) {
+        struct default_entry *entry = &list.entries[i];
+        uint64_t creator_id = default_creator_id(entry);
+        renumber(roles, entry->grant.role_name, &entry->grant.role_id);
+        renumber(roles, entry->name, &creator_id);
+        if (creator_id != 0) default_set_creator_id(&arena, entry, creator_id);
+    }
     defaults_encode(list, out);
     arena_deinit(&arena);
+}
+
+/* A restrictive policy must also hold for a role that is created only after the restore, so it goes by the name until then. */
+static void forget_absent_roles(struct role_renumbering roles, struct relation *policy)
+{
+    for (size_t i = policy->grant_count; i-- > 0;)
+        if (policy->grants[i].role_id != ID_OF_NO_ROLE &&
+            policy_role_named(roles.to, bytes_str(policy->grants[i].role_name)) == NULL)
+            OBJECT_REMOVE(policy->grants, policy->grant_count, i);
 }
 
 static bool renumber_object(struct role_renumbering roles, struct bytes value, struct buf *out)
@@ -88,6 +102,7 @@ static bool renumber_object(struct role_renumbering roles, struct bytes value, s
     if (object == NULL) return false;
     for (size_t i = 0; i < object->grant_count; i++)
         renumber(roles, object->grants[i].role_name, &object->grants[i].role_id);
+    if (object->policy != NULL && object->policy->restrictive) forget_absent_roles(roles, object);
     if (object->routine != NULL) renumber(roles, object->routine->owner, &object->routine->owner_role);
     if (compatible_since(value) != 0) compatible_note_put(out, compatible_since(value)); /* a marker's hash covers it */
     object_encode(object, out);

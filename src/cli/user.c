@@ -13,7 +13,7 @@
 #define ANSWER_NS (90 * NS_PER_S)
 
 static struct {
-    const char *address, *role, *table, *database, *bucket, *topic, *group;
+    const char *address, *role, *table, *database, *collections, *bucket, *topic, *group;
     struct share_options share;
     bool password_stdin, no_password, channels, unlock, json;
 } options = {.address = DEFAULT_ADDRESS};
@@ -25,7 +25,8 @@ static const struct cli_option option_table[] = {
     {"no-password", CLI_FLAG, &options.no_password, NULL,
      "creates a user that logs in only with keys, certificates or tokens"},
     {"table", CLI_TEXT, &options.table, "NAME", "the grant is on this key-value table"},
-    {"database", CLI_TEXT, &options.database, "NAME", "the grant is on this SQL database"},
+    {"database", CLI_TEXT, &options.database, "NAME", "the grant is on the SQL and the MongoDB database of this name"},
+    {"collections", CLI_TEXT, &options.collections, "DATABASE", "the grant is on this MongoDB database alone"},
     {"bucket", CLI_TEXT, &options.bucket, "NAME", "the grant is on this bucket"},
     {"channels", CLI_FLAG, &options.channels, NULL, "the grant is on all pub/sub channels"},
     {"topic", CLI_TEXT, &options.topic, "NAME", "the grant is on this Kafka topic"},
@@ -126,9 +127,9 @@ struct verb {
     const char *done; /* printed before the name instead */
 };
 
-#define GRANT_OPTIONS "role table database bucket channels topic group"
+#define GRANT_OPTIONS "role table database collections bucket channels topic group"
 #define GRANT_USAGE \
-    "NAME --role ROLE, or NAME read|write|admin and --table, --database, --bucket, --channels, --topic or --group"
+    "NAME --role ROLE, or NAME read|write|admin and --table, --database, --collections, --bucket, --channels, --topic or --group"
 
 static const struct verb verbs[] = {
     {"list", "/api/users", "", 0, 0, "", print_list},
@@ -212,7 +213,7 @@ static bool fill_body(const struct verb *verb, const char *name, const char *sec
            set_text(body, "role", creates ? NULL : options.role) && set_text(body, "table", options.table) &&
            set_text(body, "database", options.database) && set_text(body, "bucket", options.bucket) &&
            set_text(body, "topic", options.topic) && set_text(body, "group", options.group) &&
-           share_options_put(&options.share, body) &&
+           set_text(body, "collections", options.collections) && share_options_put(&options.share, body) &&
            (!has_password || json_object_set_new(body, "password", read_new_password()) == 0);
 }
 

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/hash.h"
 #include "base/mem.h"
+#include "data/access/database_grants.h"
 #include "data/bulk/erase.h"
 #include "data/bulk/reserve.h"
 #include "document/collation.h"
@@ -175,9 +176,7 @@ struct collection *collection_open(struct doc_context *context, uint32_t table, 
     struct error err;
     unsigned any = (writing ? 0u : MAY_READ) | MAY_INSERT | MAY_UPDATE | MAY_DELETE | MAY_ADMINISTER;
     if (!doc_ok(context) ||
-        !doc_check_status(
-            context, data_authorize_any(context->session, (struct access_object){ON_DATABASE, database}, any, &err),
-            &err))
+        !doc_check_status(context, data_authorize_any(context->session, collections_of(database), any, &err), &err))
         return collection;
     collection->is_cached = cache_find(collection, key, &stored);
     if (!collection->is_cached) {

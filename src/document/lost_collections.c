@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/buf_array.h"
+#include "data/access/database_grants.h"
 #include "document/change_stream.h"
 #include "document/collection_copy.h"
 #include "document/collection_internal.h"
@@ -107,7 +108,7 @@ void lost_collections_list(struct doc_context *context, uint32_t table, struct b
     struct error refusal;
     for (size_t i = 0, count = read_records(context, table, &all); i < count && doc_poll(context); i++) {
         const struct lost_collection *lost = &BUF_ITEMS(all, struct lost_collection)[i];
-        struct access_object database = {ON_DATABASE, lost->database};
+        struct access_object database = collections_of(lost->database);
         if (data_authorize(context->session, database, MAY_ADMINISTER | MAY_READ, &refusal) == ST_OK &&
             !is_beyond_history(context, table, lost))
             buf_put(out, lost, sizeof *lost);

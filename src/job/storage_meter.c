@@ -14,6 +14,7 @@
 #include "base/diag.h"
 #include "blob/files/tree.h"
 #include "blob/rows.h"
+#include "data/access/database_grants.h"
 #include "data/access/implied_connect.h"
 #include "data/access/project.h"
 #include "data/access/project_life.h"
@@ -197,7 +198,7 @@ static enum status measure_collections(struct meter *m)
     struct doc_list all = collection_list(&context, table, NULL);
     for (size_t i = 0; i < all.count && doc_poll(&context); i++) {
         const char *database = bson_text(bson_get(all.entries[i].value, "database"));
-        if (!choose_writers(m, (struct access_object){ON_DATABASE, database})) continue;
+        if (!choose_writers(m, collections_of(database))) continue;
         struct arena_mark mark = arena_mark(&context.arena);
         txn_statement(m->session);
         struct collection *collection = collection_open(&context, table, database,

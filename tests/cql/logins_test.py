@@ -39,7 +39,7 @@ def check(node, certificates):
         root.execute(f"INSERT INTO shop.{table} (k) VALUES (1)")
     sql = psycopg2.connect(host=node.host, port=node.port, user="root", password=PASSWORD, dbname="cairn")
     sql.autocommit = True
-    sql.cursor().execute("GRANT SELECT ON shop.items TO clerk")
+    sql.cursor().execute("GRANT USAGE ON SCHEMA shop TO clerk; GRANT SELECT ON shop.items TO clerk")
     root.execute("ALTER TABLE shop.items DROP v")  # the grant stays
     root.prepare("SELECT * FROM shop.wages")
     root.execute("CREATE TABLE shop.notes (k int PRIMARY KEY, v int)")

@@ -8,6 +8,7 @@ from pathlib import Path
 from cluster import Cluster, wait_until
 from kafka.partitioner.default import murmur2
 from kafka_client import Connection
+from levels import make_administrator
 
 sys.path.insert(0, str(Path(__file__).parent.parent / "streams"))
 from stream_client import FAST, OPTIONS, Client, connect  # noqa: E402
@@ -191,9 +192,9 @@ def check_privileges(client):
     client.sql(f"CREATE USER root SUPERUSER PASSWORD '{SECRET}'")
     become("root")
     for statement in [f"CREATE USER owner PASSWORD '{SECRET}'", f"CREATE USER reader PASSWORD '{SECRET}'",
-                      "GRANT ALL ON DATABASE cairn TO owner", "GRANT CONNECT ON DATABASE cairn TO reader",
-                      "GRANT SELECT ON numbers TO reader"]:
+                      "GRANT CONNECT ON DATABASE cairn TO reader", "GRANT SELECT ON numbers TO reader"]:
         client.sql(statement)
+    make_administrator(client.node, "owner", "cairn", SECRET)
     become("owner")
     for option in ("topic = 'sums'", "topic = 'new'", "files = '/lake/more'"):
         assert "denied" in client.refusal(f"CREATE MATERIALIZED VIEW v WITH (continuous, {option}) AS SELECT 1")

@@ -6,6 +6,8 @@ import sys
 from cluster import Cluster
 from language import fails, same
 from pymongo import MongoClient
+from statements import connect as connect_sql
+from statements import fails as sqlstate
 
 with Cluster(sys.argv[1]) as cluster:
     node = cluster.nodes[0]
@@ -63,6 +65,12 @@ with Cluster(sys.argv[1]) as cluster:
     clerk.shop.items.insert_one({"_id": 2})
     clerk.notes.mine.create_index("a")
     fails(13, clerk.shop.items.delete_one, {})
+    for name in "shop", "notes":  # MongoDB's roles give nothing in the SQL database of the same name
+        same(sqlstate(connect_sql(node.port, user="root", password="root-secret"), f"CREATE DATABASE {name}"), None)
+        same(sqlstate(connect_sql(node.port, name, "root", password="root-secret"),
+                      f"CREATE TABLE wages (); GRANT CONNECT ON DATABASE {name} TO clerk"), None)
+        in_sql = connect_sql(node.port, name, "clerk", password="first")
+        same([sqlstate(in_sql, each) for each in ("TABLE wages", "INSERT INTO wages SELECT")], ["42501"] * 2)
     allowed, places = {"insert": 0, "document": {"_id": 3}}, [{"ns": "shop.items"}, {"ns": "private.items"}]
     for denied in ({"insert": 1, "document": {}}, {"delete": 0, "filter": {}},
                    {"update": 0, "filter": {}, "updateMods": {}}):

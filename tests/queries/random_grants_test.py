@@ -106,11 +106,7 @@ class Author:
 
     def on_relation(self):
         words, relation = self.pick("ALL", *[self.some(ON_TABLE)] * 3), self.pick(*RELATIONS)
-        sql = self.privileges(words, relation)
-        if relation != "closed.listed" or not sql.startswith("GRANT") or not self.is_superuser():
-            return sql
-        grantees = sql.split(" TO ")[1].removesuffix(" WITH GRANT OPTION").replace("PUBLIC", ROLES[0])
-        return f"{sql}; GRANT USAGE ON SCHEMA closed TO {grantees}"  # which the first implies only in Cairn
+        return self.privileges(words, relation)
 
     def on_columns(self):
         table = self.pick(*TABLES[1:])  # on `a` they would not count for the view's owner
@@ -135,7 +131,7 @@ class Author:
                          f"REVOKE {self.some(ON_TABLE)} ON ALL TABLES IN SCHEMA closed FROM {group} CASCADE")
 
     def change_owner(self):
-        if self.random.random() < 0.2:  # an administrator's table would imply USAGE
+        if self.random.random() < 0.2:
             return f"ALTER TABLE closed.c OWNER TO {self.pick(*ROLES)}"
         owner = self.pick(*ROLES, "cairn")
         target = self.pick("TABLE a", "TABLE b", "VIEW v", "SEQUENCE s", "FUNCTION f")

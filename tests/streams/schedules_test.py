@@ -8,6 +8,7 @@ from typing import Any
 
 import psycopg2
 from cluster import Cluster, Node, wait_until
+from levels import make_administrator
 from projects import Project, change_projects, create_project
 from scripts import dump_and_restore
 from statements import connect, fails, run
@@ -242,7 +243,7 @@ def check_rights(node: Node, db: Any) -> None:
     run(root, f"ALTER USER bob NOLOGIN; SELECT cron.alter_job({orphan}, active := true)")
     assert "can not log in" in outcome(root, orphan)[1]
 
-    run(root, "GRANT ALL ON DATABASE cairn TO keeper")
+    make_administrator(node, "keeper", "cairn", PASSWORD)
     keeper = log_in(node, "keeper")
     cases = [("TABLE visits", "cairn", "row"), ("CREATE USER eve SUPERUSER", "cairn", "permission denied"),
              ("SET ROLE ann", "cairn", "permission denied"), ("SELECT", "shop", "permission denied"),

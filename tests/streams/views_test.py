@@ -9,6 +9,7 @@ from typing import Any
 import psycopg2
 
 from cluster import Cluster, wait_until
+from levels import make_administrator
 from stream_client import EXAMPLES, FAST, OPTIONS, Client, check_dashboard, connect, example_clicks
 
 
@@ -244,7 +245,7 @@ def check_privileges(client: Client) -> None:
     client.sql("CREATE USER root SUPERUSER PASSWORD 'a long secret'")
     root = wait_until(lambda: try_login(client, "root"), "root can log in")
     root.execute("CREATE USER owner PASSWORD 'a long secret'")
-    root.execute("GRANT ALL ON DATABASE cairn TO owner")
+    make_administrator(client.node, "owner", "cairn", "a long secret")
     client.cursor = wait_until(lambda: try_login(client, "owner"), "the owner can log in")
     client.sql("CREATE MATERIALIZED VIEW of_a_table WITH (continuous) AS SELECT a FROM t")
     for statement in ("TABLE clicks", "CREATE MATERIALIZED VIEW v WITH (continuous) AS TABLE clicks WITH NO DATA",

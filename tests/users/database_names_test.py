@@ -20,7 +20,8 @@ def check_verifiers(root, owner, app):
     wait_until(lambda: twin.psql("SELECT 1", database="shop") == "1\n", "the verifier is that of the password")
     for client in (owner, app):
         assert client.psql(AUTH_QUERY, "SELECT pg_role_verifier('root')", database="shop") == "\n\n"
-    for database, wanted in [("cairn", verifier), ("shop", "")]:  # the owner of shop could replace the function there
+    root.manage("grant", name="twin", level="admin", database="shop")
+    for database, wanted in [("cairn", verifier), ("shop", "")]:  # twin could replace the function in shop
         root.psql(f"CREATE FUNCTION look_up() RETURNS text SECURITY DEFINER LANGUAGE sql AS $${AUTH_QUERY}$$",
                   database=database)
         assert app.psql("SELECT look_up()", database=database) == wanted + "\n"
@@ -58,7 +59,8 @@ def check_dropped_namesakes(root, owner):
     undo = "SELECT cairn.undo_database('{}', '{}')".format
     for name in "payroll", "ledger":
         root.psql(f"CREATE DATABASE {name}", f"DROP DATABASE {name}")
-    has("CREATE DATABASE", owner.psql("CREATE DATABASE spare"))
+    root.manage("grant", name="owner", level="admin", database="spare")
+    wait_until(lambda: "CREATE DATABASE" in owner.psql("CREATE DATABASE spare"), "the owner's node knows the grant")
     with owner.mongo() as documents:
         documents.spare.own.insert_one({})
         documents.drop_database("spare")
@@ -66,12 +68,17 @@ def check_dropped_namesakes(root, owner):
     assert owner.psql("CREATE DATABASE payroll", "CREATE DATABASE mine", "ALTER DATABASE mine RENAME TO ledger") \
         == "CREATE DATABASE\nCREATE DATABASE\nALTER DATABASE\n"
     for name in "payroll", "ledger":
-        has("another user has taken the name", owner.psql(undo(name, "spare")))
+        has("42501", owner.psql(undo(name, "spare")))
+        root.manage("grant", name="owner", level="admin", database=name)
+        wait_until(lambda: "another user has taken the name" in owner.psql(undo(name, "spare")), "it is refused")
         assert root.psql(undo(name, f"old_{name}")) == "\n"
     assert owner.psql(undo("spare", "spare")) == "\n"
-    answers = owner.psql("CREATE DATABASE own", "DROP DATABASE own", "CREATE DATABASE own", "DROP DATABASE spare",
-                         undo("own", "spare"))
+    answers = owner.psql("CREATE DATABASE own", "DROP DATABASE own", "CREATE DATABASE own", undo("own", "earlier"))
     assert "ERROR" not in answers, answers
+    # It administers the name `spare`, so under that name it would read the tables of others.
+    for statement in "ALTER DATABASE own RENAME TO spare", "CREATE DATABASE spare TEMPLATE own":
+        has("would open all tables", owner.psql(statement))
+    has("would open all tables", owner.psql("DROP DATABASE own", undo("own", "spare")))
 
     with root.mongo() as documents:
         documents.crm.people.insert_one({})

@@ -2,6 +2,8 @@
 """What event triggers, MAINTAIN and grants to predefined roles allow, and what they do not: in a project, and in the
 default one."""
 # SPDX-License-Identifier: Apache-2.0
+import os
+import subprocess
 import sys
 from pathlib import Path
 
@@ -54,7 +56,7 @@ def check_maintain(ann, bob):
     assert {fails(bob, each) for each in work} == {"42501"}
 
 
-def check_event_triggers(root, ann, bob):
+def check_event_triggers(root, ann, bob, administrator):
     create, ddl = "CREATE EVENT TRIGGER e ON sql_drop EXECUTE FUNCTION hook()", "CREATE TABLE x (); DROP TABLE x"
     assert not told(root, ddl)  # another project's does not fire
     run(root, hook(WHO))
@@ -67,7 +69,8 @@ def check_event_triggers(root, ann, bob):
     assert told(bob, ddl) == told(root, ddl) == {"ann"}
     # An administrator of the database can replace the function, and must gain nothing outside it.
     run(root, "ALTER FUNCTION hook OWNER TO CURRENT_USER")
-    run(root, "ALTER DATABASE cairn OWNER TO ann")
+    subprocess.run([sys.argv[1], "user", "grant", "ann", "admin", "--database", "cairn", "--address",
+                    cluster.nodes[0].address], env=os.environ | administrator, check=True, stdout=subprocess.DEVNULL)
     for body in ("ALTER ROLE ann SUPERUSER", "GRANT pg_read_all_data TO ann",
                  "PERFORM cairn.set_key('default', 'k', '')"):
         run(ann, hook(body))
@@ -76,17 +79,18 @@ def check_event_triggers(root, ann, bob):
     assert told(bob, ddl) == {"bob"}
 
 
-def check(root, suffix):
+def check(name, password, suffix):
+    root = connect(cluster.port, user=name, password=password)
     for user in "ann", "bob":
         run(root, f"CREATE USER {user} PASSWORD '{PASSWORD}'; GRANT CREATE ON SCHEMA public TO {user}")
     ann, bob = (connect(cluster.port, user=user + suffix, password=PASSWORD) for user in ("ann", "bob"))
     check_predefined_roles(root, bob)
     check_maintain(ann, bob)
-    check_event_triggers(root, ann, bob)
+    check_event_triggers(root, ann, bob, {"CAIRN_USER": name, "CAIRN_PASSWORD": password})
 
 
 with Cluster(sys.argv[1], 1, ["--shards", "1"]) as cluster:
     shop = create_project(cluster.nodes[0], "shop")
-    check(connect(cluster.port, user=shop.user, password=shop.password), "~shop")
+    check(shop.user, shop.password, "~shop")
     run(connect(cluster.port), f"CREATE USER root SUPERUSER PASSWORD '{PASSWORD}'")
-    check(connect(cluster.port, user="root", password=PASSWORD), "")
+    check("root", PASSWORD, "")

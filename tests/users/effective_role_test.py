@@ -307,7 +307,8 @@ def cql_runs_code_as_its_user(owner):
         schema = administrator.connect()
         schema.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
         schema.execute("CREATE TABLE ks.t (id int PRIMARY KEY)")
-        run(owner.root, owner.text("""GRANT ALL ON ks.t TO {s}; CREATE TRIGGER c AFTER INSERT ON ks."t$rows"
+        run(owner.root, owner.text("""GRANT USAGE ON SCHEMA ks TO {s}; GRANT ALL ON ks.t TO {s};
+                                      CREATE TRIGGER c AFTER INSERT ON ks."t$rows"
                                       FOR EACH ROW EXECUTE FUNCTION {s}.fire('other_protocol')"""))
         user.connect().execute("INSERT INTO ks.t (id) VALUES (1)")
     owner.expect("CQL's INSERT", {"other_protocol"})
@@ -362,7 +363,8 @@ with Cluster(CAIRN, 1, ["--shards", "1"]) as cluster, Postgres(["fsync=off", "wa
     root.cairn("table", "create", "secret")
     wait_until(lambda: root.psql("SELECT count(*) FROM cairn.entries('secret')") == "0\n", "SQL answers")
     root.psql(*(f"CREATE USER {name} PASSWORD '{password_of(name)}'" for name in ("app", "dba")),
-              "GRANT CONNECT ON DATABASE cairn TO app", "CREATE DATABASE shop OWNER dba")
+              "GRANT CONNECT ON DATABASE cairn TO app", "CREATE DATABASE shop")
+    root.manage("grant", name="dba", level="admin", database="shop")
     app, dba = Owner(cluster.nodes[0], "app", "cairn"), Owner(cluster.nodes[0], "dba", "shop")
     try:
         for each in app, dba:

@@ -154,6 +154,8 @@ def check_tokens(node, pool):
     has("must hold one signed token", Login(node).cairn("user", "whoami", "--token-file", "keys"))
     has("user app\n", Login(node, APP, "KEY.secret").cairn("user", "whoami"))
     has("CAIRN_TOKEN holds no signed token", Login(node, secret="KEY.secret").cairn("user", "whoami"))
+    for route, body in ("password", '{"name": "app", "password": "for ever"}'), ("key", '{"name": "app"}'):
+        has("lacks the grant 'admin'", login.curl(f"/api/users/{route}", "--json", body))  # it would outlast the token
     for algorithm in KEYS:
         has('"name":"app"', Login(node, secret=token(algorithm)).curl())
 

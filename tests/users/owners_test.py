@@ -63,8 +63,9 @@ def an_owner_reaches_nothing_else(root, app):
 
 def an_administrator_of_a_database_lends_only_its_own_rights(root):
     dba = user(root, "dba")
-    works(root, "CREATE DATABASE shop OWNER dba", "GRANT ALL ON DATABASE cairn TO dba",
-          "CREATE FUNCTION lent() RETURNS int SECURITY DEFINER RETURN 1")
+    for database in "shop", "cairn":
+        root.manage("grant", name="dba", level="admin", database=database)
+    works(root, "CREATE DATABASE shop OWNER dba", "CREATE FUNCTION lent() RETURNS int SECURITY DEFINER RETURN 1")
     works(dba, "CREATE TABLE goods ()", database="shop")
     assert works(root, "SELECT datdba::regrole FROM pg_database WHERE datname = 'shop'") == "dba\n"
     denied(dba, "CREATE OR REPLACE FUNCTION lent() RETURNS int SECURITY DEFINER RETURN 2")

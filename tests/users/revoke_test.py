@@ -40,6 +40,10 @@ def listed(database):
             if grant.get("database") == database]
 
 
+def make_administrator(role, database):
+    administrator.cairn("user", "grant", role, "admin", "--database", database)
+
+
 def now(root):
     """A moment after all that was committed so far, and before all that follows."""
     run(root, "SELECT pg_sleep(0.01)")
@@ -59,9 +63,7 @@ def revoke_usage_closes(root, database):
     assert run(root, "SELECT has_schema_privilege('ann', 's', 'USAGE'), has_table_privilege('ann', 's.t', 'SELECT')") \
         == [(False, True)]
     run(root, "GRANT SELECT ON s.other TO ann")
-    assert fails(ann, "TABLE s.t") is None, "a new grant implies it again"
-    run(root, "REVOKE SELECT ON s.other FROM ann")
-    assert fails(ann, "TABLE s.t") == DENIED, "and it ends with that grant"
+    assert fails(ann, "TABLE s.t") == fails(ann, "TABLE s.other") == DENIED, "a grant on a table opens no schema"
     run(root, "GRANT USAGE ON SCHEMA s TO team; GRANT team TO ann")
     assert fails(ann, "TABLE s.t") is None
     run(root, "REVOKE team FROM ann")
@@ -91,7 +93,7 @@ def only_the_same_grants_imply(root, database):
     run(root, "GRANT SELECT ON s.other TO ann; GRANT SELECT (n) ON s.t TO ann")
     assert fails(login("ann", database), "TABLE s.other") == DENIED and listed(database) == []
     run(root, "GRANT SELECT ON s.t TO team; GRANT team TO ann")
-    assert fails(login("ann", database), "TABLE s.other") is None
+    assert fails(login("ann", database), "TABLE s.other") == DENIED
     run(root, f"REVOKE CONNECT ON DATABASE {database} FROM ann")
     run(root, f"CREATE DATABASE copied TEMPLATE {database}")
     assert may_connect("ann", database) and not may_connect("ann", "copied")
@@ -112,7 +114,7 @@ def a_rollback_undoes_grants(root, database):
         run(root, f"DO $$ BEGIN GRANT {grant} TO ann; PERFORM 1 / 0; EXCEPTION WHEN OTHERS THEN NULL; END $$")
         assert run(root, state) == nothing and not may_connect("ann", database), grant
     assert administrator.cairn("user", "list") == users
-    run(root, "BEGIN; GRANT SELECT ON s.t TO ann; GRANT team TO ann; COMMIT")
+    run(root, "BEGIN; GRANT SELECT ON s.t TO ann; GRANT USAGE ON SCHEMA s TO ann; GRANT team TO ann; COMMIT")
     run(root, "BEGIN; REVOKE SELECT ON s.t FROM ann; REVOKE team FROM ann; REVOKE USAGE ON SCHEMA s FROM ann;"
               f"REVOKE CONNECT ON DATABASE {database} FROM ann; DROP OWNED BY ann; ROLLBACK")
     assert run(other, state) == [(True, True, True, False)] and fails(login("ann", database), "TABLE s.t") is None
@@ -142,10 +144,62 @@ def a_role_gets_nothing_of_its_namesake(root, database):
     assert listed(database) == [("brief", "insert", "s.t")]
 
 
+def policies_and_defaults_follow_a_roles_id(root, database):
+    """DROP ROLE looks only at the database of its session."""
+    create = "CREATE ROLE temp; CREATE ROLE boss SUPERUSER"
+    run(root, create)
+    run(root, "ALTER TABLE s.t ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON s.t TO temp, team USING (true);"
+              "GRANT ALL ON SCHEMA s TO PUBLIC; GRANT SELECT ON s.t TO PUBLIC; ALTER TABLE s.other OWNER TO temp;"
+              "ALTER DEFAULT PRIVILEGES FOR ROLE temp GRANT SELECT ON TABLES TO bob;"
+              "SET ROLE boss; CREATE TABLE s.kept (); RESET ROLE")
+    assert run(root, "SET ROLE temp; TABLE s.t") == [(1,)]
+    run(root, "RESET ROLE")
+    with closing(login("root", "cairn")) as elsewhere:
+        run(elsewhere, "DROP ROLE temp, boss")
+        run(elsewhere, create.removesuffix(" SUPERUSER"))
+    assert run(root, "SET ROLE temp; CREATE TABLE s.new (); TABLE s.t") == []
+    assert run(root, "SET ROLE team; TABLE s.t") == [(1,)]
+    assert run(root, "RESET ROLE; SELECT has_table_privilege('bob', 's.new', 'SELECT'), roles::text, "
+                     "(SELECT count(*) FROM pg_default_acl) FROM pg_policies") == [(False, "{team}", 0)]
+    assert run(root, "SELECT tablename FROM pg_tables WHERE tableowner IN ('temp', 'boss')") == [("new",)]
+    assert run(root, "DROP OWNED BY temp, boss; SELECT count(*) FROM s.other, s.kept") == [(0,)]
+    run(root, "DROP ROLE temp, boss")
+
+
+def a_misspelt_role_is_an_error(root, database):
+    run(root, "CREATE VIEW s.v AS TABLE s.t; CREATE INDEX i ON s.t (n); CREATE FUNCTION s.f() RETURNS int RETURN 1;"
+              "CREATE TYPE s.e AS ENUM (); CREATE PUBLICATION p; SELECT lo_create(7)")
+    objects = ("VIEW s.v", "TABLE s.t", "INDEX s.i", "FUNCTION s.f", "TYPE s.e", "SCHEMA s", "PUBLICATION p",
+               "LARGE OBJECT 7", f"DATABASE {database}")
+    for statement in (*(f"ALTER {each} OWNER TO anne" for each in objects), "CREATE SCHEMA z AUTHORIZATION anne",
+                      "CREATE DATABASE annes OWNER anne",
+                      "ALTER DEFAULT PRIVILEGES FOR ROLE anne REVOKE ALL ON FUNCTIONS FROM PUBLIC"):
+        assert fails(root, statement) == "42704", statement
+    assert run(root, "SELECT 1 FROM pg_database WHERE datname = 'annes'") == []
+
+
+def a_database_gives_nothing_on_its_tables(root, database):
+    run(root, "CREATE TABLE closed (); CREATE TABLE notes AS SELECT 1 n; ALTER TABLE notes ENABLE ROW LEVEL SECURITY;"
+              f"GRANT SELECT ON notes TO PUBLIC; GRANT ALL ON DATABASE {database} TO bob;"
+              f"ALTER DATABASE {database} OWNER TO ann")
+    ann, bob = login("ann", database), login("bob", database)
+    for user, name in (ann, "ann"), (bob, "bob"):
+        assert run(user, f"CREATE SCHEMA {name}; CREATE TEMP TABLE t (); TABLE notes") == []
+        for statement in ("TABLE closed", "TABLE s.t", "ALTER TABLE notes DISABLE ROW LEVEL SECURITY", "DROP SCHEMA s",
+                          "ALTER TABLE notes OWNER TO CURRENT_USER", f"ALTER DATABASE {database} OWNER TO team"):
+            assert fails(user, statement) == DENIED, statement
+    for statement in ("CREATE TABLE public.mine ()", f"ALTER DATABASE {database} SET work_mem = '5MB'",
+                      f"COMMENT ON DATABASE {database} IS 'mine'", f"ALTER DATABASE {database} CONNECTION LIMIT 9"):
+        assert fails(bob, statement) == DENIED and fails(ann, statement) is None, statement
+    run(ann, "GRANT CREATE ON SCHEMA public TO team")
+    run(root, f"ALTER DATABASE {database} OWNER TO bob")
+    assert not may_connect("ann", database) and fails(bob, "CREATE TABLE public.his ()") is None
+
+
 def returning_needs_select(root, database):
     run(root, "CREATE TABLE s.w (n int, secret text DEFAULT 'x'); CREATE VIEW s.v AS TABLE s.w;"
               "CREATE VIEW s.own WITH (security_invoker) AS TABLE s.w;"
-              "GRANT INSERT ON s.w, s.v TO ann; GRANT ALL ON s.own TO ann")
+              "GRANT USAGE ON SCHEMA s TO ann; GRANT INSERT ON s.w, s.v TO ann; GRANT ALL ON s.own TO ann")
     ann = login("ann", database)
     for relation in "s.w", "s.v", "s.own":
         assert run(ann, f"INSERT INTO {relation} VALUES (1) RETURNING 7") == [(7,)]
@@ -165,17 +219,17 @@ def an_outweighed_revoke_warns(root, database):
             ("SELECT ON s.t TO PUBLIC", "SELECT ON s.t FROM ann", 'SELECT on table "t", through a grant to PUBLIC'),
             ("UPDATE ON s.t TO team", "UPDATE ON s.t FROM ann", 'a grant to role "team"'),
             ("INSERT ON s.t TO bob", "INSERT (n) ON s.t FROM bob", "on the whole table"),
-            ("DELETE ON s.t TO team", "USAGE ON SCHEMA s FROM ann", 'a grant on table "t"'),
-            ("DELETE ON s.t TO team", "USAGE ON SCHEMA s FROM PUBLIC", 'role "bob" still has USAGE'),
             ("DELETE ON s.t TO team", f"CONNECT ON DATABASE {database} FROM ann", 'relations to role "team"'),
             ("DELETE ON s.t TO team", f"CONNECT ON DATABASE {database} FROM PUBLIC", 'role "bob" still has CONNECT'),
+            ("USAGE ON SCHEMA s TO team", "USAGE ON SCHEMA s FROM ann", 'a grant to role "team"'),
             ("EXECUTE ON FUNCTION s.f TO ann", "EXECUTE ON FUNCTION s.f FROM ann", "PUBLIC"),
             (f"CREATE ON DATABASE {database} TO team", f"CREATE ON DATABASE {database} FROM ann", '"team"'),
             ("bob TO team", "bob FROM ann", 'member of role "bob", through role "team"'),
-            (f"ALL ON DATABASE {database} TO ann", "TRUNCATE ON s.t FROM ann", f"'admin' on database \"{database}\""),
             ("pg_read_all_data TO bob", "SELECT ON s.other FROM bob", "'read' on the cluster")):
         run(root, f"GRANT {grant}")
         assert named in (given := warnings(root, f"REVOKE {revoke}")), (revoke, given)
+    make_administrator("ann", database)
+    assert f"'admin' on database \"{database}\"" in warnings(root, "REVOKE TRUNCATE ON s.t FROM ann")
     run(root, "REVOKE bob FROM team; REVOKE pg_read_all_data FROM bob")
     assert warnings(root, "REVOKE INSERT ON s.t FROM bob") == ""
 
@@ -187,13 +241,15 @@ def an_exemption_from_policies_is_named(root, database):
         return {(each["role"], each["object"], each["problem"]) for each in result["warnings"]}
 
     assert warnings(root, "ALTER TABLE s.other ENABLE ROW LEVEL SECURITY") == "" and found() == set()
-    remedy = warnings(root, f"GRANT ALL ON DATABASE {database} TO team").split("run: ")[1].strip()
+    make_administrator("team", database)
+    (remedy,), = run(root, "SELECT remedy FROM cairn.check_grants() WHERE problem = 'administrator of the database'")
     run(root, "GRANT team TO ann; GRANT INSERT ON s.t TO bob; ALTER TABLE s.other FORCE ROW LEVEL SECURITY")
     given = warnings(root, "ALTER TABLE s.t ENABLE ROW LEVEL SECURITY")
     assert 'role "ann" administers' in given and remedy in given, given
-    others = {("bob", "s.t", "INSERT without SELECT"), ("bob", "s", "implied USAGE"),
+    others = {("bob", "s.t", "INSERT without SELECT"), ("bob", "s", "grants without USAGE"),
               ("bob", database, "implied CONNECT")}
-    assert found() == others | {(role, "s.t", "exempt from row policies") for role in ("ann", "team")}
+    exempt = {(role, "s.t", "exempt from row policies") for role in ("ann", "team")}
+    assert found() == others | exempt | {("team", database, "administrator of the database")}
     assert "role ann: s.t: exempt" in administrator.cairn("check", "--database", database)
     ann = login("ann", database)
     assert run(ann, "TABLE s.t") == [(1,)]
@@ -208,8 +264,8 @@ def the_remedy_leaves_a_role_its_objects(root, database):
                      f"CREATE FUNCTION {user}.n() RETURNS int SECURITY DEFINER RETURN (TABLE {user}.t)")
         return session, f"INSERT INTO {user}.t DEFAULT VALUES; CREATE INDEX ON {user}.t (id); SELECT {user}.n()"
 
-    run(root, f"GRANT ALL ON DATABASE {database} TO team; GRANT team TO ann, bob;"
-              "ALTER TABLE s.t ENABLE ROW LEVEL SECURITY")
+    make_administrator("team", database)
+    run(root, "GRANT team TO ann, bob; ALTER TABLE s.t ENABLE ROW LEVEL SECURITY")
     (ann, anns_work), (bob, bobs_work) = migrate("ann"), migrate("bob")
     (remedy,), = run(root, "SELECT remedy FROM cairn.check_grants() WHERE role = 'ann'")
     given = warnings(root, remedy)
@@ -234,7 +290,8 @@ def grants_without_usage_are_named(root, database):
 
 def as_of_revives_nothing(root, database):
     run(root, "GRANT SELECT ON s.t, s.other TO ann; GRANT UPDATE (n), SELECT (n) ON s.t TO bob;"
-              "GRANT USAGE ON SCHEMA s TO bob; SELECT lo_from_bytea(7, 'x'); GRANT SELECT ON LARGE OBJECT 7 TO ann")
+              "GRANT USAGE ON SCHEMA s TO ann, bob; SELECT lo_from_bytea(7, 'x');"
+              "GRANT SELECT ON LARGE OBJECT 7 TO ann")
     wait_until(lambda: may_connect("ann", database, 1), "the other node knows the grant")
     ann = login("ann", database, 1)
     assert fails(ann, "TABLE s.t") is None
@@ -258,7 +315,7 @@ def undo_revives_nothing(root, database):
     run(root, "DROP OWNED BY ann; REVOKE SELECT ON ALL TABLES IN SCHEMA s FROM bob")
     run(root, "CALL cairn.undo('s.t')")
     assert run(root, held) == [("team",)] and listed(database) == [("team", "read", "s.t")]
-    run(root, "GRANT USAGE ON SCHEMA s TO bob; GRANT SELECT ON s.t TO ann")
+    run(root, "GRANT USAGE ON SCHEMA s TO ann, bob, team")
     run(root, "DROP TABLE s.t")
     run(root, "REVOKE USAGE ON SCHEMA s FROM ann, bob")
     run(root, "DROP SCHEMA s CASCADE")
@@ -268,32 +325,36 @@ def undo_revives_nothing(root, database):
 
 
 def undo_gives_a_database_to_its_owner(root, database):
-    def administers(user, name):
+    def owns(user, name):
         grants = json.loads(administrator.cairn("user", "list", "--json"))["users"]
-        return any(name in grant.values() and grant["level"] == "admin"
+        return any(name in grant.values() and grant["level"] == "owner, connect"
                    for each in grants if each["name"] == user for grant in each["grants"])
 
     run(root, "CREATE DATABASE press OWNER ann")
-    run(login("ann", "press"), "CREATE TABLE drafts AS SELECT 1 n")
+    with closing(login("ann", "press")) as ann:
+        run(ann, "CREATE TABLE drafts AS SELECT 1 n")
     run(root, "DROP DATABASE press")
-    assert not administers("ann", "press")
+    assert not owns("ann", "press")
     assert warnings(root, "SELECT cairn.undo_database('press')") == ""
-    assert administers("ann", "press") and run(login("ann", "press"), "DELETE FROM drafts RETURNING n") == [(1,)]
+    with closing(login("ann", "press")) as ann:
+        assert owns("ann", "press") and run(ann, "DELETE FROM drafts RETURNING n") == [(1,)]
 
-    # Only an administrator of the cluster gives the owner a grant on another name.
+    run(root, f"GRANT CONNECT ON DATABASE {database} TO ann")
+    ann = login("ann", database)
+    run(ann, "DROP DATABASE press")
+    assert not owns("ann", "press") and fails(ann, "SELECT cairn.undo_database('press', 'paper')") == DENIED
+    run(ann, "SELECT cairn.undo_database('press')")
     run(root, "DROP DATABASE press")
     run(root, "SELECT cairn.undo_database('press', 'paper')")
-    assert administers("ann", "paper") and not administers("ann", "press")
+    assert owns("ann", "paper") and not owns("ann", "press")
     for name in database, "paper", "journal":
         administrator.cairn("user", "grant", "bob", "admin", "--database", name)
     bob = login("bob", database)
     run(bob, "DROP DATABASE paper")
-    assert warnings(bob, "SELECT cairn.undo_database('paper')") == "" and administers("ann", "paper")
+    assert warnings(bob, "SELECT cairn.undo_database('paper')") == "" and owns("ann", "paper")
     run(bob, "DROP DATABASE paper")
-    assert '"ann" did not get its rights' in warnings(bob, "SELECT cairn.undo_database('paper', 'journal')")
-    assert not administers("ann", "journal")
+    assert warnings(bob, "SELECT cairn.undo_database('paper', 'journal')") == "" and owns("ann", "journal")
 
-    run(root, "ALTER DATABASE journal OWNER TO ann")
     run(root, "REVOKE ALL ON DATABASE journal FROM ann")
     run(root, "DROP DATABASE journal")
     run(root, "SELECT cairn.undo_database('journal')")
@@ -304,15 +365,15 @@ def a_branch_of_the_past_revives_nothing(root, database):
     run(root, "CREATE TABLE s.gone (); CREATE TABLE s.kept (); CREATE FUNCTION s.f() RETURNS int RETURN 1;"
               "CREATE TABLE open (); GRANT SELECT ON s.other, open TO PUBLIC; GRANT SELECT ON s.gone, s.kept TO ann;"
               "SELECT lo_from_bytea(7, 'x'), lo_from_bytea(8, 'y'); GRANT SELECT ON LARGE OBJECT 7, 8 TO ann;"
-              "ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO ann")
+              "GRANT USAGE ON SCHEMA s TO ann; ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO ann")
     moment = now(root)
     run(root, "REVOKE SELECT ON s.other FROM PUBLIC; REVOKE SELECT ON s.gone FROM ann;"
               "REVOKE EXECUTE ON FUNCTION s.f FROM PUBLIC; REVOKE USAGE ON SCHEMA public FROM PUBLIC;"
               "ALTER TABLE s.t ENABLE ROW LEVEL SECURITY; GRANT SELECT ON s.t TO ann;"
               "REVOKE ALL ON LARGE OBJECT 7 FROM ann; ALTER DEFAULT PRIVILEGES REVOKE ALL ON TABLES FROM ann")
     run(root, "DROP TABLE s.gone, s.kept")
-    given = warnings(root, f"SELECT cairn.create_branch('then', '{database}', at => '{moment}')")
-    assert '"t" had no row-level security' in given, given
+    warnings(root, f"SELECT cairn.create_branch('then', '{database}', at => '{moment}')")
+    assert 'row-level security of table "t" has changed' in "".join(root.notices), root.notices
     run(login("root", f"{database}_then"), "CREATE TABLE s.later ()")
     ann = login("ann", f"{database}_then")
     for relation in "s.t", "s.other", "s.gone", "s.later", "public.open", "s.f()", "lo_get(7)":
@@ -322,6 +383,7 @@ def a_branch_of_the_past_revives_nothing(root, database):
 
 CASES = [revoke_usage_closes, revoke_connect_closes, only_the_same_grants_imply, a_rollback_undoes_grants,
          a_commit_meets_other_changes_of_roles, a_role_gets_nothing_of_its_namesake,
+         policies_and_defaults_follow_a_roles_id, a_misspelt_role_is_an_error, a_database_gives_nothing_on_its_tables,
          returning_needs_select, an_outweighed_revoke_warns,
          an_exemption_from_policies_is_named, the_remedy_leaves_a_role_its_objects, grants_without_usage_are_named,
          as_of_revives_nothing, undo_revives_nothing, undo_gives_a_database_to_its_owner,

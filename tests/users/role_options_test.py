@@ -37,8 +37,8 @@ def check(expected, user, *statements, **options):
     assert outcome == expected, (user, statements, outcome)
 
 
-def user_list():
-    return subprocess.check_output([sys.argv[1], "user", "list", "--address", f"127.0.0.1:{cluster.port}"], text=True,
+def cairn_user(*words):
+    return subprocess.check_output([sys.argv[1], "user", *words, "--address", f"127.0.0.1:{cluster.port}"], text=True,
                                    env=os.environ | {"CAIRN_USER": "root", "CAIRN_PASSWORD": PASSWORD})
 
 
@@ -62,7 +62,7 @@ def databases():
                       "CREATE ROLE friend", "CREATE TABLE t ()"):
         check("42501", "app", statement)
     check("42501", "member", "CREATE DATABASE inherited")
-    listed = user_list()
+    listed = cairn_user("list")
     assert "createdb on cluster\n" in listed and "database shop" in listed, listed
     assert "shadow" not in listed and "other" not in listed, listed
     with pymongo.MongoClient("127.0.0.1", cluster.port, username="root", password=PASSWORD) as client:
@@ -71,7 +71,7 @@ def databases():
     check("42P04", "app", "CREATE DATABASE template0")
     check(None, "app", "CREATE DATABASE lost")
     check(None, "root", "DROP DATABASE lost")
-    assert "lost" not in user_list()
+    assert "lost" not in cairn_user("list")
     check(None, "root", "ALTER ROLE app NOCREATEDB")
     check("42501", "app", "CREATE DATABASE late", database="shop")
 
@@ -94,6 +94,8 @@ def dumps():
           database="shop")
     whole = dump("root")
     assert "GRANT SELECT ON TABLE public.t TO guest;" in whole, whole
+    check("42501", "app", "TABLE kept.k", database="shop")  # CREATEDB makes an owner, and no administrator
+    cairn_user("grant", "app", "admin", "--database", "shop")
     for user in "app", "copier":
         assert dump(user) == whole, set(dump(user)) ^ set(whole)
     assert dump("keeper", "--schema=kept") == dump("root", "--schema=kept")

@@ -91,7 +91,7 @@ def another_protocol_is_closed(root):
                        AttributeDefinitions=[{"AttributeName": "k", "AttributeType": "S"}],
                        BillingMode="PAY_PER_REQUEST")
     table = root.psql("SELECT oid::regclass FROM pg_class WHERE relname = 'items'").strip()
-    assert root.psql(f"GRANT ALL ON {table} TO ann") == "GRANT\n"
+    assert root.psql(f"GRANT USAGE ON SCHEMA dynamodb TO ann; GRANT ALL ON {table} TO ann") == "GRANT\n" * 2
     ann.put_item(TableName="items", Item=item)
     assert root.psql(f"ALTER TABLE {table} ENABLE ROW LEVEL SECURITY") == "ALTER TABLE\n"
     for call, arguments in ((ann.scan, {}), (ann.get_item, {"Key": item}), (ann.put_item, {"Item": item})):
@@ -103,7 +103,8 @@ def another_protocol_is_closed(root):
 
 
 def a_view_belongs_to_its_creator(root, ann):
-    root.psql(f"CREATE USER dba PASSWORD '{password_of('dba')}'", "GRANT ALL ON DATABASE cairn TO dba")
+    root.psql(f"CREATE USER dba PASSWORD '{password_of('dba')}'")
+    root.cairn("user", "grant", "dba", "admin", "--database", "cairn")
     dba = Client(root.node, "dba").wait_known()
     assert dba.psql("CREATE VIEW by_dba AS SELECT count(*) FROM notes") == "CREATE VIEW\n"
     root.psql("GRANT SELECT ON by_dba TO PUBLIC")

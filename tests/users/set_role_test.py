@@ -81,7 +81,8 @@ def objects_without_an_owner_keep_working(root, session, proxy):
     wait_until(lambda: run(session, "TABLE doubled") == [(2,)], "the continuous view goes on")
     wait_until(lambda: run(session, "TABLE copies") == [("hello",)], "the topology goes on")
     assert fails(proxy, "SELECT early()") == "42501"
-    run(session, "CREATE ROLE dba; GRANT ALL ON DATABASE cairn TO dba")
+    run(session, "CREATE ROLE dba")
+    root.manage("grant", name="dba", level="admin", database="cairn")
     assert fails(session, "REFRESH MATERIALIZED VIEW fetched") == "42501"
     root.manage("grant", name="dba", level="read", bucket="papers")
     run(session, "REFRESH MATERIALIZED VIEW fetched")

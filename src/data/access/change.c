@@ -96,6 +96,15 @@ enum status access_catch_up(struct access *access, struct error *err)
     return propose(access->of_default, BYTES_LIT(""), &applied, err);
 }
 
+/* A user whom only a certificate or a token lets in must not give itself a login that outlasts those. */
+static bool may_renew_own(const struct policy *policy, const struct role *role, enum policy_verb verb)
+{
+    if (role == NULL || (verb != POLICY_SET_PASSWORD && verb != POLICY_ADD_KEY)) return verb == POLICY_DROP_KEY;
+    for (size_t i = 0; verb == POLICY_ADD_KEY && i < policy->key_count; i++)
+        if (policy->keys[i].role_id == role->id) return true;
+    return role->password.iterations != 0;
+}
+
 enum status access_authorize(const struct access *access, struct principal principal,
                              const struct policy_change *changes, size_t count, struct error *err)
 {
@@ -107,8 +116,7 @@ enum status access_authorize(const struct access *access, struct principal princ
         /* Tools send VALID UNTIL 'infinity' along with a new password. */
         bool changes_nothing = verb == POLICY_SET_EXPIRY && !changes[i].expiry.is_set && role != NULL &&
                                !role->expiry.is_set;
-        own = strcmp(changes[i].role, self) == 0 &&
-              (changes_nothing || verb == POLICY_SET_PASSWORD || verb == POLICY_ADD_KEY || verb == POLICY_DROP_KEY);
+        own = strcmp(changes[i].role, self) == 0 && (changes_nothing || may_renew_own(&access->policy, role, verb));
     }
     bool delegated = self != NULL && role_has_option(&access->policy, principal.role_id, ROLE_OPTION_CREATEROLE) &&
                      count <= DELEGATED_CHANGES_MAX;
@@ -292,7 +300,7 @@ static void audit_change(const char *by, enum status outcome, const struct polic
         struct buf privileges = {0};
         privileges_describe(change->privileges, &privileges);
         if (change->object.type != ON_ROLE) json_put_bytes(j, "level", buf_view(&privileges));
-        json_put_text(j, "on", object_type_name(change->object.type));
+        json_put_text(j, "on", granted_object_name(change->object.type, change->object.id));
         if (change->object.type == ON_RELATION) json_put_text(j, "database", change->object.name);
         json_put_text(j, "name", change->object.type == ON_RELATION ? change->label : change->object.name);
         buf_deinit(&privileges);
@@ -336,6 +344,11 @@ enum status access_change(struct access *access, struct principal principal, con
     for (size_t i = 0; st == ST_OK && i < count; i++)
         if (changes[i].verb == POLICY_GRANT && changes[i].object.id == GRANT_ON_PREFIX)
             st = gate_require_version(data_gate(access->data), FEATURE_PREFIX_GRANTS, "grants on prefixes", err);
+    for (size_t i = 0; st == ST_OK && i < count; i++)
+        if (changes[i].verb == POLICY_GRANT &&
+            (changes[i].object.id == GRANT_ON_COLLECTIONS || (changes[i].privileges & MAY_OWN_DATABASE) != 0))
+            st = gate_require_version(data_gate(access->data), FEATURE_DATABASE_GRANTS,
+                                      "grants on collections, and owners of databases", err);
     for (size_t i = 0; st == ST_OK && i < count; i++)
         if (changes[i].verb == POLICY_SET_SHARE)
             st = gate_require_version(data_gate(access->data), FEATURE_SHARES, "shares", err);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "data/access/database_grants.h"
 #include "data/access/implied_connect.h"
 #include "data/access/prefix_grants.h"
 #include "data/access/project_life.h"
@@ -27,9 +28,10 @@ static const struct {
     unsigned privileges;
     bool is_level; /* a word of `cairn user` */
 } words[] = {
-    {"admin", MAY_ALL, true},       {"write", MAY_WRITE, true},       {"read", MAY_READ, true},
-    {"insert", MAY_INSERT, false},  {"update", MAY_UPDATE, false},    {"delete", MAY_DELETE, false},
-    {"monitor", MAY_MONITOR, true}, {"admin", MAY_ADMINISTER, false}, {"connect", MAY_CONNECT, false},
+    {"admin", MAY_ALL, true},        {"write", MAY_WRITE, true},       {"read", MAY_READ, true},
+    {"insert", MAY_INSERT, false},   {"update", MAY_UPDATE, false},    {"delete", MAY_DELETE, false},
+    {"monitor", MAY_MONITOR, true},  {"admin", MAY_ADMINISTER, false}, {"owner", MAY_OWN_DATABASE, false},
+    {"connect", MAY_CONNECT, false},
 };
 
 unsigned privileges_named(const char *word)
@@ -245,8 +247,8 @@ unsigned policy_privileges(const struct policy *policy, uint64_t role_id, struct
     unsigned privileges = 0;
     for (size_t i = 0, count = reach(policy, role_id, true, roles); i < count; i++) {
         privileges |= granted_in_any_way(policy, roles[i], object);
-        if (object.type == ON_RELATION)
-            privileges |= granted(policy, roles[i], (struct access_object){ON_DATABASE, object.name});
+        if (object.type == ON_RELATION || object.id == GRANT_ON_COLLECTIONS)
+            privileges |= granted(policy, roles[i], (struct access_object){ON_DATABASE, object.name}) & MAY_ALL;
         if (object.type == ON_DATABASE && connect_by_relations(policy, roles[i], object.name) != CONNECT_NEVER)
             privileges |= MAY_CONNECT;
     }
@@ -352,7 +354,8 @@ static enum status resolve(const struct policy *policy, uint64_t role_id, const 
 static void revoke(struct policy *policy, size_t at, unsigned privileges)
 {
     struct grant *grant = &policy->grants[at];
-    if (grant->privileges == MAY_ALL) grant->privileges = MAY_WRITE;
+    if ((grant->privileges & MAY_ALL) == MAY_ALL && (privileges & MAY_ALL) != 0)
+        grant->privileges &= MAY_WRITE | MAY_OWN_DATABASE;
     grant->privileges &= (uint8_t)~privileges;
     if (grant->privileges == 0) memmove(grant, grant + 1, (--policy->grant_count - at) * sizeof *grant);
 }

@@ -8,17 +8,17 @@
 #ifndef CAIRN_DATA_ACCESS_PREFIX_GRANTS_H
 #define CAIRN_DATA_ACCESS_PREFIX_GRANTS_H
 
-#include "data/access/policy.h"
+#include "data/access/database_grants.h"
 
 #define GRANT_ON_PREFIX (UINT64_MAX - 1) /* stored; no relation or role has this id */
 enum { ROLE_PREFIX_GRANTS_MAX = 256 };
 
 static inline bool grant_is_on_prefix(const struct grant *grant) { return grant->object_id == GRANT_ON_PREFIX; }
 
-/* Whether the grant is on this name, or on a prefix of it. */
+/* Whether the grant is on all of this name, or on a prefix of it. */
 static inline bool grant_covers(const struct grant *grant, enum object_type type, const char *name)
 {
-    if (grant->type != type || name == NULL) return false;
+    if (grant->type != type || name == NULL || grant_is_on_collections(grant)) return false;
     return (grant_is_on_prefix(grant) ? strncmp(grant->name, name, strcspn(grant->name, "*"))
                                       : strcmp(grant->name, name)) == 0;
 }

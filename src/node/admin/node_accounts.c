@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/buf_array.h"
+#include "data/access/database_grants.h"
 #include "data/access/prefix_grants.h"
 #include "data/access/project.h"
 #include "data/access/role_options.h"
@@ -33,7 +34,7 @@ static void put_grant(struct json *j, const struct grant *grant)
     else privileges_describe(grant->privileges, &privileges);
     json_begin_object(j, NULL);
     json_put_bytes(j, "level", buf_view(&privileges));
-    json_put_text(j, "on", object_type_name(grant->type));
+    json_put_text(j, "on", granted_object_name(grant->type, grant->object_id));
     if (grant->name[0] != 0 && !is_option)
         json_put_text(j, grant->type == ON_RELATION ? "database" : "name", grant->name);
     if (grant->type == ON_RELATION) json_put_text(j, "name", grant->label);
@@ -221,19 +222,20 @@ static enum status read_create(struct account_request *request)
 static enum status read_grant(struct account_request *request, enum policy_verb verb)
 {
     static const enum object_type types[] = {ON_TABLE, ON_DATABASE, ON_FILES, ON_CHANNELS, ON_TOPIC, ON_CONSUMER_GROUP};
-    const char *role = NULL, *level = NULL, *names[ARRAY_COUNT(types)] = {0};
+    const char *role = NULL, *level = NULL, *collections = NULL, *names[ARRAY_COUNT(types)] = {0};
     json_error_t error;
     int channels = false;
-    enum status st = unpacked(
-        request,
-        json_unpack_ex(request->body, &error, JSON_STRICT, "{s:s, s?s, s?s, s?s, s?s, s?s, s?b, s?s, s?s}", "name",
-                       &request->name, "role", &role, "level", &level, "table", &names[0], "database", &names[1],
-                       "bucket", &names[2], "channels", &channels, "topic", &names[4], "group", &names[5]),
-        &error);
+    enum status st = unpacked(request,
+                              json_unpack_ex(request->body, &error, JSON_STRICT,
+                                             "{s:s, s?s, s?s, s?s, s?s, s?s, s?b, s?s, s?s, s?s}", "name",
+                                             &request->name, "role", &role, "level", &level, "table", &names[0],
+                                             "database", &names[1], "bucket", &names[2], "channels", &channels, "topic",
+                                             &names[4], "group", &names[5], "collections", &collections),
+                              &error);
     if (st != ST_OK) return st;
     names[3] = channels ? "" : NULL;
-    struct access_object object = {0};
-    size_t named = role != NULL;
+    struct access_object object = collections_of(collections);
+    size_t named = (size_t)(role != NULL) + (collections != NULL);
     for (size_t i = 0; i < ARRAY_COUNT(types); i++) {
         if (names[i] == NULL) continue;
         object = object_or_prefix(types[i], names[i]);
@@ -243,7 +245,7 @@ static enum status read_grant(struct account_request *request, enum policy_verb 
     if (named != 1 || (role != NULL ? level != NULL : !(privileges & MAY_READ)))
         return error_set(&request->err, ST_INVALID,
                          "give either a role, or a level (read, write, admin) and one of table, database, bucket, "
-                         "channels, topic and group");
+                         "channels, topic, group and collections");
     if (role != NULL) {
         add_role(request, verb, role);
     } else {

@@ -92,7 +92,7 @@ static struct expr *bind_allowed(struct binder *binder, const struct from_item *
         const struct row_policy *policy = object->policy;
         enum policy_part own = policy->has_part[part] ? part : POLICY_USING;
         if ((policy->command != command && policy->command != POLICY_ALL) || !policy->has_part[own] ||
-            !policy_covers(builder->txn, table->owning_view, policy))
+            !policy_covers(builder->txn, table->owning_view, object))
             continue;
         struct expr *condition = bind_part(binder, table, object, own);
         if (condition == NULL) return truth(binder, false);

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "blob/files/files.h"
 #include "blob/files/scope.h"
+#include "data/access/database_grants.h"
 #include "data/bulk/table_copy.h"
 #include "document/collection.h"
 #include "model/catalog/catalog.h"
@@ -180,9 +181,11 @@ static enum status compare_part(struct comparison *c, const struct branch_part *
         [BRANCH_BUCKET] = compare_bucket, [BRANCH_TABLE] = compare_table, [BRANCH_DOCUMENTS] = compare_documents};
     enum status st = ST_OK;
     if (ways[part->kind] == NULL) return ST_OK;
-    for (int side = 0; st == ST_OK && side < SIDES; side++)
-        st = data_authorize(c->txn->data, (struct access_object){class_of_part(part)->granted_as, name_on(part, side)},
-                            MAY_READ, &c->work.err);
+    for (int side = 0; st == ST_OK && side < SIDES; side++) {
+        struct access_object object = {class_of_part(part)->granted_as, name_on(part, side)};
+        if (part->kind == BRANCH_DOCUMENTS) object = collections_of(object.name);
+        st = data_authorize(c->txn->data, object, MAY_READ, &c->work.err);
+    }
     if (st == ST_OK) st = ways[part->kind](c, part);
     return st == ST_TOO_OLD ? part_lacks_moment(&c->work, part) : st;
 }

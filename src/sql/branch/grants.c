@@ -15,13 +15,15 @@ static bool is_grant_on(const struct grant *grant, const struct branch_part *par
     if (grant->type == ON_RELATION) /* the id 0 is that of data/access/implied_connect.h */
         return part->kind == BRANCH_DATABASE &&
                (grant->object_id != 0 ? grant->object_id >> 32 == oid : oid != 0 && strcmp(grant->name, name) == 0);
+    if (grant_is_on_collections(grant)) return part->kind == BRANCH_DOCUMENTS && strcmp(grant->name, name) == 0;
     return grant_covers(grant, class_of_part(part)->granted_as, name);
 }
 
 static enum status check_administers(struct sql_txn *txn, const struct branch_part *part, const char *name,
                                      struct error *err)
 {
-    return data_authorize(txn->data, (struct access_object){class_of_part(part)->granted_as, name}, MAY_ADMINISTER,
+    struct access_object object = {class_of_part(part)->granted_as, name};
+    return data_authorize(txn->data, part->kind == BRANCH_DOCUMENTS ? collections_of(name) : object, MAY_ADMINISTER,
                           err);
 }
 
@@ -69,14 +71,14 @@ static void plan_changes(struct branch_work *work, const struct branch_part *par
                                  : !is_grant_on(grant, part, part->name, part->id))
             continue;
         if (grant_is_on_prefix(grant) && is_grant_on(grant, part, part->name, part->id)) continue;
-        uint64_t relation = grant->type == ON_RELATION && grant->object_id != 0
-                                ? part->id << 32 | (uint32_t)grant->object_id
-                                : 0;
+        uint64_t id = grant_is_on_collections(grant) ? GRANT_ON_COLLECTIONS : 0;
+        if (grant->type == ON_RELATION && grant->object_id != 0) id = part->id << 32 | (uint32_t)grant->object_id;
         struct policy_change change = {verb, arena_strdup(&work->arena, policy_role(policy, grant->role_id)->name),
-                                       .object = {grant->type, part->name, relation},
+                                       .object = {grant->type, part->name, id},
                                        .label = arena_strdup(&work->arena, grant->label),
                                        .privileges = grant->privileges};
-        buf_put(out, &change, sizeof change);
+        if (part->kind != BRANCH_DATABASE) change.privileges &= MAY_ALL; /* only a SQL database has an owner */
+        if (change.privileges != 0) buf_put(out, &change, sizeof change);
     }
 }
 

@@ -3,6 +3,7 @@
 #include "sql/catalog/database_comment.h"
 
 #include "router/gate/gate.h"
+#include "sql/catalog/database_owner.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/privileges.h"
@@ -25,7 +26,7 @@ bool database_comment_write(struct sql_txn *txn, const char *name, const char *c
         sql_txn_notice(txn, "WARNING", "3D000", "database \"%s\" does not exist", name);
         return true;
     }
-    return privileges_check(txn, (struct access_object){ON_DATABASE, name}, MAY_ADMINISTER, err) &&
+    return database_check_owner(txn, name, err) &&
            sql_txn_ok(txn, data_put(txn->data, database->table, key, bytes_str(comment), &txn->data_error), err);
 }
 

@@ -15,6 +15,7 @@
 
 #include "data/access/draft.h"
 #include "sql/catalog/privileges.h"
+#include "sql/catalog/role_references.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/row_security.h"
 
@@ -131,7 +132,7 @@ static bool choose_owner(struct sql_txn *txn, enum scope_kind kind, const struct
                          struct sql_error *err)
 {
     const struct stored_grant *grant = privileges_owner_grant(object);
-    uint64_t role_id = object->owner != NULL ? privileges_role_id(txn, object->owner) : 0;
+    uint64_t role_id = object_living_owner(txn, object) != NULL ? privileges_role_id(txn, object->owner) : 0;
     /* The code of a dropped user has nobody's rights. A foreign key must still hold. */
     if (grant != NULL && grant->role_id != role_id)
         return kind == SCOPE_FOREIGN_KEY ||
@@ -231,9 +232,9 @@ static struct target reader_of_view(const struct sql_txn *txn, const struct rela
     const struct stored_grant *grant = privileges_owner_grant(view);
     if (view->kind != OBJECT_VIEW || (view->view_options & VIEW_SECURITY_INVOKER) != 0) return (struct target){0};
     principal.set_role.is_in_view = true;
-    principal.set_role.view_owner_id = grant != NULL         ? grant->role_id
-                                       : view->owner != NULL ? privileges_role_id(txn, view->owner)
-                                                             : 0;
+    principal.set_role.view_owner_id = grant != NULL                            ? grant->role_id
+                                       : object_living_owner(txn, view) != NULL ? privileges_role_id(txn, view->owner)
+                                                                                : 0;
     return (struct target){sql_txn_user(txn), principal};
 }
 

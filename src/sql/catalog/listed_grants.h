@@ -17,7 +17,7 @@
 enum {
     GRANT_LISTED = 1 << 16,
     IMPLIES_CONNECT = 1 << 22, /* see data/access/implied_connect.h */
-    IMPLIES_USAGE = 1 << 23,   /* on the relation's schema */
+    IMPLIES_USAGE = 1 << 23,   /* on its schema. Only earlier releases gave it: see session/grant_renewal.h */
     LISTED_MARKS = GRANT_LISTED | IMPLIES_CONNECT | IMPLIES_USAGE,
     GRANTS_MOVED = 1 << 30 /* in a grant to PUBLIC */
 };

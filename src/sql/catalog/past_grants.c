@@ -13,6 +13,7 @@
 
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/listed_grants.h"
+#include "sql/catalog/role_references.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/snapshot_schema.h"
 #include "sql/catalog/txn.h"
@@ -244,7 +245,7 @@ static void keep_held(const struct later_grants *later, const struct later_form 
     if (listed_grants_are_moved(now) && !listed_grants_are_moved(then)) take_listed(then, now);
     for (size_t i = then->grant_count; i-- > 0;) {
         struct stored_grant *grant = &then->grants[i];
-        if ((grant->privileges & MAY_OWN) != 0) continue;
+        if ((grant->privileges & MAY_OWN) != 0 || grant_is_role_reference(grant)) continue;
         grant->privileges &= (held_in(now, grant) & ~revoked_in_bulk(later, form, grant->role_name)) | DENIALS;
         if ((grant->privileges & MAY_WRITE) == 0) grant->privileges &= ~(unsigned)LISTED_MARKS;
         if (grant->privileges == 0) OBJECT_REMOVE(then->grants, then->grant_count, i);

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/catalog/predefined_roles.h"
 
+#include "data/access/database_grants.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/privileges.h"
@@ -53,7 +54,8 @@ bool predefined_role_has_member(const struct sql_txn *txn, uint64_t role_id, uin
     if (role == NULL || member_id == 0) return false;
     if (role_id_is_predefined(member_id)) return member_id == role_id;
     struct access_object object = {role->on, role->on == ON_DATABASE ? sql_txn_database(txn) : NULL};
-    return (policy_privileges(grants_policy(txn), member_id, object) & role->privileges) == role->privileges;
+    unsigned held = policy_privileges(grants_policy(txn), member_id, object);
+    return (held & role->privileges) == role->privileges || (held & MAY_OWN_DATABASE) != 0;
 }
 
 uint64_t grantee_id(const struct sql_txn *txn, const char *name)

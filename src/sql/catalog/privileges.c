@@ -5,11 +5,13 @@
 #include "base/mutation.h"
 #include "data/access/draft.h"
 #include "sql/catalog/cql_names.h"
+#include "sql/catalog/database_owner.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/past_grants.h"
 #include "sql/catalog/predefined_roles.h"
+#include "sql/catalog/role_references.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/row_security.h"
 #include "sql/catalog/snapshot_schema.h"
@@ -150,10 +152,20 @@ static bool applies_to(const struct sql_txn *txn, const struct stored_grant *gra
     return grant->role_id == 0 || (privileges_role_exists(txn, grant) && is_member(txn, role_id, grant->role_id, true));
 }
 
+static bool owns_database(const struct sql_txn *txn, uint64_t role_id)
+{
+    struct access_object database = {ON_DATABASE, txn->names.database_name};
+    return role_id != 0 && role_id < PREDEFINED_ROLE_IDS &&
+           (policy_privileges(grants_policy(txn), role_id, database) & MAY_OWN_DATABASE) != 0;
+}
+
 /* Column 0 is the whole object. */
 static unsigned stored_in(const struct sql_txn *txn, const struct relation *relation, uint64_t role_id, int column)
 {
     unsigned privileges = 0;
+    if (relation != NULL && relation->oid == OID_NAMESPACE_PUBLIC && relation->owner == NULL && column == 0 &&
+        owns_database(txn, role_id))
+        privileges = MAY_OWN | privileges_all_on(OBJECT_NAMESPACE);
     for (size_t i = 0; relation != NULL && i < relation->grant_count; i++) {
         const struct stored_grant *grant = &relation->grants[i];
         bool meant = column == ANY_COLUMN ? relation_column_by_number(relation, grant->column) >= 0
@@ -244,7 +256,7 @@ bool privileges_in_database(struct sql_txn *txn, const char *user, struct databa
         *out &= ~(unsigned)MAY_CONNECT;
     for (size_t i = 0; i < list.count; i++)
         if (list.entries[i].scope == database.oid && applies_to(txn, &list.entries[i].grant, role_id))
-            *out |= list.entries[i].grant.privileges & ~(unsigned)MAY_OWN; /* which only names the owner here */
+            *out |= list.entries[i].grant.privileges & ~(unsigned)DATABASE_OWNER_MARKS;
     if (!access_is_locked(access_of(txn)) && (*out & TEMPORARY_REVOKED) == 0) *out |= MAY_CREATE_TEMPORARY;
     return true;
 }
@@ -320,8 +332,10 @@ bool privileges_view_under_policies(const struct sql_txn *txn, const struct rela
                                     const struct relation *table)
 {
     if (snapshot_is_pinned(txn)) table = snapshot_last_form(txn, table);
-    if (!table->row_security || view->owner == NULL || privileges_role_administers(txn, view->owner)) return false;
-    const struct role *owner = role_named(txn, view->owner);
+    if (!table->row_security || view->owner == NULL) return false;
+    bool is_stale = role_reference_is_stale(txn, view, view->owner);
+    if (is_stale ? !access_is_locked(access_of(txn)) : privileges_role_administers(txn, view->owner)) return false;
+    const struct role *owner = is_stale ? NULL : role_named(txn, view->owner);
     if (owner != NULL && owner->bypasses_row_security) return false;
     if (table->forces_row_security) return true;
     if (owner == NULL) return privileges_owner_grant(view) != NULL; /* or else an administrator left it behind */

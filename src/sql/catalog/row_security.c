@@ -7,6 +7,7 @@
 #include "base/map.h"
 #include "sql/catalog/links.h"
 #include "sql/catalog/privileges.h"
+#include "sql/catalog/role_references.h"
 #include "sql/catalog/txn.h"
 
 const struct relation *policy_next(struct sql_names *names, const struct relation *table, uint32_t *position)
@@ -22,10 +23,14 @@ bool policies_apply(const struct sql_txn *txn, const struct relation *view, cons
     return view != NULL ? privileges_view_under_policies(txn, view, table) : privileges_under_policies(txn, table);
 }
 
-bool policy_covers(const struct sql_txn *txn, const struct relation *view, const struct row_policy *policy)
+bool policy_covers(const struct sql_txn *txn, const struct relation *view, const struct relation *object)
 {
-    for (size_t i = 0; i < policy->role_count; i++)
-        if (privileges_user_inherits(txn, view != NULL ? view->owner : txn->names.user, policy->roles[i])) return true;
+    const struct row_policy *policy = object->policy;
+    const char *user = view != NULL ? object_living_owner(txn, view) : txn->names.user;
+    for (size_t i = 0; user != NULL && i < policy->role_count; i++)
+        if (privileges_user_inherits(txn, user, policy->roles[i]) &&
+            !role_reference_is_stale(txn, object, policy->roles[i]))
+            return true;
     return policy->role_count == 0;
 }
 
@@ -37,7 +42,7 @@ static uint64_t hash_policies(struct sql_txn *txn, const struct relation *view, 
     hash = hash64(bytes_str(sql_settings_get(txn->settings, "row_security", NULL)), hash);
     hash = hash_u64(hash + ((uint64_t)(view != NULL ? view->oid : 0) << 32 | table->oid));
     for (uint32_t at = 0; (object = policy_next(&txn->names, table, &at)) != NULL;)
-        if (policy_covers(txn, view, object->policy)) hash = hash_u64(hash + object->oid);
+        if (policy_covers(txn, view, object)) hash = hash_u64(hash + object->oid);
     return hash;
 }
 

@@ -26,8 +26,7 @@ struct row_policy {
     enum policy_command command;
     bool restrictive;
     bool has_part[2];
-    /* None: PUBLIC. By name, so that a restrictive policy also holds in a cluster that was restored with other role ids. */
-    const char **roles;
+    const char **roles; /* none: PUBLIC. The policy's object has their ids (role_references.h) */
     size_t role_count;
 };
 
@@ -43,7 +42,7 @@ enum view_option {
 const struct relation *policy_next(struct sql_names *names, const struct relation *table, uint32_t *position);
 /* `view` is the one whose owner reaches the table, or NULL for the current user. */
 bool policies_apply(const struct sql_txn *txn, const struct relation *view, const struct relation *table);
-bool policy_covers(const struct sql_txn *txn, const struct relation *view, const struct row_policy *policy);
+bool policy_covers(const struct sql_txn *txn, const struct relation *view, const struct relation *object);
 /* Of all that decides which policies the current user's statement is bound with, but for the schema. */
 uint64_t row_security_hash(struct sql_txn *txn, const struct query_description *description);
 /* A continuous view has what it computed from all rows, so a user whom the policies of a source apply to can't read it. */

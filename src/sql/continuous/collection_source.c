@@ -4,6 +4,7 @@
  * Writers put a collection's changes into the feed while its descriptor has a feed id. A position is a snapshot, and a hash of that id
  * and of the id under which the documents lay then. So if the collection is replaced, or loses its feed id, all documents are compared. */
 #include "base/hash.h"
+#include "data/access/database_grants.h"
 #include "document/collection_await.h"
 #include "document/json.h"
 #include "sql/catalog/branch_names.h"
@@ -128,8 +129,7 @@ struct flow_operator *flow_collection(struct dataflow *flow, const char *databas
         sql_error_set(flow->state.err, "22023", "\"%.100s.%.100s\" is no name of a collection", database, name);
         return NULL;
     }
-    enum status st = data_authorize(flow->state.txn->data, (struct access_object){ON_DATABASE, database}, MAY_READ,
-                                    &refusal);
+    enum status st = data_authorize(flow->state.txn->data, collections_of(database), MAY_READ, &refusal);
     if (st == ST_OK) return &source->base;
     sql_error_set(flow->state.err, st == ST_DENIED ? "42501" : "57P03", "permission denied: %s", refusal.text);
     return NULL;

@@ -6,6 +6,7 @@
 #include "data/homes.h"
 #include "model/catalog/catalog_home.h"
 #include "router/gate/gate.h"
+#include "sql/catalog/database_owner.h"
 #include "sql/catalog/privileges.h"
 
 enum option { HOME, SURVIVE, READ_REPLICAS, PLACEMENT, REGIONS, ADD_REGION, DROP_REGION, OPTION_COUNT };
@@ -112,7 +113,7 @@ bool database_home_alter(struct ddl *ddl, const PgQuery__AlterDatabaseStmt *node
             return sql_fail(ddl->err, "0A000", "ALTER DATABASE with %s is not supported",
                             node->options[i]->def_elem->defname);
     return sql_txn_check_alone(ddl->txn, "ALTER DATABASE", ddl->err) &&
-           privileges_check(ddl->txn, (struct access_object){ON_DATABASE, node->dbname}, MAY_ADMINISTER, ddl->err) &&
+           database_check_owner(ddl->txn, node->dbname, ddl->err) &&
            database_open(ddl->txn, node->dbname, &database, ddl->err) && begin(ddl) &&
            read_options(ddl, node->options, node->n_options, &home) && database_home_apply(ddl, node->dbname, &home);
 }

@@ -614,6 +614,7 @@ static bool run_call(struct ddl *ddl, const PgQuery__FuncCall *call)
 static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
 {
     if (tag_of_idle_drop(node) != NULL) return true;
+    if (NODE_IS(node, ALTER_OWNER_STMT) && !ddl_check_new_owner(ddl, node->alter_owner_stmt->newowner)) return false;
     if (defines_collation(node)) return create_collation(ddl, node->define_stmt);
     if (large_object_statement_tag(node) != NULL) return large_object_statement_run(ddl, node);
     if (publication_statement_tag(node) != NULL)

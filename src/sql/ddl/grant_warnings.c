@@ -310,24 +310,11 @@ void warn_kept_membership(struct sql_txn *txn, const char *member, const char *g
 
 /* ---- administrators of a database, and row-level security ---- */
 
-/* `holder` has the grant: it is the role, or one that the role inherits from. REASSIGN OWNED reaches only the current database. */
-static const char *lesser_grant(struct sql_txn *txn, const char *role, const char *holder, const char *database)
+const char *lesser_grant(struct sql_txn *txn, const char *role, const char *holder)
 {
-    const char *grantee = quoted(txn, holder), *name = quoted(txn, database);
-    const char *lesser = arena_printf(
-        &txn->arena, "REVOKE ALL ON DATABASE %s FROM %s; GRANT CONNECT, CREATE, TEMPORARY ON DATABASE %s TO %s", name,
-        grantee, name, grantee);
-    if (strcmp(database, sql_txn_database(txn)) != 0) return lesser;
-    return arena_printf(&txn->arena, "%s; %s", keeping_objects(txn, role), lesser);
-}
-
-void warn_made_administrator(struct sql_txn *txn, const char *role, const char *database)
-{
-    if (privileges_role_id(txn, role) == 0 || privileges_role_administers(txn, role)) return;
-    sql_txn_notice(txn, "WARNING", "01000",
-                   "GRANT ALL makes role \"%s\" an administrator of the database, which exempts it from row-level "
-                   "security; for what it means in PostgreSQL, run: %s",
-                   role, lesser_grant(txn, role, role, database));
+    const char *grantee = quoted(txn, holder), *name = quoted(txn, sql_txn_database(txn));
+    return arena_printf(&txn->arena, "%s; REVOKE ALL ON DATABASE %s FROM %s; GRANT ALL ON DATABASE %s TO %s",
+                        keeping_objects(txn, role), name, grantee, name, grantee);
 }
 
 const char *exemption_remedy(struct sql_txn *txn, const struct role *role, const struct relation *table)
@@ -340,7 +327,7 @@ const char *exemption_remedy(struct sql_txn *txn, const struct role *role, const
         if ((policy_own_privileges(policy, roles[i], database) & MAY_ADMINISTER) == 0) continue;
         bool owns = table->owner != NULL && privileges_user_inherits(txn, role->name, table->owner);
         if (owns || policy_administers(policy, role->id)) return NULL;
-        return lesser_grant(txn, role->name, policy_role(policy, roles[i])->name, database.name);
+        return lesser_grant(txn, role->name, policy_role(policy, roles[i])->name);
     }
     return NULL;
 }

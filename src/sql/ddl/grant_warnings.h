@@ -16,9 +16,11 @@ bool warn_kept_on_database(struct sql_txn *txn, const char *role, const char *da
                            struct sql_error *err);
 void warn_kept_membership(struct sql_txn *txn, const char *member, const char *group);
 
-void warn_made_administrator(struct sql_txn *txn, const char *role, const char *database); /* by GRANT ALL */
 void warn_exempt_from_policies(struct sql_txn *txn, const struct relation *table);
 
+/* The statements that replace the level which `holder` has on this database by what GRANT ALL gives. `role` is the holder, or
+ * inherits from it, and keeps what it has created. */
+const char *lesser_grant(struct sql_txn *txn, const char *role, const char *holder);
 /* For a role that PostgreSQL would subject to the table's policies, and that is exempt because it administers the database: the
  * statements that end this, in the statement's arena. Otherwise NULL. */
 const char *exemption_remedy(struct sql_txn *txn, const struct role *role, const struct relation *table);

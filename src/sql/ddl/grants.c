@@ -4,11 +4,13 @@
 
 #include "data/access/implied_connect.h"
 #include "data/bulk/transfer.h"
+#include "sql/catalog/database_owner.h"
 #include "sql/catalog/grant_changes.h"
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/past_grants.h"
 #include "sql/catalog/predefined_roles.h"
 #include "sql/catalog/role_drafts.h"
+#include "sql/catalog/role_references.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/ddl/ddl_internal.h"
@@ -198,7 +200,7 @@ static void remove_grants_of_dropped_roles(struct sql_txn *txn, struct relation 
     for (size_t i = data_is_being_restored(data_of(txn->data)) ? 0 : object->grant_count; i-- > 0;) {
         const struct stored_grant *grant = &object->grants[i];
         if (grant->role_id == 0 || grant->role_id > last_id || (grant->privileges & kept) != 0 ||
-            policy_role(grants_policy(txn), grant->role_id) != NULL)
+            grant_is_role_reference(grant) || policy_role(grants_policy(txn), grant->role_id) != NULL)
             continue;
         if (!has_caught_up && role_drafts_catch_up(data_of(txn->data), &ignored) != ST_OK) return;
         has_caught_up = true;
@@ -226,7 +228,7 @@ static bool grant_for(struct sql_txn *txn, const char *grantee, struct grant_cha
 {
     *out = (struct stored_grant){grantee_id(txn, grantee), grantee, grant_change_bits(change), change.grantor,
                                  change.column};
-    if (change.is_listed) out->privileges |= LISTED_MARKS;
+    if (change.is_listed) out->privileges |= GRANT_LISTED | IMPLIES_CONNECT;
     if (*grantee == 0 && change.add && change.option)
         return sql_fail(err, "0LP01", "grant options can only be granted to roles");
     if (out->role_id > PREDEFINED_ROLE_IDS && change.add && change.option)
@@ -263,7 +265,9 @@ bool grants_revoke_all(struct sql_txn *txn, uint32_t oid, const char *role, stru
     for (;;) {
         const struct relation *object = schema_object(&txn->names, oid);
         size_t at = 0;
-        while (at < object->grant_count && strcmp(object->grants[at].role_name, role) != 0) at++;
+        while (at < object->grant_count &&
+               (strcmp(object->grants[at].role_name, role) != 0 || grant_is_role_reference(&object->grants[at])))
+            at++;
         if (at == object->grant_count) return true;
         if (!store_change(txn, object, object->grants[at], (struct grant_change){.cascade = true}, err)) return false;
     }
@@ -301,7 +305,7 @@ static bool forget_in(struct sql_txn *txn, enum default_kind kind, const char *r
                             !default_is_setting_grant(entry);
         bool is_creator = kind == DEFAULT_PRIVILEGES && strcmp(entry->name, role) == 0;
         if (is_elsewhere || (strcmp(entry->grant.role_name, role) != 0 && !is_creator)) continue;
-        entry->grant.privileges &= MAY_OWN;
+        entry->grant.privileges &= kind == DEFAULT_DATABASE_GRANTS ? DATABASE_OWNER_MARKS : 0;
         any = true;
     }
     return !any || defaults_write(txn, kind, list, err);
@@ -317,7 +321,7 @@ static void apply_defaults(struct ddl *ddl, struct relation *object, struct defa
     for (size_t i = 0; i < list.count; i++) {
         const struct default_entry *entry = &list.entries[i];
         if (default_is_of_owner(entry) != adds && (entry->scope == 0 || entry->scope == object->namespace_oid) &&
-            strcmp(entry->name, sql_txn_user(ddl->txn)) == 0 &&
+            strcmp(entry->name, sql_txn_user(ddl->txn)) == 0 && !default_creator_is_stale(ddl->txn, entry) &&
             entry->object_kind == (char)(object->kind == OBJECT_VIEW ? OBJECT_TABLE : object->kind) &&
             privileges_role_exists(ddl->txn, &entry->grant))
             grants_change(object, entry->grant, adds);

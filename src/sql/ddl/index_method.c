@@ -265,8 +265,10 @@ bool alter_index(struct ddl *ddl, const PgQuery__AlterTableStmt *node)
     for (size_t i = 0; i < node->n_cmds; i++) {
         const PgQuery__AlterTableCmd *command = node->cmds[i]->alter_table_cmd;
         bool resets = command->subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_ResetRelOptions;
-        if (command->subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_ChangeOwner)
+        if (command->subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_ChangeOwner) {
+            if (!ddl_check_new_owner(ddl, command->newowner)) return false;
             continue; /* an index has its table's owner */
+        }
         if (command->subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_SetTableSpace &&
             strcmp(command->name, "pg_default") == 0)
             continue;

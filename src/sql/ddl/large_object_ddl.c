@@ -3,6 +3,7 @@
 #include "sql/ddl/large_object_ddl.h"
 
 #include "scalar/value/scalar.h"
+#include "sql/catalog/role_references.h"
 #include "sql/ddl/grants.h"
 #include "sql/ddl/owners.h"
 
@@ -125,13 +126,14 @@ struct leaving {
 static const struct stored_grant *grant_to(const struct relation *definition, const char *role)
 {
     for (size_t i = 0; i < definition->grant_count; i++)
-        if (strcmp(definition->grants[i].role_name, role) == 0) return &definition->grants[i];
+        if (strcmp(definition->grants[i].role_name, role) == 0 && !grant_is_role_reference(&definition->grants[i]))
+            return &definition->grants[i];
     return NULL;
 }
 
 static bool leave_object(const struct leaving *leaving, struct large_object *object)
 {
-    if (object_is_owned_by(object->definition, leaving->role)) {
+    if (object_is_owned_by(object->txn, object->definition, leaving->role)) {
         if (!large_object_check(object, MAY_OWN)) return false;
         if (leaving->to == NULL) return large_object_remove(object);
         object_set_owner(leaving->ddl, object->definition, leaving->to);
@@ -146,7 +148,8 @@ static bool leave_object(const struct leaving *leaving, struct large_object *obj
 static bool leave_if_named(void *ctx, const struct large_item *item)
 {
     const struct leaving *leaving = ctx;
-    if (!object_is_owned_by(item->definition, leaving->role) && grant_to(item->definition, leaving->role) == NULL)
+    if (!object_is_owned_by(leaving->ddl->txn, item->definition, leaving->role) &&
+        grant_to(item->definition, leaving->role) == NULL)
         return true;
     struct large_object object = {leaving->ddl->txn, leaving->ddl->err, item->oid};
     bool ok = large_object_open(&object, true) && leave_object(leaving, &object);

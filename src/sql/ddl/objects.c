@@ -5,6 +5,7 @@
 #include "sql/bind/stored_query.h"
 #include "sql/branch/branch.h"
 #include "sql/catalog/database_comment.h"
+#include "sql/catalog/database_owner.h"
 #include "sql/catalog/privileges.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/database_home.h"
@@ -308,7 +309,8 @@ static bool make_database(struct ddl *ddl, const PgQuery__CreatedbStmt *node)
     if (template != NULL && strcmp(template, "template0") != 0 && strcmp(template, "template1") != 0)
         return (!names_locale || sql_unsupported(ddl->err, "a locale together with a template")) &&
                ddl_require_version_3(ddl, "a template") && sql_txn_check_alone(ddl->txn, "CREATE DATABASE", ddl->err) &&
-               privileges_check(ddl->txn, (struct access_object){ON_DATABASE, template}, MAY_ADMINISTER, ddl->err) &&
+               database_check_owner(ddl->txn, template, ddl->err) &&
+               database_check_new_name(ddl->txn, template, node->dbname, ddl->err) &&
                database_create_like(ddl->txn, node->dbname, template, ddl->err);
     struct collation_definition locale;
     return sql_txn_check_alone(ddl->txn, "CREATE DATABASE", ddl->err) && read_database_locale(ddl, node, &locale) &&

@@ -5,6 +5,7 @@
 #include "sql/catalog/event_trigger.h"
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/project_scope.h"
+#include "sql/catalog/role_references.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/row_security.h"
 #include "sql/ddl/grants.h"
@@ -94,9 +95,11 @@ const char *ddl_role_name(struct sql_txn *txn, const PgQuery__RoleSpec *role)
     }
 }
 
-/* The old owner's grant passes to the new one, as it is. With role_id 0 the new owner gets none. */
-static void set_owner(struct relation *object, const char *name, uint64_t role_id)
+/* The old owner's grant passes to the new one, as it is. With role_id 0 the new owner gets none, and the object only
+ * refers to it by `recorded_id`. */
+static void set_owner(struct relation *object, const char *name, uint64_t role_id, uint64_t recorded_id)
 {
+    role_references_clear(object);
     const struct stored_grant *old = privileges_owner_grant(object);
     unsigned privileges = old != NULL ? old->privileges : MAY_OWN | privileges_all_on(object->kind);
     if (old != NULL && old->role_id != role_id) privileges &= ~(unsigned)LISTED_MARKS;
@@ -105,6 +108,7 @@ static void set_owner(struct relation *object, const char *name, uint64_t role_i
     grants_follow_owner(object, former, name, role_id);
     object->owner = object_text(object, name);
     if (role_id != 0) grants_change(object, (struct stored_grant){role_id, name, privileges}, true);
+    else role_references_add(object, name, recorded_id);
 }
 
 void object_take_creator(struct ddl *ddl, struct relation *object)
@@ -112,24 +116,26 @@ void object_take_creator(struct ddl *ddl, struct relation *object)
     const char *user = sql_txn_user(ddl->txn);
     uint64_t role_id = privileges_role_id(ddl->txn, user);
     if (role_id != 0 && object->kind != OBJECT_POLICY && ddl_cluster_version(ddl) >= CLUSTER_VERSION_3)
-        set_owner(object, user, administers(ddl) ? 0 : role_id);
+        set_owner(object, user, administers(ddl) ? 0 : role_id, role_id_to_record(ddl->txn, user));
 }
 
 void object_take_owner_of(struct relation *object, const struct relation *from)
 {
     const struct stored_grant *grant = privileges_owner_grant(from);
-    set_owner(object, from->owner, grant != NULL ? grant->role_id : 0);
+    set_owner(object, from->owner, grant != NULL ? grant->role_id : 0,
+              from->owner != NULL ? role_reference_id(from, from->owner) : 0);
 }
 
-bool object_is_owned_by(const struct relation *object, const char *role)
+bool object_is_owned_by(const struct sql_txn *txn, const struct relation *object, const char *role)
 {
-    return object->owner != NULL && strcmp(object->owner, role) == 0;
+    return object->owner != NULL && strcmp(object->owner, role) == 0 && !role_reference_is_stale(txn, object, role);
 }
 
 void object_set_owner(struct ddl *ddl, struct relation *object, const char *name)
 {
     uint64_t role_id = privileges_role_id(ddl->txn, name);
-    set_owner(object, role_id != 0 ? name : NULL, privileges_role_administers(ddl->txn, name) ? 0 : role_id);
+    set_owner(object, role_id != 0 ? name : NULL, privileges_role_administers(ddl->txn, name) ? 0 : role_id,
+              role_id_to_record(ddl->txn, name));
 }
 
 /* A name that is no role stands for the administrators. */
@@ -180,29 +186,33 @@ static bool fail_unknown(struct ddl *ddl, const char *role)
     return sql_fail(ddl->err, "42704", "role \"%s\" does not exist", role);
 }
 
+bool ddl_check_new_owner(struct ddl *ddl, const PgQuery__RoleSpec *role)
+{
+    const char *name = ddl_role_name(ddl->txn, role);
+    bool is_public = role->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC;
+    return (!is_public && (is_known(ddl, name) || strcmp(name, ADMINISTRATORS_NAME) == 0)) || fail_unknown(ddl, name);
+}
+
 bool object_choose_owner(struct ddl *ddl, const struct relation *object, const PgQuery__RoleSpec *role,
                          const char **out)
 {
     *out = NULL;
     const char *name = ddl_role_name(ddl->txn, role);
-    if (role->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC) return fail_unknown(ddl, name);
-    if (!is_known(ddl, name)) { /* dumps name the roles of the server that they come from */
-        bool lends_rights = object->routine != NULL && object->routine->security_definer &&
-                            object->routine->owner_role != 0;
-        if (lends_rights || !administers(ddl)) return fail_unknown(ddl, name);
-        if (strcmp(name, "pg_database_owner") != 0)
-            sql_txn_notice(ddl->txn, "WARNING", "42704", "role \"%s\" does not exist, so \"%s\" keeps its owner", name,
-                           object->name);
-        return true;
+    if (!ddl_check_new_owner(ddl, role)) return false;
+    if (!is_known(ddl, name)) { /* pg_database_owner, as which dumps name the administrators */
+        if (object->owner == NULL) return true;
+        if (!administers(ddl)) return fail_membership(ddl, name);
+        if (object->routine != NULL && object->routine->security_definer && object->routine->owner_role != 0)
+            return sql_unsupported(ddl->err, "giving a SECURITY DEFINER routine to " ADMINISTRATORS_NAME);
     }
     if (ddl_cluster_version(ddl) < CLUSTER_VERSION_3) return true;
     const struct relation *table = ddl_object(ddl, object->sequence.owner_oid);
-    if (table != NULL && !object_is_owned_by(table, name) &&
+    if (table != NULL && !object_is_owned_by(ddl->txn, table, name) &&
         (table->owner != NULL || privileges_role_id(ddl->txn, name) != 0))
         return sql_fail(ddl->err, "0A000", "cannot change owner of sequence \"%s\", which belongs to table \"%s\"",
                         object->name, table->name);
     *out = name;
-    return object_is_owned_by(object, name) || check_can_give(ddl, object, name);
+    return object_is_owned_by(ddl->txn, object, name) || check_can_give(ddl, object, name);
 }
 
 bool object_change_owner(struct ddl *ddl, uint32_t oid, const PgQuery__RoleSpec *role)
@@ -247,7 +257,7 @@ bool reassign_owned(struct ddl *ddl, const PgQuery__ReassignOwnedStmt *node)
             return false;
         for (size_t i = 0; i < count; i++) {
             const struct relation *object = ddl_object(ddl, oids[i]);
-            if (object != NULL && object_is_owned_by(object, from) &&
+            if (object != NULL && object_is_owned_by(ddl->txn, object, from) &&
                 (!ddl_check_owner(ddl, object) || !give(ddl, oids[i], to)))
                 return false;
         }
@@ -260,7 +270,7 @@ static bool leave_policy(struct ddl *ddl, const struct relation *found, const ch
 {
     size_t left = 0;
     for (size_t i = 0; i < found->policy->role_count; i++) left += strcmp(found->policy->roles[i], role) != 0;
-    if (left == found->policy->role_count) return true;
+    if (left == found->policy->role_count || role_reference_is_stale(ddl->txn, found, role)) return true;
     if (!ddl_check_owner(ddl, ddl_object(ddl, found->namespace_oid))) return false;
     if (left == 0) return drop_object(ddl, found->oid);
     struct relation *table = ddl_edit(ddl, found->namespace_oid), *object = ddl_edit(ddl, found->oid);
@@ -277,7 +287,7 @@ static bool drop_owned_by(struct ddl *ddl, const char *role)
     const uint32_t *oids = all_objects(ddl, &count);
     for (size_t i = 0; i < count; i++) {
         const struct relation *object = ddl_object(ddl, oids[i]);
-        if (!object_is_owned_by(object, role)) continue;
+        if (!object_is_owned_by(ddl->txn, object, role)) continue;
         if (!ddl_check_owner(ddl, object)) return false;
         buf_put(&ddl->dropping, &oids[i], sizeof oids[i]);
     }

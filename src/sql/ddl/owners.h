@@ -15,6 +15,7 @@ bool ddl_find_maintained(struct ddl *ddl, const PgQuery__RangeVar *name, enum ob
                          const struct relation **out);
 bool ddl_check_in_database(struct ddl *ddl, unsigned privilege);
 bool ddl_check_administrator(struct ddl *ddl);
+bool ddl_check_new_owner(struct ddl *ddl, const PgQuery__RoleSpec *role); /* 42704 unless it exists */
 /* Whoever decides what a SECURITY DEFINER routine does must have its owner's rights, which reach beyond the database. */
 bool ddl_check_definer(struct ddl *ddl, const struct relation *routine);
 
@@ -26,7 +27,7 @@ bool object_change_owner(struct ddl *ddl, uint32_t oid, const PgQuery__RoleSpec 
 bool object_choose_owner(struct ddl *ddl, const struct relation *object, const PgQuery__RoleSpec *role,
                          const char **out);
 void object_set_owner(struct ddl *ddl, struct relation *object, const char *name);
-bool object_is_owned_by(const struct relation *object, const char *role);
+bool object_is_owned_by(const struct sql_txn *txn, const struct relation *object, const char *role);
 bool reassign_owned(struct ddl *ddl, const PgQuery__ReassignOwnedStmt *node);
 bool drop_owned(struct ddl *ddl, const PgQuery__DropOwnedStmt *node);
 

@@ -10,6 +10,7 @@
 #include "sql/catalog/predefined_roles.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/project_scope.h"
+#include "sql/catalog/role_references.h"
 #include "sql/ddl/routine.h"
 
 enum { POLICIES_MAX = 256, POLICY_ROLES_MAX = 256 };
@@ -64,6 +65,7 @@ static bool set_roles(struct ddl *ddl, struct relation *object, PgQuery__Node *c
     if (count > POLICY_ROLES_MAX)
         return sql_fail(ddl->err, "54000", "a policy can name at most %d roles", POLICY_ROLES_MAX);
     policy->role_count = 0;
+    role_references_clear(object);
     for (size_t i = 0; i < count; i++) {
         const PgQuery__RoleSpec *role = roles[i]->role_spec;
         if (role->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC) {
@@ -77,6 +79,8 @@ static bool set_roles(struct ddl *ddl, struct relation *object, PgQuery__Node *c
             return sql_fail(ddl->err, "42704", "role \"%s\" does not exist", name);
         *OBJECT_APPEND(object, policy->roles, policy->role_count) = object_text(object, name);
     }
+    for (size_t i = 0; i < policy->role_count; i++)
+        role_references_add(object, policy->roles[i], role_id_to_record(ddl->txn, policy->roles[i]));
     return true;
 }
 

@@ -3,6 +3,7 @@
  *
  * A call is a statement inside the caller's, as in a volatile function. It finds documents at its snapshot and then locks them, which
  * is a conflict if one has changed. At READ COMMITTED it then runs again at a new snapshot, and keeps its locks so that it gets on. */
+#include "data/access/database_grants.h"
 #include "data/clock.h"
 #include "data/txn/snapshot.h"
 #include "document/collection_change.h"
@@ -134,8 +135,7 @@ static bool write_documents(struct model_call *call, unsigned privileges, bool m
                                    .database = arena_string(call->context.arena, value_view(call->args[DATABASE])),
                                    .name = arena_string(call->context.arena, value_view(call->args[COLLECTION]))};
     if (!read_format(&write, privileges & MAY_UPDATE ? UPDATE : DOCUMENT, format_position)) return false;
-    enum status st = data_authorize(txn->data, (struct access_object){ON_DATABASE, write.database}, privileges,
-                                    &txn->data_error);
+    enum status st = data_authorize(txn->data, collections_of(write.database), privileges, &txn->data_error);
     if (st == ST_OK) st = data_internal_table(txn->data, DOCUMENT_TABLE, &write.table, &txn->data_error);
     if (st == ST_OK) st = run_attempts(&write);
     bool ok = doc_ok(&write.context) || write.context.status != ST_OK

@@ -3,6 +3,7 @@
 #include "sql/session/connection_limits.h"
 
 #include "router/gate/gate.h"
+#include "sql/catalog/database_owner.h"
 #include "sql/session/answers.h"
 
 bool connection_limit_read(struct sql_txn *txn, const PgQuery__DefElem *option, int32_t *out, struct sql_error *err)
@@ -17,15 +18,15 @@ bool connection_limit_read(struct sql_txn *txn, const PgQuery__DefElem *option, 
            sql_fail(err, "0A000", "connection limits: not until all nodes are upgraded");
 }
 
-/* Whoever may not set a limit may still say that there is none, where there is none. */
-static bool store(struct sql_txn *txn, struct default_entry target, struct access_object guarded, int32_t limit,
-                  struct sql_error *err)
+/* Whoever may not set a limit may still say that there is none, where there is none. The caller checks the owner of a database. */
+static bool store(struct sql_txn *txn, struct default_entry target, int32_t limit, struct sql_error *err)
 {
     struct default_list list;
     if (!defaults_read(txn, DEFAULT_SETTINGS, false, &list, err)) return false;
     if (limit == NO_CONNECTION_LIMIT && defaults_connection_limit(list, target.scope, &target.grant) == limit)
         return true;
-    if (!privileges_check(txn, guarded, MAY_ADMINISTER, err) || !defaults_read(txn, DEFAULT_SETTINGS, true, &list, err))
+    if ((target.scope == 0 && !privileges_check_cluster(txn, MAY_ADMINISTER, err)) ||
+        !defaults_read(txn, DEFAULT_SETTINGS, true, &list, err))
         return false;
     target.name = CONNECTION_LIMIT_ENTRY;
     struct default_entry *entry = defaults_entry(txn, &list, target);
@@ -39,7 +40,7 @@ bool connection_limit_set_role(struct sql_txn *txn, const char *role, int32_t li
     struct default_entry target = {0, {privileges_role_id(txn, role), role}};
     if (target.grant.role_id == 0)
         return limit == NO_CONNECTION_LIMIT || sql_fail(err, "42704", "role \"%s\" does not exist", role);
-    return store(txn, target, (struct access_object){ON_CLUSTER}, limit, err);
+    return store(txn, target, limit, err);
 }
 
 bool connection_limit_is_altered(const PgQuery__Node *node)
@@ -50,13 +51,12 @@ bool connection_limit_is_altered(const PgQuery__Node *node)
 
 bool connection_limit_alter_database(struct sql_txn *txn, const PgQuery__AlterDatabaseStmt *node, struct sql_error *err)
 {
-    struct access_object object = {ON_DATABASE, node->dbname};
     struct sql_database *database;
     int32_t limit;
-    return sql_txn_check_writable(txn, "ALTER DATABASE", err) && privileges_check(txn, object, MAY_ADMINISTER, err) &&
+    return sql_txn_check_writable(txn, "ALTER DATABASE", err) && database_check_owner(txn, node->dbname, err) &&
            connection_limit_read(txn, node->options[0]->def_elem, &limit, err) &&
            database_open(txn, node->dbname, &database, err) &&
-           store(txn, (struct default_entry){database->oid, {0, ""}}, object, limit, err);
+           store(txn, (struct default_entry){database->oid, {0, ""}}, limit, err);
 }
 
 /* ---- new sessions ---- */

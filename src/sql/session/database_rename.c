@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "data/access/database_grants.h"
 #include "data/access/draft.h"
 #include "data/audited.h"
 #include "sql/branch/branch.h"
@@ -69,7 +70,9 @@ static bool move_grants(struct sql_txn *txn, const char *from, const char *to, s
     struct buf changes = {0};
     for (size_t i = 0; i < policy->grant_count; i++) {
         const struct grant *grant = &policy->grants[i];
-        if ((grant->type != ON_DATABASE && grant->type != ON_RELATION) || strcmp(grant->name, from) != 0) continue;
+        if ((grant->type != ON_DATABASE && grant->type != ON_RELATION) || grant_is_on_collections(grant) ||
+            strcmp(grant->name, from) != 0)
+            continue;
         struct policy_change change = {
             POLICY_REVOKE, arena_strdup(&txn->arena, policy_role(policy, grant->role_id)->name),
             .object = {grant->type, from, grant->object_id}, .label = arena_strdup(&txn->arena, grant->label),

@@ -4,6 +4,7 @@
 #include "document/collection.h"
 #include "document/lost_collections.h"
 #include "router/gate/gate.h"
+#include "sql/catalog/database_owner.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/dropped_databases.h"
 #include "sql/catalog/listed_grants.h"
@@ -54,7 +55,7 @@ bool database_statement_grant(struct role_statement *statement, const PgQuery__G
     if (statement->is_transactional && !node->is_grant && (privileges & MAY_CONNECT) != 0 &&
         !listed_end_connect(statement->session->txn, role, name, statement->err))
         return false;
-    if (stored == 0 || (*role != 0 && node->is_grant && listed.privileges == MAY_ALL)) return true;
+    if (stored == 0) return true;
     if (!role_statement_can_store(statement)) {
         if (node->is_grant) role_statement_warn_not_stored(statement, role);
         return true;
@@ -66,18 +67,18 @@ bool database_statement_grant(struct role_statement *statement, const PgQuery__G
                              *role == 0 && (stored & MAY_CREATE_TEMPORARY) != 0 ? TEMPORARY_REVOKED : 0u, stored);
 }
 
-/* *out_owner is NULL if the database has no owner, or does not exist. */
-static bool find_database_owner(struct sql_txn *txn, const char *name, uint32_t *out_oid, const char **out_owner,
-                                struct sql_error *err)
+/* *out_owner has no name if the database has no owner, or does not exist. */
+static bool find_database_owner(struct sql_txn *txn, const char *name, uint32_t *out_oid,
+                                struct stored_grant *out_owner, struct sql_error *err)
 {
     struct sql_database *database;
     struct default_list list;
-    *out_owner = NULL;
+    *out_owner = (struct stored_grant){0};
     if (!database_open(txn, name, &database, err)) return strcmp(err->sqlstate, "3D000") == 0;
     *out_oid = database->oid;
     if (!defaults_read(txn, DEFAULT_DATABASE_GRANTS, false, &list, err)) return false;
     const struct stored_grant *owner = defaults_database_owner(txn, list, *out_oid);
-    if (owner != NULL) *out_owner = owner->role_name;
+    if (owner != NULL) *out_owner = *owner;
     return true;
 }
 
@@ -133,11 +134,27 @@ static bool check_name_is_free(struct sql_txn *txn, const char *name, enum colle
            sql_detail(err, "Dropped ones count while an undo can bring them back.");
 }
 
-/* The owner of a database is one of its administrators, whom the catalogs name. */
+/* Below FEATURE_DATABASE_GRANTS, the owner is an administrator. */
+static unsigned marks_of_new_owner(const struct sql_txn *txn)
+{
+    bool has_feature = gate_cluster_version(data_gate(data_of(txn->data))) >= FEATURE_DATABASE_GRANTS;
+    return has_feature ? DATABASE_OWNER_MARKS : MAY_OWN;
+}
+
+/* What an owner loses with its database. `held` is its grant in the policy. Revoking CONNECT would also take a level `admin` that
+ * it was given apart from that. */
+static unsigned lost_by_owner(const struct stored_grant *owner, unsigned held)
+{
+    unsigned given = database_owner_privileges(owner);
+    return given != MAY_ALL && (held & MAY_ADMINISTER) != 0 ? MAY_OWN_DATABASE : given;
+}
+
+/* An owner who stays keeps the level that an earlier release has given it, and with that what it has created. */
 static bool store_database_owner(struct role_statement *statement, const char *name, const char *role)
 {
     struct sql_txn *txn = statement->session->txn;
-    struct policy_change change = {.verb = POLICY_REVOKE, .object = {ON_DATABASE, name}, .privileges = MAY_ALL};
+    struct policy_change change = {.verb = POLICY_REVOKE, .object = {ON_DATABASE, name}};
+    unsigned own_grants = MAY_CREATE | MAY_CREATE_TEMPORARY;
     uint64_t role_id = privileges_role_id(txn, role);
     struct sql_database *database;
     struct default_list list;
@@ -147,32 +164,43 @@ static bool store_database_owner(struct role_statement *statement, const char *n
     for (size_t i = 0; i < list.count; i++) {
         struct stored_grant *old = &list.entries[i].grant;
         if (list.entries[i].scope != database->oid || (old->privileges & MAY_OWN) == 0) continue;
-        old->privileges &= ~(unsigned)MAY_OWN;
         change.role = old->role_name;
+        unsigned given = database_owner_privileges(old),
+                 held = role_holds_in_policy(statement, change.role, change.object);
+        if (old->role_id == role_id && (held & given) == given) return true;
+        change.privileges = lost_by_owner(old, held);
+        old->privileges &= ~(DATABASE_OWNER_MARKS | own_grants);
         if (privileges_role_exists(txn, old) && !role_statement_add(statement, change)) return false;
     }
-    if (role_id != 0)
-        defaults_entry(txn, &list, (struct default_entry){database->oid, {role_id, role}, .name = ""})
-            ->grant.privileges |= MAY_OWN;
-    change.verb = POLICY_GRANT;
-    change.role = role;
+    if (role_id == 0) return defaults_write(txn, DEFAULT_DATABASE_GRANTS, list, statement->err);
+    struct stored_grant *owner =
+        &defaults_entry(txn, &list, (struct default_entry){database->oid, {role_id, role}, .name = ""})->grant;
+    owner->privileges |= marks_of_new_owner(txn);
+    if ((owner->privileges & OWNS_WITHOUT_LEVEL) != 0) owner->privileges |= own_grants;
+    change = (struct policy_change){POLICY_GRANT, role, .object = change.object,
+                                    .privileges = database_owner_privileges(owner)};
     return defaults_write(txn, DEFAULT_DATABASE_GRANTS, list, statement->err) &&
-           (privileges_role_administers(txn, role) || role_id == 0 || role_statement_add(statement, change));
+           (privileges_role_administers(txn, role) || role_statement_add(statement, change));
+}
+
+/* Whoever has an owner's rights may name itself, as dumps do. That changes nothing. */
+static bool check_new_owner(struct role_statement *statement, const char *role)
+{
+    struct sql_txn *txn = statement->session->txn;
+    return role_statement_catch_up(statement) && role_statement_check_exists(statement, role) &&
+           (strcmp(role, sql_txn_user(txn)) == 0 || strcmp(role, ADMINISTRATORS_NAME) == 0 ||
+            role_statement_administers(statement) ||
+            sql_fail(statement->err, "42501",
+                     "permission denied: only an administrator of the cluster gives a database to another role"));
 }
 
 bool database_statement_set_owner(struct role_statement *statement, const char *name, const char *role)
 {
-    struct sql_txn *txn = statement->session->txn;
-    if (role == NULL ||
-        !privileges_check(txn, (struct access_object){ON_DATABASE, name}, MAY_ADMINISTER, statement->err))
+    if (role == NULL || !database_check_owner(statement->session->txn, name, statement->err) ||
+        !check_new_owner(statement, role))
         return false;
-    uint64_t role_id = privileges_role_id(txn, role);
-    bool is_own = strcmp(role, sql_txn_user(txn)) == 0, administers = role_statement_administers(statement);
-    if (!is_own && (role_id == 0 || !administers))
-        sql_txn_notice(txn, "WARNING", "01007", "database \"%s\" keeps its owner: %s", name,
-                       role_id == 0 ? "the role does not exist" : "only an administrator of the cluster changes it");
-    if (!administers || (role_id == 0 && !is_own) || !role_statement_can_store(statement)) return true;
-    return store_database_owner(statement, name, role);
+    return !role_statement_administers(statement) || !role_statement_can_store(statement) ||
+           store_database_owner(statement, name, role);
 }
 
 bool database_statement_create(struct role_statement *statement, PgQuery__Node *node)
@@ -194,6 +222,7 @@ bool database_statement_create(struct role_statement *statement, PgQuery__Node *
     if (by_option && owner == NULL) owner = arena_strdup(&txn->arena, sql_txn_user(txn));
     if (by_option && !privileges_include_role(txn, owner))
         return sql_fail(statement->err, "42501", "permission denied: must be member of role \"%s\"", owner);
+    if (!by_option && owner != NULL && !check_new_owner(statement, owner)) return false;
     if (by_option && !check_name_is_free(txn, create->dbname, ALSO_DROPPED_COLLECTIONS, statement->err)) return false;
     if (!ddl_run(txn, node, tag, statement->err)) return false;
     if (owner == NULL) return true;
@@ -214,7 +243,7 @@ bool database_statement_rename(struct role_statement *statement, const char *fro
                                           "ALTER DATABASE RENAME", &txn->data_error);
     if (!sql_txn_ok(txn, st, err) || !sql_txn_check_alone(txn, "ALTER DATABASE RENAME", err) ||
         !sql_txn_check_writable(txn, statement->tag, err) || !role_statement_catch_up(statement) ||
-        !privileges_check(txn, (struct access_object){ON_DATABASE, from}, MAY_ADMINISTER, err))
+        !database_check_owner(txn, from, err) || !database_check_new_name(txn, from, to, err))
         return false;
     struct sql_error refusal;
     bool takes_name = !privileges_check(txn, (struct access_object){ON_DATABASE, to}, MAY_ADMINISTER, &refusal);
@@ -248,7 +277,7 @@ static bool drop_absent(struct role_statement *statement, const PgQuery__DropdbS
     return true;
 }
 
-/* An undo makes the owner an administrator again. So an owner from whom that was revoked is none once the database is dropped. */
+/* An undo gives the owner its grant again. So an owner from whom that was revoked is none once the database is dropped. */
 static bool forget_revoked_owner(struct role_statement *statement, uint32_t oid)
 {
     struct sql_txn *txn = statement->session->txn;
@@ -258,7 +287,7 @@ static bool forget_revoked_owner(struct role_statement *statement, uint32_t oid)
         !defaults_read(txn, DEFAULT_DATABASE_GRANTS, true, &list, statement->err))
         return false;
     struct stored_grant *owner = defaults_database_owner(txn, list, oid);
-    if (owner != NULL) owner->privileges &= ~(unsigned)MAY_OWN;
+    if (owner != NULL) owner->privileges &= ~(unsigned)DATABASE_OWNER_MARKS;
     return defaults_write(txn, DEFAULT_DATABASE_GRANTS, list, statement->err);
 }
 
@@ -279,32 +308,40 @@ static bool drop_without_clients(struct sql_txn *txn, PgQuery__Node *node, uint3
     return true;
 }
 
+/* An owner with the level `admin` who drops the database itself keeps that level, like any other administrator. */
+static bool take_from_owner(struct role_statement *statement, struct access_object database, uint32_t oid,
+                            struct stored_grant owner)
+{
+    struct sql_txn *txn = statement->session->txn;
+    unsigned given = database_owner_privileges(&owner),
+             held = role_holds_in_policy(statement, owner.role_name, database);
+    struct policy_change change = {POLICY_REVOKE, owner.role_name, .object = database,
+                                   .privileges = lost_by_owner(&owner, held)};
+    bool stays = given == MAY_ALL && strcmp(owner.role_name, sql_txn_user(txn)) == 0;
+    bool was_revoked = (held & given) != given && !privileges_role_administers(txn, owner.role_name);
+    return (!was_revoked || forget_revoked_owner(statement, oid)) &&
+           (stays || held == 0 || role_statement_add(statement, change));
+}
+
 bool database_statement_drop(struct role_statement *statement, PgQuery__Node *node)
 {
     struct sql_txn *txn = statement->session->txn;
     struct policy_change change = {POLICY_REVOKE, arena_strdup(&txn->arena, sql_txn_user(txn)),
                                    .object = {ON_DATABASE, node->dropdb_stmt->dbname}, .privileges = MAY_ALL};
     statement->tag = "DROP DATABASE";
-    if (!privileges_check(txn, change.object, MAY_ADMINISTER, statement->err))
+    if (!database_check_owner(txn, change.object.name, statement->err))
         return drop_absent(statement, node->dropdb_stmt);
-    const char *owner;
+    struct stored_grant owner;
     uint32_t oid = 0;
     bool gives_up = user_has_role_option(txn, ROLE_OPTION_CREATEDB) &&
-                    role_holds_in_policy(statement, change.role, change.object) != 0;
+                    (role_holds_in_policy(statement, change.role, change.object) & MAY_ADMINISTER) != 0;
     bool still_used = false;
     if (!find_database_owner(txn, change.object.name, &oid, &owner, statement->err) ||
         (gives_up &&
          !has_collections(txn, change.object.name, ALSO_DROPPED_COLLECTIONS, &still_used, statement->err)) ||
         !drop_without_clients(txn, node, oid, statement->err))
         return false;
-    if (owner != NULL && !privileges_role_administers(txn, owner) &&
-        (role_holds_in_policy(statement, owner, change.object) & MAY_ADMINISTER) == 0 &&
-        !forget_revoked_owner(statement, oid))
-        return false;
     statement->is_authorized = true; /* only grants on the dropped database are taken */
     if (gives_up && !still_used && !role_statement_add(statement, change)) return false;
-    if (owner == NULL || strcmp(owner, change.role) == 0 || role_holds_in_policy(statement, owner, change.object) == 0)
-        return true;
-    change.role = owner;
-    return role_statement_add(statement, change);
+    return owner.role_name == NULL || take_from_owner(statement, change.object, oid, owner);
 }

@@ -7,7 +7,8 @@
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/past_grants.h"
 #include "sql/catalog/predefined_roles.h"
-#include "sql/catalog/project_scope.h"
+#include "sql/catalog/role_drafts.h"
+#include "sql/catalog/role_references.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/catalog/user_types.h"
 #include "sql/ddl/ddl.h"
@@ -69,8 +70,8 @@ static bool read_privileges(struct role_statement *statement, const PgQuery__Gra
     if (node->objtype == OBJECT_TYPE(TABLE) && node->is_grant && (*out & MAY_MAINTAIN) != 0 &&
         !gate_has_feature(data_gate(statement->session->engine->options.data), FEATURE_MORE_SQL_OBJECTS))
         return sql_fail(statement->err, "0A000", "MAINTAIN: not until all nodes are upgraded");
-    /* In a project ALL gives what it does in PostgreSQL. REVOKE ALL still takes whatever was granted in other ways. */
-    if (node->objtype == OBJECT_TYPE(DATABASE) && node->is_grant && sql_txn_is_in_project(statement->session->txn))
+    /* GRANT ALL gives no level on a database, but REVOKE ALL takes one too. */
+    if (node->objtype == OBJECT_TYPE(DATABASE) && node->is_grant)
         *out &= MAY_CONNECT | MAY_CREATE | MAY_CREATE_TEMPORARY;
     return true;
 }
@@ -374,7 +375,9 @@ bool grant_statement_run(struct role_statement *statement, const PgQuery__GrantS
 static bool restricts_routines(const struct default_list *list)
 {
     for (size_t i = 0; i < list->count; i++)
-        if (list->entries[i].object_kind == OBJECT_ROUTINE && *list->entries[i].grant.role_name == 0) return true;
+        if (list->entries[i].object_kind == OBJECT_ROUTINE && list->entries[i].grant.privileges != 0 &&
+            *list->entries[i].grant.role_name == 0)
+            return true;
     return false;
 }
 
@@ -408,7 +411,9 @@ static bool change_defaults(struct role_statement *statement, const PgQuery__Gra
         unsigned privileges = inverted ? asked & ~(unsigned)MAY_MAINTAIN
                                        : grant_change_bits((struct grant_change){node->is_grant, node->grant_option,
                                                                                  .privileges = asked});
-        unsigned *held = &defaults_entry(txn, list, target)->grant.privileges;
+        struct default_entry *entry = defaults_entry(txn, list, target);
+        default_set_creator_id(&txn->arena, entry, role_id_to_record(txn, target.name));
+        unsigned *held = &entry->grant.privileges;
         *held = (node->is_grant != 0) != inverted ? *held | privileges : *held & ~privileges;
     }
     return true;
@@ -428,8 +433,12 @@ bool grant_statement_alter_defaults(struct role_statement *statement, const PgQu
         *(strcmp(node->options[i]->def_elem->defname, "schemas") == 0
               ? &schemas
               : &creators) = node->options[i]->def_elem->arg->list;
-    if (!catalog_refresh(txn, statement->err) || !defaults_read(txn, DEFAULT_PRIVILEGES, true, &list, statement->err))
+    /* Whoever has locked the list before may have named a role that this node does not know yet. */
+    if (!catalog_refresh(txn, statement->err) || !defaults_read(txn, DEFAULT_PRIVILEGES, true, &list, statement->err) ||
+        !sql_txn_ok(txn, role_drafts_catch_up(data_of(txn->data), &txn->data_error), statement->err))
         return false;
+    for (size_t i = 0; i < list.count; i++)
+        if (default_creator_is_stale(txn, &list.entries[i])) list.entries[i].grant.privileges = 0;
     struct default_entry target = {.object_kind = OBJECT_SEQUENCE};
     if (action->objtype == OBJECT_TYPE(TABLE)) target.object_kind = OBJECT_TABLE;
     else if (action->objtype == OBJECT_TYPE(SCHEMA)) target.object_kind = OBJECT_NAMESPACE;
@@ -443,6 +452,8 @@ bool grant_statement_alter_defaults(struct role_statement *statement, const PgQu
         for (size_t c = 0; c < (creators != NULL ? creators->n_items : 1); c++) {
             target.name = creators != NULL ? role_spec_name(statement, creators->items[c]->role_spec)
                                            : sql_txn_user(txn);
+            if (creators != NULL && target.name != NULL && !role_statement_check_exists(statement, target.name))
+                return false;
             if (target.name != NULL && !privileges_include_role(txn, target.name))
                 return sql_fail(statement->err, "42501", "permission denied: must be member of role \"%s\"",
                                 target.name);
@@ -461,7 +472,6 @@ bool grant_statement_warn_of_databases(struct role_statement *statement, const P
         const char *database = node->objects[i / node->n_grantees]->string->sval;
         const PgQuery__RoleSpec *grantee = node->grantees[i % node->n_grantees]->role_spec;
         const char *role = role_spec_is_public(grantee) ? "" : role_spec_name(statement, grantee);
-        if (node->is_grant && (privileges & MAY_ADMINISTER) != 0) warn_made_administrator(txn, role, database);
         if (!node->is_grant && !node->grant_option)
             ok = warn_kept_on_database(txn, role, database, privileges, statement->err);
     }

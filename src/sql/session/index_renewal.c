@@ -16,6 +16,7 @@
 #include "sql/catalog/editions.h"
 #include "sql/catalog/object.h"
 #include "sql/catalog/txn.h"
+#include "sql/session/grant_renewal.h"
 #include "sql/session/job_session.h"
 #include "sql/storage/outdated_index.h"
 #include "sql/storage/storage.h"
@@ -30,7 +31,7 @@ enum { REST_FACTOR = 50 }; /* after looking at a database, it is left alone this
 /* What this node remembers of a database. */
 struct watched {
     uint64_t settled_version; /* of its definitions, when they last left nothing to do */
-    enum edition settled_edition;
+    uint32_t settled_cluster_version;
     uint64_t due_ns, pause_ns; /* the pause doubles with each failure */
     struct buf refused;        /* the oids of indexes that their rows do not allow, which is unlikely to change soon */
     uint64_t refused_until_ns;
@@ -79,12 +80,12 @@ static bool has_candidates(struct data_session *data, uint32_t table, enum editi
     while (!found && (st = data_next(cursor, &rows, &count, &err)) == ST_OK && count != 0) {
         for (size_t i = 0; !found && i < count; i++) {
             struct relation *object = object_decode(rows[i].value);
-            found = object != NULL && may_need_work(object, edition);
+            found = object != NULL && (may_need_work(object, edition) || grants_are_outdated(object));
             object_unref(object);
         }
     }
     data_cursor_close(cursor);
-    return found || st != ST_OK;
+    return found || st != ST_OK || default_privileges_are_outdated(data, table);
 }
 
 struct task {
@@ -210,18 +211,21 @@ static void watch_database(struct renewal *renewal, struct database_entry databa
     }
 
     /* The version is read first, so a later change of the definitions brings another look. */
+    uint32_t cluster_version = gate_cluster_version(data_gate(data_of(renewal->data)));
     enum edition edition = edition_of_cluster(data_of(renewal->data));
     struct bytes version_key = catalog_key(&key, PREFIX_VERSION, 0);
     if (!is_worth_a_look(watched, env_now_ns(env), gate_epoch(data_gate(data_of(renewal->data)))) ||
         data_get(renewal->data, table, &version_key, 1, DATA_NO_LOCK, DATA_LATEST, &stored, &err) != ST_OK ||
-        (stored.version == watched->settled_version && edition == watched->settled_edition))
+        (stored.version == watched->settled_version && cluster_version == watched->settled_cluster_version))
         return;
     uint64_t began_ns = env_now_ns(env);
     watched->has_candidates = has_candidates(renewal->data, table, edition);
     uint64_t rest_ns = MIN(REST_FACTOR * (env_now_ns(env) - began_ns), REST_MAX_NS);
-    if (!watched->has_candidates || renew_indexes(renewal->engine, database.name, watched)) {
+    bool is_done = !watched->has_candidates || grants_renew(renewal->engine, database.name);
+    is_done &= !watched->has_candidates || renew_indexes(renewal->engine, database.name, watched);
+    if (is_done) {
         watched->settled_version = stored.version;
-        watched->settled_edition = edition;
+        watched->settled_cluster_version = cluster_version;
         watched->pause_ns = 0;
     } else {
         watched->pause_ns = MIN(2 * watched->pause_ns + PERIOD_NS, PAUSE_MAX_NS);

@@ -5,6 +5,7 @@
 #include "data/txn/snapshot.h"
 #include "sql/bind/print.h"
 #include "sql/catalog/partitions.h"
+#include "sql/catalog/role_references.h"
 #include "sql/continuous/record.h"
 #include "sql/continuous/sink.h"
 #include "sql/continuous/stopped.h"
@@ -146,7 +147,8 @@ bool job_session_view_sinks(struct sql_session *session, uint32_t oid, struct wa
     const struct relation *view = schema_object(&session->txn->names, oid);
     bool due[SINK_STEPS] = {false};
     if (view == NULL || view->continuous.sinks.state_id == 0 || view->continuous.sinks.are_off) return true;
-    uint64_t owner_id = view->owner != NULL ? privileges_role_id(session->txn, view->owner) : 0;
+    uint64_t owner_id = object_living_owner(session->txn, view) != NULL ? privileges_role_id(session->txn, view->owner)
+                                                                        : 0;
     sql_txn_set_principal(session->txn, (struct principal){owner_id, .is_node = true});
     bool ok = run_sink_step(session, oid, SINK_CAPTURE, rest, due, err), files_are_due = due[SINK_FILES];
     for (int round = 0; ok && due[SINK_TOPIC] && round < SINK_ROUNDS_MAX; round++)

@@ -86,6 +86,13 @@ bool role_is_unlisted_user(struct role_statement *statement, const char *role)
            strcmp(role, sql_settings_get(txn->settings, "cairn.login", NULL)) == 0;
 }
 
+bool role_statement_check_exists(struct role_statement *statement, const char *role)
+{
+    return privileges_role_id(statement->session->txn, role) != 0 || role_is_unlisted_user(statement, role) ||
+           strcmp(role, ADMINISTRATORS_NAME) == 0 ||
+           sql_fail(statement->err, "42704", "role \"%s\" does not exist", role);
+}
+
 unsigned role_holds_in_policy(struct role_statement *statement, const char *role, struct access_object object)
 {
     size_t count;

@@ -41,6 +41,7 @@ bool role_statement_can_store(struct role_statement *statement);
 void role_statement_warn_not_stored(struct role_statement *statement, const char *role);
 /* In a cluster without users, the session's user may do everything, and is no role that could be given more. */
 bool role_is_unlisted_user(struct role_statement *statement, const char *role);
+bool role_statement_check_exists(struct role_statement *statement, const char *role); /* or is that user: 42704 */
 /* What the cluster's policy gives to the role itself. */
 unsigned role_holds_in_policy(struct role_statement *statement, const char *role, struct access_object object);
 /* A stored grant does not let its role connect, as one in the policy does. */
@@ -55,16 +56,16 @@ bool grant_statement_warn_of_databases(struct role_statement *statement, const P
 
 /* ---- database_statement.c ---- */
 
-/* In the default project ALL makes an administrator. CREATE and TEMPORARY alone are stored. */
+/* CONNECT is in the policy. CREATE and TEMPORARY are stored. */
 bool database_statement_grant(struct role_statement *statement, const PgQuery__GrantStmt *node, const char *name,
                               const PgQuery__RoleSpec *grantee, unsigned privileges);
 bool database_statement_set_owner(struct role_statement *statement, const char *name, const char *role);
 /* The grants that name the database follow it. */
 bool database_statement_rename(struct role_statement *statement, const char *from, const char *to);
 bool database_statement_create(struct role_statement *statement, PgQuery__Node *node);
-/* Grants on a database go by its name and outlast it, so that its administrator can create it again. An owner with CREATEDB
- * does not need that, and would gather a grant for each scratch database. Nor does an owner keep its grant when another user
- * drops the database: it would administer the next one of that name. */
+/* Grants on a database go by its name and outlast it, so that its administrator can create it again. An administrator with CREATEDB
+ * does not need that, and would gather a grant for each scratch database. Nor does an owner keep its grant: it would own the next
+ * database of that name. */
 bool database_statement_drop(struct role_statement *statement, PgQuery__Node *node);
 
 #endif

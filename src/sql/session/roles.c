@@ -9,9 +9,11 @@
 #include "scalar/value/datetime.h"
 #include "sql/bind/grammar.h"
 #include "sql/bind/lower_commands.h"
+#include "sql/catalog/database_owner.h"
 #include "sql/catalog/past_grants.h"
 #include "sql/catalog/project_scope.h"
 #include "sql/catalog/role_drafts.h"
+#include "sql/catalog/role_references.h"
 #include "sql/catalog/row_security.h"
 #include "sql/ddl/ddl.h"
 #include "sql/ddl/grant_warnings.h"
@@ -139,7 +141,7 @@ static bool check_owns_nothing(struct role_statement *statement, const char *rol
         const struct row_policy *policy = objects[i]->policy;
         bool depends = owner != NULL && strcmp(owner->role_name, role) == 0 && privileges_role_exists(txn, owner);
         for (size_t k = 0; policy != NULL && k < policy->role_count; k++)
-            depends |= strcmp(policy->roles[k], role) == 0;
+            depends |= strcmp(policy->roles[k], role) == 0 && !role_reference_is_stale(txn, objects[i], role);
         if (!depends) continue;
         sql_error_set(statement->err, "2BP01", "role \"%s\" cannot be dropped because some objects depend on it", role);
         return sql_detail(statement->err, "It is %s \"%s\".", policy != NULL ? "a target of policy" : "the owner of",
@@ -226,7 +228,7 @@ static bool drop_owned(struct role_statement *statement, PgQuery__Node *node)
                                                       privileges_role_id(txn, role), &count);
         for (size_t i = 0; i < count; i++) {
             struct access_object object = {grants[i].type, sql_txn_database(txn), grants[i].object_id};
-            if ((object.type == ON_RELATION || object.type == ON_DATABASE) &&
+            if ((object.type == ON_RELATION || object.type == ON_DATABASE) && !grant_is_on_collections(&grants[i]) &&
                 strcmp(grants[i].name, object.name) == 0 &&
                 !role_statement_add(statement,
                                     (struct policy_change){
@@ -432,8 +434,7 @@ bool privileges_check_utility(struct sql_session *session, const PgQuery__Node *
                                 MAY_ADMINISTER, err);
     case PG_QUERY__NODE__NODE_DROPDB_STMT:
         return user_has_role_option(session->txn, ROLE_OPTION_CREATEDB) ||
-               privileges_check(session->txn, (struct access_object){ON_DATABASE, node->dropdb_stmt->dbname},
-                                MAY_ADMINISTER, err);
+               database_check_owner(session->txn, node->dropdb_stmt->dbname, err);
     case PG_QUERY__NODE__NODE_CHECK_POINT_STMT: return privileges_check_database(session->txn, MAY_ADMINISTER, err);
     default: return true;
     }

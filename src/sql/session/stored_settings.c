@@ -4,6 +4,7 @@
 
 #include "format/column_type.h"
 #include "router/gate/gate.h"
+#include "sql/catalog/database_owner.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/project_scope.h"
 #include "sql/catalog/setting_rights.h"
@@ -52,9 +53,10 @@ static bool read_target(struct sql_txn *txn, const char *database, const PgQuery
                            ? project_role_name(txn, role->rolename)
                            : sql_txn_user(txn);
     bool own = strcmp(name, sql_txn_user(txn)) == 0;
-    struct access_object object = {role == NULL && *database != 0 ? ON_DATABASE : ON_CLUSTER,
-                                   *database != 0 && role == NULL ? database : NULL};
-    if (!own && !privileges_check(txn, object, MAY_ADMINISTER, err)) return false;
+    bool is_of_database = role == NULL && *database != 0;
+    if (is_of_database ? !database_check_owner(txn, database, err)
+                       : !own && !privileges_check_cluster(txn, MAY_ADMINISTER, err))
+        return false;
     if (*database != 0 && !database_open(txn, database, &found, err)) return false;
     *out = (struct default_entry){found != NULL ? found->oid : 0, {privileges_role_id(txn, name), name}};
     return role == NULL || own || out->grant.role_id != 0 || sql_fail(err, "42704", "role \"%s\" does not exist", name);

@@ -2,6 +2,7 @@
  * and cairn.collection_size.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/access/access.h"
+#include "data/access/database_grants.h"
 #include "document/collection.h"
 #include "scalar/func/support.h"
 #include "sql/catalog/model_readers.h"
@@ -100,7 +101,7 @@ struct document_call {
 
 static enum status may_administer(struct sql_txn *txn, const char *database, struct error *err)
 {
-    return data_authorize(txn->data, (struct access_object){ON_DATABASE, database}, MAY_ADMINISTER, err);
+    return data_authorize(txn->data, collections_of(database), MAY_ADMINISTER, err);
 }
 
 /* ST_NOT_FOUND if no collection was ever made. */

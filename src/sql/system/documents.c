@@ -6,6 +6,7 @@
 #include "sql/system/documents.h"
 
 #include "data/access/access.h"
+#include "data/access/database_grants.h"
 #include "data/clock.h"
 #include "data/txn/snapshot.h"
 #include "document/collection.h"
@@ -70,7 +71,7 @@ static enum status scan_page(struct data_session *data, void *ctx, struct error 
 /* A collection belongs to a database of its own, so the caller needs the grant itself, also through a view. */
 static enum status check_and_scan(struct sql_txn *txn, struct page_read *read, struct error *err)
 {
-    enum status st = data_authorize(txn->data, (struct access_object){ON_DATABASE, read->database}, MAY_READ, err);
+    enum status st = data_authorize(txn->data, collections_of(read->database), MAY_READ, err);
     if (st == ST_OK) st = data_internal_table(txn->data, DOCUMENT_TABLE, &read->table, err);
     if (st != ST_OK) return st;
     if (read->context.session == txn->data) return scan_page(txn->data, read, err);

@@ -2,6 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/system/grant_checks.h"
 
+#include "data/access/prefix_grants.h"
+#include "sql/catalog/defaults.h"
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/txn.h"
 #include "sql/ddl/grant_warnings.h"
@@ -85,8 +87,54 @@ static void check_usage(struct grant_check *check, const struct relation *object
                       "grants without USAGE", "USAGE ON SCHEMA");
 }
 
+/* The MongoDB role R of database D has the name R@D. */
+static bool is_mongodb_role(const struct role *role) { return !role->can_log_in && strchr(role->name, '@') != NULL; }
+
+static void add_mongodb_role(struct grant_check *check, const char *object, unsigned level)
+{
+    const char *role = check->role.name, *database = sql_txn_database(check->context.txn);
+    const char *word = level == MAY_READ                       ? "read"
+                       : level == MAY_WRITE                    ? "write"
+                       : level == (MAY_WRITE | MAY_ADMINISTER) ? "admin"
+                                                               : NULL;
+    const char *remedy = "drop the role, and give it again with MongoDB's commands";
+    if (word != NULL)
+        remedy = arena_printf(
+            check->context.arena,
+            "cairn user grant '%s' %s --collections '%s'; cairn user revoke '%s' admin --database '%s'", role, word,
+            database, role, database);
+    add_finding(check, object, "MongoDB role with a level in SQL", remedy);
+}
+
+/* Until cluster version 7, GRANT ALL, an OWNER and MongoDB's roles gave levels. These can't be told from those of `cairn user`. */
+static bool check_level(struct grant_check *check)
+{
+    struct sql_txn *txn = check->context.txn;
+    const char *database = sql_txn_database(txn), *role = check->role.name;
+    struct default_list list;
+    unsigned level = 0;
+    size_t count;
+    const struct grant *grants = policy_grants_of(grants_policy(txn), check->role.id, &count);
+    for (size_t i = 0; i < count; i++)
+        if (grants[i].object_id == 0 && grant_covers(&grants[i], ON_DATABASE, database))
+            level = grants[i].privileges & (MAY_WRITE | MAY_ADMINISTER);
+    const char *name = quoted_name(&check->context, database);
+    if (level != 0 && is_mongodb_role(&check->role)) add_mongodb_role(check, name, level);
+    if ((level & MAY_ADMINISTER) == 0 || is_mongodb_role(&check->role) || privileges_role_administers(txn, role))
+        return true;
+    if (!defaults_read(txn, DEFAULT_DATABASE_GRANTS, false, &list, check->context.error)) return false;
+    const struct stored_grant *owner = defaults_database_owner(txn, list, txn->database->oid);
+    const char *remedy = lesser_grant(txn, role, role);
+    if (owner != NULL && owner->role_id == check->role.id)
+        remedy = arena_printf(check->context.arena, "%s; ALTER DATABASE %s OWNER TO %s", remedy, name,
+                              quoted_name(&check->context, role));
+    add_finding(check, name, "administrator of the database", remedy);
+    return true;
+}
+
 static bool check_role(struct grant_check *check)
 {
+    if (!check_level(check)) return false;
     struct sql_txn *txn = check->context.txn;
     const char *database = sql_txn_database(txn);
     if (connect_is_only_implied(txn, check->role.id, database))

@@ -14,6 +14,7 @@
 #include "blob/chunk/chunk_row.h"
 #include "blob/files/scope.h"
 #include "data/access/access.h"
+#include "data/access/database_grants.h"
 #include "data/access/project.h"
 #include "document/collection.h"
 #include "sql/catalog/key_forms.h"
@@ -249,7 +250,7 @@ static bool describe_in_collection(struct description *d, struct bson descriptor
     size_t position = 0;
     for (struct bson_field index = bson_fields(bson_get(descriptor, "indexes")); bson_next(&index); position++) {
         if ((uint64_t)(int64_t)bson_number(bson_get(index.value, "id")) != id) continue;
-        struct access_object object = {ON_DATABASE, database};
+        struct access_object object = collections_of(database);
         if (data_authorize(d->context->txn->data, object, MAY_READ, &refusal) != ST_OK) return true;
         struct bson definition = bson_get(index.value, "definition");
         if (position != 0) buf_printf(&d->object, "index %s of ", bson_text(bson_get(definition, "name")));

@@ -1,6 +1,7 @@
 /* policy_catalogs.c - pg_policy, row_security_active, and what a view allows.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/system/policy_catalogs.h"
+#include "sql/catalog/role_references.h"
 #include "sql/catalog/view_triggers.h"
 
 #include "scalar/func/support.h"
@@ -41,6 +42,7 @@ static bool add_policy(struct system_scan *scan, const struct relation *object)
     size_t count = 0;
     if (policy->role_count == 0) roles[count++] = value_int(0);
     for (size_t i = 0; i < policy->role_count; i++) {
+        if (role_reference_is_stale(scan->txn, object, policy->roles[i])) continue;
         roles[count] = value_int(role_oid(&scan->context, policy->roles[i]));
         count += roles[count].i != 0;
     }

@@ -174,13 +174,14 @@ static bool find_object(struct question *question)
 }
 
 /* Of this database, by SET ROLE. */
-static bool can_become_administrator(struct sql_txn *txn, const char *user)
+static bool can_become_owner(struct sql_txn *txn, const char *user)
 {
     const struct access *access = session_access(txn->data);
     const struct policy *policy = access != NULL ? access_policy(access) : NULL;
     for (size_t i = 0; policy != NULL && i < policy->grant_count; i++) {
         const struct grant *grant = &policy->grants[i];
-        if ((grant->privileges & MAY_ADMINISTER) != 0 && grant_covers(grant, ON_DATABASE, sql_txn_database(txn)) &&
+        if ((grant->privileges & (MAY_ADMINISTER | MAY_OWN_DATABASE)) != 0 &&
+            grant_covers(grant, ON_DATABASE, sql_txn_database(txn)) &&
             privileges_user_is_member(txn, user, policy_role(policy, grant->role_id)->name))
             return true;
     }
@@ -197,8 +198,8 @@ static bool holds(const struct question *question, unsigned privilege, bool to_g
                                                                                           question->role))
         return true;
     if (question->subject == OF_ROLE && !to_grant && strcmp(question->role, "pg_database_owner") == 0)
-        return (privileges_of_user(txn, question->user, question->target) & MAY_ADMINISTER) != 0 ||
-               (privilege != MAY_CONNECT && can_become_administrator(txn, question->user));
+        return (privileges_of_user(txn, question->user, question->target) & MAY_OWN_DATABASE) != 0 ||
+               (privilege != MAY_CONNECT && can_become_owner(txn, question->user));
     if (question->subject == OF_SETTING && privilege == MAY_UPDATE && !to_grant)
         return question->may_use || (privileges_of_user(txn, question->user, question->target) & MAY_ADMINISTER) != 0;
     if ((question->subject & (OF_ROLE | OF_SETTING)) != 0 || (to_grant && question->subject == OF_DATABASE))

@@ -9,9 +9,11 @@
 #include "data/access/access.h"
 #include "data/access/role_options.h"
 #include "sql/catalog/announced_version.h"
+#include "sql/catalog/database_owner.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/predefined_roles.h"
+#include "sql/catalog/role_references.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/large_object_catalogs.h"
@@ -84,8 +86,8 @@ static struct shown_roles shown_roles(struct sql_txn *txn, struct arena *arena)
     const struct role *own = policy_role_named(policy, bytes_str(sql_txn_user(txn)));
     sees_all = sees_all || role_has_option(policy, data_principal(txn->data).role_id, ROLE_OPTION_CREATEROLE) ||
                role_has_option(policy, txn->identity.login.role_id, ROLE_OPTION_CREATEROLE);
-    bool sees_strangers = !sees_all &&
-                          (holds_on_database(txn, MAY_ADMINISTER) || privileges_check_cluster(txn, MAY_READ, &ignored));
+    bool sees_strangers = !sees_all && (database_check_owner(txn, sql_txn_database(txn), &ignored) ||
+                                        privileges_check_cluster(txn, MAY_READ, &ignored));
     struct shown_roles roles = {
         ARENA_ARRAY(arena, struct shown_role, (sees_all || sees_strangers ? policy->role_count : ROLE_REACH_MAX) + 2),
         2};
@@ -140,9 +142,7 @@ uint32_t owner_oid(struct sql_txn *txn, const char *database)
 /* An owner whom the user does not see in pg_roles is not shown. */
 uint32_t relation_owner_oid(struct system_scan *scan, const struct relation *object)
 {
-    const struct stored_grant *grant = object != NULL ? privileges_owner_grant(object) : NULL;
-    bool has_owner = object != NULL && object->owner != NULL &&
-                     (grant == NULL || privileges_role_exists(scan->txn, grant));
+    bool has_owner = object != NULL && object_living_owner(scan->txn, object) != NULL;
     uint32_t oid = has_owner ? role_oid(&scan->context, object->owner) : 0;
     return oid != 0                                                ? oid
            : object != NULL && object->oid == OID_NAMESPACE_PUBLIC ? OID_DATABASE_OWNER
@@ -274,6 +274,7 @@ static bool default_rows(struct system_scan *scan, enum default_kind kind)
         bool routine = object_kind == OBJECT_ROUTINE;
         size_t count = 0;
         if (done[i] || !is_shown(scan, &first->grant) || default_is_connection_limit(first)) continue;
+        if (default_creator_is_stale(scan->txn, first)) continue;
         if (kind == DEFAULT_SETTINGS && is_of_stranger(scan, &first->grant)) continue;
         bool is_public = routine && first->scope == 0;
         unsigned own = privileges_all_on(object_kind);

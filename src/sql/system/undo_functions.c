@@ -5,12 +5,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "data/access/role_options.h"
 #include "data/audited.h"
 #include "document/lost_collections.h"
 #include "scalar/value/datetime.h"
 #include "sql/catalog/catalog.h"
+#include "sql/catalog/database_owner.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/dropped_databases.h"
+#include "sql/catalog/listed_grants.h"
 #include "sql/catalog/privileges.h"
 #include "sql/storage/past.h"
 #include "sql/storage/storage.h"
@@ -41,6 +44,14 @@ static void close_losses(struct collection_losses *losses)
 static bool administers(struct sql_txn *txn, const char *database, struct sql_error *err)
 {
     return privileges_check(txn, (struct access_object){ON_DATABASE, database}, MAY_ADMINISTER | MAY_READ, err);
+}
+
+/* Whether the current user has the rights of the role that owned a dropped database. */
+static bool has_owned(struct sql_txn *txn, struct default_list grants, uint32_t oid)
+{
+    const struct stored_grant *owner = defaults_database_owner(txn, grants, oid);
+    return owner != NULL && (owner->privileges & OWNS_WITHOUT_LEVEL) != 0 &&
+           privileges_user_inherits(txn, sql_txn_user(txn), owner->role_name);
 }
 
 /* ---- cairn.undoable ---- */
@@ -93,10 +104,13 @@ static bool list_databases(struct sql_txn *txn, struct listing *listing, struct 
 {
     struct buf all = {0};
     struct sql_error refusal;
+    struct default_list grants;
+    if (!defaults_read(txn, DEFAULT_DATABASE_GRANTS, false, &grants, err)) return false;
     enum status st = dropped_databases_list(txn->side, listing->arena, &all, &txn->data_error);
     for (size_t i = 0; i < BUF_COUNT(all, struct dropped_database); i++) {
         const struct dropped_database *dropped = &BUF_ITEMS(all, struct dropped_database)[i];
-        if (dropped->name[0] != 0 && administers(txn, dropped->name, &refusal))
+        if (dropped->name[0] != 0 &&
+            (administers(txn, dropped->name, &refusal) || has_owned(txn, grants, dropped->oid)))
             list_loss(listing, (struct listed_loss){"database", dropped->name, "DROP", dropped->at});
     }
     buf_deinit(&all);
@@ -152,7 +166,7 @@ static bool refuse_unknown(const char *kind, const char *name, struct sql_error 
     return sql_hint(err, "cairn.undoable() lists those that were.");
 }
 
-/* The drop has taken the owner's grant, which goes by the database's name. A grant on another name also covers MongoDB's database of
+/* The drop has taken the owner's grant, which goes by the database's name. A level on another name also covers MongoDB's database of
  * that name, so only an administrator of the cluster gives it. The database is back by now, and a failure is only a warning. */
 static void give_owner_its_grant(struct sql_txn *txn, uint32_t oid, const char *name, bool is_renamed)
 {
@@ -168,8 +182,11 @@ static void give_owner_its_grant(struct sql_txn *txn, uint32_t oid, const char *
     }
     const struct stored_grant *owner = defaults_database_owner(txn, grants, oid);
     if (owner == NULL || privileges_role_administers(txn, owner->role_name)) return;
-    struct policy_change grant = {POLICY_GRANT, owner->role_name, .object = {ON_DATABASE, name}, .privileges = MAY_ALL};
-    if (access_change(access, is_renamed ? data_principal(txn->data) : PRINCIPAL_NODE, &grant, 1, &cause) != ST_OK)
+    struct policy_change grant = {POLICY_GRANT, owner->role_name, .object = {ON_DATABASE, name},
+                                  .privileges = database_owner_privileges(owner)};
+    bool gives_level = (grant.privileges & MAY_ADMINISTER) != 0;
+    if (access_change(access, is_renamed && gives_level ? data_principal(txn->data) : PRINCIPAL_NODE, &grant, 1,
+                      &cause) != ST_OK)
         sql_txn_notice(txn, "WARNING", "01007", "role \"%s\" did not get its rights on database \"%s\" back: %s",
                        owner->role_name, name, cause.text);
 }
@@ -199,6 +216,22 @@ static void warn_of_stopped_jobs(struct sql_txn *txn, const char *name)
     sql_txn_free(reader);
 }
 
+/* An owner needs CREATEDB to choose another name, as for a rename. `oid` is 0 if no such database was dropped. */
+static bool check_may_return(struct sql_txn *txn, uint32_t oid, const char *name, const char *new_name,
+                             struct sql_error *err)
+{
+    struct default_list grants;
+    struct sql_error refusal;
+    if (administers(txn, name, &refusal) && administers(txn, new_name, &refusal)) return true;
+    if (!defaults_read(txn, DEFAULT_DATABASE_GRANTS, false, &grants, err)) return false;
+    uint64_t user_id = privileges_role_id(txn, sql_txn_user(txn));
+    bool may_name = strcmp(name, new_name) == 0 || role_has_option(grants_policy(txn), user_id, ROLE_OPTION_CREATEDB);
+    if (oid != 0 && has_owned(txn, grants, oid) && may_name && data_principal(txn->data).only_database == NULL)
+        return database_check_new_name(txn, name, new_name, err);
+    *err = refusal;
+    return false;
+}
+
 bool undo_database(struct call *call, const struct value *args, struct value *out)
 {
     struct sql_txn *txn = call->context->txn;
@@ -206,8 +239,7 @@ bool undo_database(struct call *call, const struct value *args, struct value *ou
     const char *name = NULL, *new_name = NULL;
     struct buf all = {0};
     struct dropped_database newest = {0};
-    if (!read_names(call, args, &name, &new_name) || !administers(txn, name, err) || !administers(txn, new_name, err))
-        return false;
+    if (!read_names(call, args, &name, &new_name)) return false;
     if (new_name[0] == 0 || strlen(new_name) > NAME_BYTES_MAX)
         return sql_fail(err, "42602", "the name of a database has 1 to %d bytes", NAME_BYTES_MAX);
     enum status st = dropped_databases_list(txn->side, call->context->arena, &all, &txn->data_error);
@@ -216,6 +248,7 @@ bool undo_database(struct call *call, const struct value *args, struct value *ou
             newest = BUF_ITEMS(all, struct dropped_database)[left];
     buf_deinit(&all);
     uint32_t oid = newest.oid;
+    if (st == ST_OK && !check_may_return(txn, oid, name, new_name, err)) return false;
     if (st == ST_OK && oid != 0 && !dropped_database_check_unreserved(txn, &newest, err)) return false;
     if (st == ST_OK) st = oid != 0 ? dropped_database_return(txn->side, oid, new_name, &txn->data_error) : ST_NOT_FOUND;
     if (st == ST_NOT_FOUND) return refuse_unknown("database", name, err);

@@ -1,5 +1,6 @@
 /* mongo_login.c - logins by passwords, certificates and tokens, and privileges on databases.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "data/access/database_grants.h"
 #include "data/access/external.h"
 #include "data/access/logged_out.h"
 #include "data/access/project.h"
@@ -14,8 +15,7 @@ static struct access *access_of(const struct mongo_command *command)
 bool mongo_require(struct mongo_command *command, const char *database, unsigned privileges)
 {
     struct error err;
-    enum status st = access_check(access_of(command), command->principal, (struct access_object){ON_DATABASE, database},
-                                  privileges, &err);
+    enum status st = access_check(access_of(command), command->principal, collections_of(database), privileges, &err);
     return doc_check_status(&command->context, st, &err);
 }
 
@@ -52,8 +52,7 @@ struct data_session *mongo_open_session(struct mongo_command *command)
 bool mongo_may_see(const struct mongo_command *command, const char *database)
 {
     struct error ignored;
-    return access_check(access_of(command), command->principal, (struct access_object){ON_DATABASE, database}, MAY_READ,
-                        &ignored) == ST_OK;
+    return access_check(access_of(command), command->principal, collections_of(database), MAY_READ, &ignored) == ST_OK;
 }
 
 static struct bytes payload_of(const struct mongo_command *command)

@@ -4,8 +4,13 @@
  * MongoDB's role R of database D is the cluster's role "R@D". A built-in one is created, with its grants, when it is first
  * given to someone. So a user's roles read back as they were written, and revoking one leaves what another gives.
  *
+ * These roles have grants on a database's collections alone. One that was made before FEATURE_DATABASE_GRANTS also covers the SQL
+ * database of that name. Its members keep that, and new members join the role "$R@D" instead, which is shown as R too.
+ *
  * A user's name holds for the whole project. The database in which it was created is remembered as its membership of the role
  * "$users@D", which has no grants. Other users count as those of "admin". */
+#include "data/access/database_grants.h"
+#include "router/gate/gate.h"
 #include "wire/mongo/mongo_users_internal.h"
 
 #define HOME_ROLE "$users"
@@ -71,12 +76,19 @@ static const struct builtin_role *builtin_named(const char *name, const char *da
     return NULL;
 }
 
+static struct access_object granted_database(const struct mongo_command *command, const char *database)
+{
+    bool is_apart = gate_cluster_version(data_gate(command->server->options.data)) >= FEATURE_DATABASE_GRANTS;
+    return is_apart ? collections_of(database) : (struct access_object){ON_DATABASE, database};
+}
+
 /* ---- describing ---- */
 
 /* {role, db} */
 static struct bson reference_to(struct doc_context *context, const char *name)
 {
     const char *at = strchr(name, '@');
+    if (name[0] == '$' && at != NULL) name++;
     struct doc_builder reference = doc_begin(context, BSON_DOCUMENT);
     doc_put(&reference, "role", doc_string(context, bytes_of(name, at != NULL ? (size_t)(at - name) : strlen(name))));
     doc_put_text(&reference, "db", at != NULL ? at + 1 : "admin");
@@ -306,6 +318,38 @@ static void change_membership(struct role_changes *changes, enum policy_verb ver
     add(changes, (struct policy_change){verb, member, .object = {ON_ROLE, group}, .privileges = MAY_ALL});
 }
 
+/* Whether joining the role would give the member a level on a SQL database, which a new role would not. */
+static bool would_open_sql(const struct mongo_command *command, const char *member, const char *group,
+                           const char *database)
+{
+    const struct policy *policy = policy_of(command);
+    const struct role *role = role_named(command, group), *joining = role_named(command, member);
+    if (role == NULL || granted_database(command, database).id != GRANT_ON_COLLECTIONS) return false;
+    size_t count = 0;
+    const struct grant *grants = joining != NULL ? policy_grants_of(policy, joining->id, &count) : NULL;
+    for (size_t i = 0; i < count; i++)
+        if (grants[i].type == ON_ROLE && grants[i].object_id == role->id) return false;
+    return (policy_privileges(policy, role->id, (struct access_object){ON_DATABASE, database}) &
+            (MAY_WRITE | MAY_ADMINISTER)) != 0;
+}
+
+static void change_builtin_role(struct role_changes *changes, enum policy_verb verb, const char *member,
+                                const struct builtin_role *builtin, const char *database)
+{
+    struct mongo_command *command = changes->command;
+    const char *group = qualified(command, builtin->name, database);
+    const char *successor = arena_printf(&command->context.arena, "$%s", group);
+    struct access_object object = builtin->scope == ON_DATABASE ? granted_database(command, database)
+                                                                : (struct access_object){ON_CLUSTER, ""};
+    if (verb == POLICY_REVOKE && role_named(command, successor) != NULL)
+        change_membership(changes, verb, member, successor);
+    if (verb == POLICY_GRANT && builtin->scope == ON_DATABASE && would_open_sql(command, member, group, database))
+        group = successor;
+    if (create_unless_known(changes, group))
+        add(changes, (struct policy_change){POLICY_GRANT, group, .privileges = builtin->privileges, .object = object});
+    change_membership(changes, verb, member, group);
+}
+
 void mongo_change_roles(struct role_changes *changes, enum policy_verb verb, const char *member, struct bson roles)
 {
     struct mongo_command *command = changes->command;
@@ -323,11 +367,8 @@ void mongo_change_roles(struct role_changes *changes, enum policy_verb verb, con
         if (doc_name_in(name, REFUSED_ROLES)) doc_unsupported(context, "built-in role", name);
         else if (builtin == NULL && (known == NULL || known->can_log_in || is_home_role(group)))
             doc_fail(context, DOC_ROLE_NOT_FOUND, "Could not find role: %s@%s", name, database);
-        else if (builtin != NULL && create_unless_known(changes, group))
-            add(changes,
-                (struct policy_change){POLICY_GRANT, group, .privileges = builtin->privileges,
-                                       .object = {builtin->scope, builtin->scope == ON_DATABASE ? database : ""}});
-        change_membership(changes, verb, member, group);
+        else if (builtin != NULL) change_builtin_role(changes, verb, member, builtin, database);
+        else change_membership(changes, verb, member, group);
     }
 }
 
@@ -351,7 +392,11 @@ void mongo_change_privileges(struct role_changes *changes, enum policy_verb verb
             else granted |= actions[i].privilege;
         }
         if (granted == 0) doc_fail(context, DOC_BAD_VALUE, "a privilege needs at least one action");
-        add(changes, (struct policy_change){verb, role, .object = {ON_DATABASE, database}, .privileges = granted});
+        struct policy_change change = {verb, role, .object = granted_database(changes->command, database),
+                                       .privileges = granted};
+        add(changes, change);
+        change.object.id = 0; /* a grant on the whole database would outweigh the revocation */
+        if (verb == POLICY_REVOKE) add(changes, change);
     }
 }
 

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/mongo/mongo_watch.h"
 
+#include "data/access/database_grants.h"
 #include "document/spool.h"
 
 #define STAGES "$match $project $addFields $set $unset $replaceRoot $replaceWith $redact"
@@ -50,8 +51,7 @@ struct change_stream *mongo_watch_open(struct mongo_command *command)
     if (!bson_is_number(target) &&
         collection_open(context, command->table, database, bson_text(target), false)->is_view)
         doc_fail(context, DOC_IS_A_VIEW, "a view has no change stream");
-    struct access_object object = of_cluster ? (struct access_object){ON_CLUSTER}
-                                             : (struct access_object){ON_DATABASE, database};
+    struct access_object object = of_cluster ? (struct access_object){ON_CLUSTER} : collections_of(database);
     if (!doc_ok(context) || !doc_check_status(context, data_authorize(context->session, object, MAY_READ, &err), &err))
         return NULL;
     return change_stream_open(context, command->table, of_cluster ? "" : database, bson_text(target),
