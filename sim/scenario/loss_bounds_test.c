@@ -8,6 +8,7 @@
 #include "backup/segment.h"
 #include "backup/standby/standby.h"
 #include "base/buf_array.h"
+#include "base/hex.h"
 #include "data/changes/holds.h"
 #include "sim/scenario/data_test_util.h"
 #include "sim/scenario/talk_test_util.h"
@@ -27,6 +28,7 @@ struct memory_storage {
     struct stored_object objects[1024];
     size_t count;
     bool is_stalled; /* no segment can be written */
+    bool is_down;    /* nothing can be read */
 };
 
 static struct memory_storage *memory_of(struct storage *s) { return (struct memory_storage *)s; }
@@ -67,6 +69,7 @@ static enum status put_object(struct storage *s, struct storage_name name, struc
 
 static enum status get_object(struct storage *s, struct storage_name name, struct buf *out, struct error *err)
 {
+    if (memory_of(s)->is_down) return error_set(err, ST_IO, "the storage is down");
     const struct stored_object *object = find(s, name, 0, true);
     if (object != NULL) buf_put(out, object->data, object->size);
     return object != NULL ? ST_OK : error_set(err, ST_NOT_FOUND, "no such object");
@@ -97,7 +100,7 @@ static struct {
     struct backup_options options;
     struct sim_node *archiver;
     uint64_t second; /* the argument or the result of a command */
-    enum promotion how;
+    struct promote_options promotion;
     struct promoted promoted;
     struct archived_span span;
     unsigned copies;
@@ -131,10 +134,11 @@ static void start_client(void *ctx, struct env *env, struct env_loop **loops, un
 }
 
 /* The seed decides the id of the cluster. */
-static void begin_cluster(uint64_t seed)
+static void begin_cluster_of(unsigned nodes, uint64_t seed)
 {
     now.rig = (struct rig){.w = world_new(seed)};
-    now.rig.c = sim_cluster_new(now.rig.w, &(struct sim_cluster_options){.nodes = 1, .shards = 1, .partitions = 2});
+    now.rig.c = sim_cluster_new(
+        now.rig.w, &(struct sim_cluster_options){.nodes = nodes, .shards = MIN(nodes, 2u), .partitions = 2});
     snprintf(now.rig.c->base.backup_places, sizeof now.rig.c->base.backup_places, PLACE);
     now.rig.c->base.backup_storage = &place.storage;
     world_run(now.rig.w, 5 * NS_PER_S);
@@ -143,6 +147,8 @@ static void begin_cluster(uint64_t seed)
     world_start(world_node_new(now.rig.w, "client"), 1, start_client, NULL);
     world_run(now.rig.w, NS_PER_S);
 }
+
+static void begin_cluster(uint64_t seed) { begin_cluster_of(1, seed); }
 
 static void end_cluster(void)
 {
@@ -239,7 +245,7 @@ static void stop_archiver(void)
 /* ---- a planned switch ---- */
 
 static enum status demote(struct backup_run *run) { return standby_demote(run, false, &now.second); }
-static enum status promote(struct backup_run *run) { return standby_promote(run, now.how, &now.promoted); }
+static enum status promote(struct backup_run *run) { return standby_promote(run, now.promotion, &now.promoted); }
 
 static enum status start_standby(struct backup_run *run)
 {
@@ -326,7 +332,7 @@ static void begin_standby_of_archive_until(uint64_t second)
 
 static enum status promote_as(enum promotion how)
 {
-    now.how = how;
+    now.promotion = (struct promote_options){how};
     return run_command(promote);
 }
 
@@ -348,6 +354,135 @@ static void a_planned_switch_needs_the_last_second(void **state)
     assert_int_equal(now.promoted.applied.final_second, last_second);
     assert_false(now.promoted.lost_nothing);
     assert_string_equal(redis("EXISTS last", 0), ":0\r\n");
+    end_cluster();
+}
+
+/* ---- a primary that returns ---- */
+
+enum { SITE_NODES = 3, RETURN_SEEDS = 2 };
+
+static enum status set_schedule(struct backup_run *run)
+{
+    return backup_set_schedule(run, &(struct backup_schedule){.every_ms = SCHEDULE_EVERY_MS_MAX,
+                                                              .verify_every_ms = SCHEDULE_EVERY_MS_MAX,
+                                                              .parallel = 1,
+                                                              .archives = true,
+                                                              .texts = {PLACE}});
+}
+
+/* As a standby would, which has no world here. */
+static void leave_mark(const char *kind)
+{
+    char name[BLOCK_NAME_BYTES];
+    hex_format(bytes_of(host_of(&now.rig, 0)->catalog->cluster_id, CLUSTER_ID_BYTES),
+               name + snprintf(name, sizeof name, "%s-", kind));
+    assert_int_equal(put_object(&place.storage, (struct storage_name){BLOCKS, name}, BYTES_LIT("7\n"), NULL), ST_OK);
+}
+
+static void connect_again(void *unused) { talk_main(now.talks, NULL, &now.options.loop, 1); }
+
+/* The write is sent as soon as the node listens. */
+static const char *write_at(unsigned node)
+{
+    now.talks[0] = (struct talk){.address = sim_cluster_addresses(now.rig.c)[node]};
+    while (!now.talks[0].connected) {
+        world_call(now.options.loop, connect_again, NULL);
+        world_run(now.rig.w, 20 * NS_PER_MS);
+    }
+    return redis("INCR counter", 0);
+}
+
+static void restart_site(struct rng *rng)
+{
+    for (unsigned i = 0; i < SITE_NODES; i++) server_crash(&now.rig.c->servers[i], SIM_POWER_LOSS);
+    world_run(now.rig.w, 3 * NS_PER_S);
+    for (unsigned i = 0; i < SITE_NODES; i++) {
+        world_run(now.rig.w, rng_below(rng, 500 * NS_PER_MS));
+        server_start(&now.rig.c->servers[i]);
+    }
+}
+
+static unsigned count_writing_nodes(void)
+{
+    unsigned count = 0;
+    for (unsigned i = SITE_NODES; i-- != 0;) count += write_at(i)[0] == ':';
+    return count;
+}
+
+static enum status force(void)
+{
+    now.promotion = (struct promote_options){.is_forced = true};
+    return run_command(promote);
+}
+
+/* Returns false if the old primary has taken a write. With odd seeds its place comes back later than it does. */
+static bool old_primary_takes_no_write(uint64_t seed)
+{
+    struct rng rng;
+    rng_init(&rng, seed);
+    begin_cluster_of(SITE_NODES, seed);
+    assert_int_equal(run_command(set_schedule), ST_OK);
+    place.is_down = true;
+    restart_site(&rng);
+    world_run(now.rig.w, 5 * NS_PER_S);
+    assert_int_equal(count_writing_nodes(), SITE_NODES); /* it has no standby */
+    place.is_down = false;
+    leave_mark("followed");
+    world_run(now.rig.w, 15 * NS_PER_S);
+
+    place.is_down = true;
+    for (unsigned i = 0; i < SITE_NODES; i++) {
+        server_crash(&now.rig.c->servers[i], SIM_KILL);
+        world_run(now.rig.w, 3 * NS_PER_S);
+        server_start(&now.rig.c->servers[i]);
+        assert_int_equal(write_at(i)[0], ':');
+        world_run(now.rig.w, 2 * NS_PER_S);
+    }
+
+    leave_mark("promoted");
+    restart_site(&rng);
+    place.is_down = seed % 2 == 1;
+    bool is_fenced = count_writing_nodes() == 0;
+    place.is_down = false;
+    world_run(now.rig.w, 3 * NS_PER_S);
+    size_t objects = place.count;
+    for (unsigned i = 0; i < SITE_NODES; i++) assert_non_null(strstr(write_at(i), "-READONLY"));
+    world_run(now.rig.w, 20 * NS_PER_S);
+    assert_int_equal(place.count, objects);
+
+    assert_int_equal(promote_as(PROMOTE_NOW), ST_DENIED);
+    assert_int_equal(force(), ST_OK);
+    assert_int_equal(count_writing_nodes(), SITE_NODES);
+    place.is_down = true;
+    restart_site(&rng);
+    is_fenced = is_fenced && write_at(0)[0] != ':';
+    assert_int_equal(force(), ST_OK);
+    assert_int_equal(count_writing_nodes(), SITE_NODES);
+    place.is_down = false;
+    end_cluster();
+    empty_place(NULL);
+    return is_fenced;
+}
+
+static void a_primary_that_returns_waits_for_its_place(void **state)
+{
+    for (uint64_t seed = 1; seed <= RETURN_SEEDS; seed++) assert_true(old_primary_takes_no_write(seed));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("old_primary_writes_at_once", old_primary_takes_no_write, 1));
+    assert_true(caught("old_primary_needs_no_place", old_primary_takes_no_write, 1));
+#endif
+}
+
+static void an_archiver_outside_the_cluster_reports_the_mark(void **state)
+{
+    begin_cluster(1);
+    start_archiver();
+    leave_mark("promoted");
+    world_run(now.rig.w, 2 * NS_PER_S);
+    assert_non_null(strstr(redis("INCR counter", 0), "-READONLY"));
+    uint64_t last_second = archived().last_second;
+    world_run(now.rig.w, 10 * NS_PER_S);
+    assert_int_equal(archived().last_second, last_second);
     end_cluster();
 }
 
@@ -485,6 +620,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {TEST(a_demotion_ends_only_when_the_archive_has_its_last_second),
                                        TEST(a_planned_switch_needs_the_last_second),
+                                       TEST(a_primary_that_returns_waits_for_its_place),
+                                       TEST(an_archiver_outside_the_cluster_reports_the_mark),
                                        TEST(a_restore_has_exactly_the_seconds_of_the_archive),
                                        TEST(history_is_kept_for_its_whole_time_and_not_much_longer)};
     return cmocka_run_group_tests(tests, NULL, NULL);

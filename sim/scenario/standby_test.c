@@ -77,7 +77,8 @@ static struct object *find_object(struct storage_name name)
 static enum status memory_remove(struct storage *s, struct storage_name name, struct error *err)
 {
     struct object *o = find_object(name);
-    if (now.is_standby) FIND("the standby removes from the primary's place");
+    bool is_mark = strncmp(name.name, "followed-", 9) == 0 || strncmp(name.name, "promoted-", 9) == 0;
+    if (now.is_standby && !is_mark) FIND("the standby changes the primary's backups");
     if (o == NULL) return ST_OK;
     free(o->data);
     *o = objects[--object_count];
@@ -426,7 +427,8 @@ static void follow(void)
         struct backup_run run = new_run();
         struct promoted promoted;
         run.options.patience_ns = 300 * NS_PER_S; /* only the command that promotes it is told the second */
-        enum status st = standby_promote(&run, now.seed % 2 == 0 ? PROMOTE_PLANNED : PROMOTE_NOW, &promoted);
+        enum status st = standby_promote(
+            &run, (struct promote_options){now.seed % 2 == 0 ? PROMOTE_PLANNED : PROMOTE_NOW}, &promoted);
         if (st == ST_OK) now.promoted = promoted;
         if (attempt == 100) FIND("not promoted: %s", run.err.text);
         backup_run_deinit(&run);

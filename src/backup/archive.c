@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "backup/archive_internal.h"
+#include "backup/standby/standby.h"
 #include "backup/task.h"
 #include "base/buf_array.h"
 
@@ -261,7 +262,8 @@ static enum status run_rounds(struct archiver *a)
         /* A demotion waits until the hold has passed the last write. */
         bool is_awaited = a->position < second_begins(inventory_final_second(&a->run->cluster));
         bool advances = written >= a->position + second_begins(is_awaited ? 0 : ADVANCE_EVERY_SECONDS);
-        enum status st = ask_cluster(a, advances ? written : 0);
+        enum status st = a->run->host == NULL ? standby_report_promotion(a->run) : ST_OK;
+        if (st == ST_OK) st = ask_cluster(a, advances ? written : 0);
         uint64_t last_second = MIN(a->now_ms / 1000, done + a->round_seconds);
         if (st == ST_OK && last_second > done) st = choose_tables(a, done + 1, &last_second);
         if (st == ST_OK && last_second > done) st = run_round(a, last_second);

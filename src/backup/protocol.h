@@ -62,7 +62,10 @@
  *   dismiss    -: removes the reminders of unrestored.h            -
  *   standby-check, standby-start  a schedule, of which the texts count  -; notes, each with its terminating zero
  *   standby-newest   -                                             the last second that the standby's place has
- *   standby-state    -                                             role, its id, the ms that it or its archive has reached, problem, stale tables
+ *   standby-state    -                                             role, its id, the ms that it or its archive has reached, problem, stale tables,
+ *                                                                  whether it owes a promotion's mark u8
+ *   standby-prepare  whether it is a drill u8, and forced u8       whether the cluster's version has marks u8
+ *   standby-supersede  the id of the promoted standby              -
  *   standby-promote  that id, whether it is planned u8             the numbers ms and final_second, whether nothing is lost u8
  *   standby-demote   whether unarchived tables are accepted u8     the second that has the last write
  *   standby-withdraw the demotion's id                             a second by which the archive names no last write

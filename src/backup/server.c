@@ -285,6 +285,8 @@ static const struct {
     {"standby-start", serve_standby_start},
     {"standby-newest", serve_standby_newest},
     {"standby-state", serve_standby_state},
+    {"standby-prepare", serve_standby_prepare},
+    {"standby-supersede", serve_standby_supersede},
     {"standby-promote", serve_standby_promote},
     {"standby-demote", serve_standby_demote},
     {"standby-withdraw", serve_standby_withdraw},
@@ -323,6 +325,7 @@ static enum status check_role(struct served *r, const char *verb)
     }
     if (restore->closed != CLOSED_NOTHING && gate_role(r->gate) == CLUSTER_PRIMARY) data_pass_read_only(r->session);
     bool is_refused = strcmp(verb, "mark") == 0 || (is_standby && begins_backups);
+    if (catalog_is_superseded(gate_catalog(r->gate)) && strcmp(verb, "archive") == 0) is_refused = true;
     return is_refused ? data_check_writable(data_of(r->session), r->err) : ST_OK;
 }
 

@@ -50,7 +50,9 @@ bool *service_watches_schedule(struct backup_service *service); /* whether that 
 bool *service_watches_standby(struct backup_service *service);
 const struct backup_service_options *service_options(const struct backup_service *service);
 
-/* standby/start.c, standby/promote.c */
+/* standby/start.c, standby/promote.c, standby/fence.c */
+enum status serve_standby_prepare(struct served *r);
+enum status serve_standby_supersede(struct served *r);
 enum status serve_standby_check(struct served *r);
 enum status serve_standby_start(struct served *r);
 enum status serve_standby_newest(struct served *r);

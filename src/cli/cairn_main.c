@@ -42,10 +42,10 @@ static const struct cli_command commands[] = {
      "Clients, HTTP (/status.json, /metrics, /health) and other nodes all use the one port.\n"
      "SIGINT and SIGTERM stop the node cleanly.",
      serve_main, serve_help},
-    {"init", "[--wait TIME] [--if-needed] [--found-only] [--address HOST:PORT]",
-     "founds the cluster of new nodes that were all started with --join",
-     "Run it once. It founds a cluster only if every node in the --join list answers that it is empty.", init_main,
-     init_help},
+    {"init", "[--wait TIME] [--if-needed] [--found-only] [--address HOST:PORT]", "founds the cluster of new nodes",
+     "Run it once. It founds a cluster only if every node in the --join list answers that it is empty.\n"
+     "Only a node on loopback without --join needs none.",
+     init_main, init_help},
     {"local", "--nodes N [--port P] [--dir D] [--fresh] [-- SETTING …]", "runs a cluster of N nodes on this machine",
      "Stays in the foreground, and Ctrl-C stops all nodes. The same command starts them again with "
      "their data.\n"
@@ -139,8 +139,9 @@ static const struct cli_command commands[] = {
     {"standby", "start --from PLACE | show | demote | promote",
      "keeps a second cluster a second or two behind this one, and switches to it",
      "start makes an empty cluster follow the backups and the archive in the primary's place. It serves reads, and refuses writes.\n"
-     "promote opens it, and says what may be lost. For a planned switch, which loses nothing, demote the primary first: that\n"
-     "makes it read-only, and waits for its archive. promote also opens a demoted cluster again.",
+     "promote opens it, says what may be lost, and leaves a mark in the place that makes the old primary read-only.\n"
+     "For a planned switch, which loses nothing, demote the primary first: that makes it read-only, and waits for its archive.\n"
+     "promote also opens a demoted cluster again.",
      standby_main, standby_help},
     {"checkpoint", "[list]  [--address HOST:PORT]", "makes or lists checkpoints, which are copies of one node",
      "A checkpoint is a directory of hard links in DATA/checkpoints/. Copy it to other storage to "

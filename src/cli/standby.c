@@ -12,7 +12,7 @@
 
 static struct {
     const char *address, *from, *endpoint, *key_file;
-    bool planned, now, accept_unarchived, json;
+    bool planned, now, drill, force, accept_unarchived, json;
 } options = {.address = DEFAULT_ADDRESS};
 
 #define ADDRESS_OPTION                                                                                         \
@@ -36,6 +36,9 @@ static const struct cli_option demote_options[] = {
 static const struct cli_option promote_options[] = {
     {"planned", CLI_FLAG, &options.planned, NULL, "only if the primary is demoted, and nothing can be lost"},
     {"now", CLI_FLAG, &options.now, NULL, "does not wait for the archive, and gives up what is not applied"},
+    {"drill", CLI_FLAG, &options.drill, NULL, "leaves no mark in the place, so the primary goes on taking writes"},
+    {"force", CLI_FLAG, &options.force, NULL,
+     "opens an old primary although its standby was, or may have been, promoted"},
     ADDRESS_OPTION,
 };
 
@@ -46,14 +49,30 @@ static const char *time_of(const json_t *object, const char *key, char out[BACKU
     return backup_time_text(num(object, key) / 1000, out);
 }
 
+static void print_owed_mark(const char *problem)
+{
+    printf("the promotion's mark could not be written to the old primary's place%s%s\n"
+           "the nodes keep trying. Until then nothing stops the old primary from taking writes: shut it down, or keep "
+           "its clients away\n",
+           problem[0] != 0 ? ": " : "", problem);
+}
+
 void standby_print_status(const json_t *status, const char *before)
 {
     const json_t *standby = json_object_get(status, "standby");
     const char *role = text(status, "cluster_role");
     char time[BACKUP_NAME_BYTES];
+    if (json_object_get(status, "unwritten_mark") != NULL) {
+        printf("%sPromoted from a standby\n", before);
+        print_owed_mark(text(status, "unwritten_mark"));
+    }
     if (standby == NULL) return;
     if (strcmp(role, "demoted") == 0) {
-        printf("%sRead-only: demoted for a switch to the standby ('cairn standby promote' opens it again)\n", before);
+        if (json_is_true(json_object_get(standby, "superseded")))
+            printf("%sRead-only: its standby was promoted\n", before);
+        else
+            printf("%sRead-only: demoted for a switch to the standby ('cairn standby promote' opens it again)\n",
+                   before);
         if (num(standby, "last_write_ms") != 0)
             printf("  it has taken no write after %s\n", time_of(standby, "last_write_ms", time));
         return;
@@ -85,6 +104,7 @@ static int show(void)
         json_decref(shown);
     } else if (standby == NULL) {
         printf("The cluster is no standby, and takes writes.\n");
+        standby_print_status(cluster.seen, "");
     } else {
         standby_print_status(cluster.seen, "");
     }
@@ -128,8 +148,7 @@ static void print_promotion(const struct promoted *promoted, uint64_t now_ms)
     else
         printf("what the primary has acknowledged since then is lost: at most the last %" PRIu64
                " s. Values of sequences "
-               "and offsets of topics from that time will be given out again\n"
-               "nothing stops the old primary from taking writes: shut it down, or keep its clients away\n",
+               "and offsets of topics from that time will be given out again\n",
                (now_ms - MIN(now_ms, promoted->applied.ms)) / 1000 + 1);
     printf("this cluster has no backups yet: set a schedule with a place of its own\n");
 }
@@ -138,12 +157,19 @@ static enum status promote(struct backup_run *run)
 {
     struct promoted promoted;
     enum promotion how = options.planned ? PROMOTE_PLANNED : options.now ? PROMOTE_NOW : PROMOTE_CAUGHT_UP;
-    enum status st = standby_promote(run, how, &promoted);
+    enum status st = standby_promote(run, (struct promote_options){how, options.drill, options.force}, &promoted);
     if (st != ST_OK) return st;
-    if (promoted.was == CLUSTER_PRIMARY) printf("the cluster takes writes already\n");
+    if (promoted.was == CLUSTER_PRIMARY) printf("the cluster takes writes%s\n", options.force ? "" : " already");
     else if (promoted.was == CLUSTER_DEMOTED)
         printf("the demoted cluster takes writes again. If its standby was promoted meanwhile, both now do\n");
     else print_promotion(&promoted, env_wall_ms(env_loop_env(run->options.loop)));
+    if (promoted.mark == MARK_WRITTEN)
+        printf("the place has the promotion's mark: the old primary refuses writes once it has read that\n");
+    else if (promoted.mark == MARK_OWED) print_owed_mark(promoted.mark_problem);
+    else if (promoted.mark == MARK_TOO_NEW)
+        printf("no mark was written, as the cluster's upgrade is not finished. So nothing stops the old primary from "
+               "taking writes: shut it down, or keep its clients away\n");
+    else if (options.drill) printf("this is a drill: the primary is not told, and goes on taking writes\n");
     return ST_OK;
 }
 

@@ -172,7 +172,8 @@ struct node {
     char ask_text[500];          /* … and says so */
     struct catalog *ask_catalog; /* NULL: not there; who is given with --join is asked first */
     bool fenced;
-    bool refuses; /* init_refuse_if_mistaken has done so */
+    bool refuses;       /* init_refuse_if_mistaken has done so */
+    bool watches_fence; /* for fence_watch */
     bool ready_told, init_proposed;
     bool checkpointing;                  /* one is being made: shard 0's */
     _Atomic bool draining;               /* from node_stop on; written by shard 0, read by all */

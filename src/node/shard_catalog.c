@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "backup/server.h"
+#include "backup/standby/fence.h"
 #include "backup/unrestored.h"
 #include "base/mutation.h"
 #include "cluster/control/leads.h"
@@ -13,6 +14,7 @@
 #include "node/project/served.h"
 #include "node/redirect_splits.h"
 #include "node/shard_internal.h"
+#include "router/gate/gate_hold.h"
 
 /* The catalog, or whoever else, knows of a start of this node that the directory here does not come from. */
 void node_judge(struct node *n, struct incarnation known)
@@ -101,10 +103,30 @@ static uint64_t reported_bytes(void *node, const struct catalog_table *table)
     return bytes;
 }
 
+static void hold_writes_here(struct shard *s, void *why)
+{
+    if (s->gate != NULL) gate_hold_writes(s->gate, why);
+}
+
+static void hold_writes(void *node, const char *why)
+{
+    struct node *n = node;
+    for (uint16_t i = 0; i < n->shard_count; i++) node_on_shard(n, i, hold_writes_here, (void *)why);
+}
+
+/* All shards get the same first catalog, so either all hold their writes or none does. */
+static void follow_fence(struct shard *s, const struct catalog *c)
+{
+    struct fence_node node = {s->backups, s->data, s->blobs, hold_writes, s->node};
+    if (s->catalog == NULL && fence_holds_at_start(c)) gate_hold_writes(s->gate, FENCE_HELD_TEXT);
+    if (s->index == 0) fence_watch(&node, c, &s->node->watches_fence);
+}
+
 void shard_set_catalog(struct shard *s, void *arg)
 {
     struct catalog *c = arg;
     uint64_t since = s->catalog != NULL ? catalog_since(c, s->catalog->epoch) : 0;
+    follow_fence(s, c);
     if (s->index == 0) backup_watch_hold(s->data, s->catalog, c);
     if (s->index == 0) unrestored_watch(s->data, s->catalog, c);
     if (s->index == 0) backup_watch_schedule(s->backups, s->data, s->blobs, c);

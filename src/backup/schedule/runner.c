@@ -27,6 +27,8 @@
 #include "base/mutation.h"
 #include "data/clock.h"
 #include "model/catalog/catalog.h"
+#include "model/catalog/catalog_standby.h"
+#include "router/gate/gate_hold.h"
 
 #define LEASE_SETTING "backup-runner"
 #define POLL_NS       (250 * NS_PER_MS)
@@ -89,8 +91,15 @@ static enum schedule_step step_of(const struct runner *runner, const struct back
     return may_add_backup && protection_is_found(catalog, record, UNPROTECTED_IN_NO_BACKUP) ? STEP_BACKUP : step;
 }
 
+/* An old primary must add nothing to the history from which its standby went on, and remove nothing from it. */
+static bool is_fenced(const struct runner *runner)
+{
+    return gate_writes_held(data_gate(runner->data)) != NULL || catalog_is_superseded(catalog_of(runner));
+}
+
 static bool has_work(const struct runner *runner, const struct backup_record *record)
 {
+    if (is_fenced(runner)) return false;
     return (record->schedule.archives && !record->schedule.is_torn) || step_of(runner, record) != STEP_NONE;
 }
 
@@ -108,7 +117,7 @@ static bool term_is_over(const void *ctx)
     const struct runner *runner = term->runner;
     bool is_expired = now_ns(runner) > term->good_until_ns && !MUTATION("schedule_outlives_lease");
     bool is_replaced = term->prefix[0] != 0 && !has_lease(term);
-    term->is_over = term->is_over || is_expired || is_replaced || data_stopping(runner->data) ||
+    term->is_over = term->is_over || is_expired || is_replaced || is_fenced(runner) || data_stopping(runner->data) ||
                     catalog_backup_schedule_id(catalog_of(runner)) != term->place.schedule.id;
     return term->is_over;
 }

@@ -6,6 +6,7 @@
 #include "backup/backup_internal.h"
 #include "backup/protocol.h"
 #include "backup/schedule/policy.h"
+#include "backup/standby/marks.h"
 #include "backup/standby/standby.h"
 #include "backup/task.h"
 
@@ -14,6 +15,7 @@
 #define NOTE_EVERY_NS (5 * NS_PER_S)  /* while a command waits */
 #define DRAIN_NS      (60 * NS_PER_S) /* that a demotion waits for an archive which does not move */
 #define WITHDRAW_NS   (10 * NS_PER_S) /* likewise, before a demoted cluster is opened again */
+#define MARK_NS       (4 * NS_PER_S)  /* that a promotion waits for its mark */
 enum { CHECKS_AT_ONCE = 32 };
 
 struct state {
@@ -21,6 +23,7 @@ struct state {
     uint64_t id;         /* of the standby, or of the demotion */
     uint64_t reached_ms; /* of the standby, or else of the cluster's archive */
     char problem[BACKUP_TEXT_MAX + 1], stale_tables[BACKUP_CAUSE_BYTES];
+    bool owes_mark; /* `problem` is then the mark's */
 };
 
 /* An earlier release knows none of these requests. */
@@ -42,6 +45,7 @@ static enum status ask_state(struct backup_run *run, struct state *out)
     const char *problem = protocol_take_text(&in), *stale_tables = protocol_take_text(&in);
     backup_copy_text(problem != NULL ? problem : "", out->problem, sizeof out->problem);
     backup_copy_text(stale_tables != NULL ? stale_tables : "", out->stale_tables, sizeof out->stale_tables);
+    out->owes_mark = reader_left(&in) != 0 && reader_u8(&in) != 0;
     if (st == ST_OK && in.failed) st = dispatch_cut_short(&run->err);
     buf_deinit(&answer);
     return st;
@@ -151,18 +155,36 @@ static enum status withdraw_last_second(struct backup_run *run, bool waits, stru
     return st;
 }
 
-enum status standby_promote(struct backup_run *run, enum promotion how, struct promoted *out)
+/* The cluster notes whether it will owe a mark, or refuses to be opened. */
+static enum status prepare(struct backup_run *run, struct promote_options options, bool *out_has_marks)
 {
     struct buf body = {0}, answer = {0};
-    struct state state;
-    enum status st = run_call_inventory(run, "inventory", &body);
-    if (st == ST_OK) st = ask_state(run, &state);
-    if (st != ST_OK) return st;
-    *out = (struct promoted){state.role};
+    buf_put_u8(&body, options.is_drill);
+    buf_put_u8(&body, options.is_forced);
+    enum status st = call(run, "standby-prepare", &body, &answer);
+    *out_has_marks = st == ST_OK && answer.n != 0 && answer.p[0] != 0;
+    buf_deinit(&answer);
+    return st == ST_UNSUPPORTED ? ST_OK : st;
+}
+
+/* The cluster takes writes by now, so nothing here fails the promotion. */
+static void await_mark(struct backup_run *run, struct promoted *out)
+{
+    struct state state = {.owes_mark = true}, next;
+    for (uint64_t until_ns = run_now_ns(run) + MARK_NS; run_now_ns(run) < until_ns; fiber_sleep(POLL_NS / 4)) {
+        if (ask_state(run, &next) == ST_OK && next.role == CLUSTER_PRIMARY) state = next;
+        if (!state.owes_mark || state.problem[0] != 0) break;
+    }
+    out->mark = state.owes_mark ? MARK_OWED : MARK_WRITTEN;
+    backup_copy_text(state.problem[0] != 0 ? state.problem : "the place does not answer", out->mark_problem,
+                     sizeof out->mark_problem);
+}
+
+static enum status open_for_writes(struct backup_run *run, enum promotion how, struct state state, struct promoted *out)
+{
+    struct buf body = {0}, answer = {0};
     uint64_t id = state.id;
-    if (state.role == CLUSTER_PRIMARY) return ST_OK;
-    if (state.role == CLUSTER_DEMOTED && how == PROMOTE_PLANNED)
-        return error_set(&run->err, ST_INVALID, "this is the demoted primary: name a node of the standby");
+    enum status st = ST_OK;
     if (state.role == CLUSTER_DEMOTED) st = withdraw_last_second(run, how != PROMOTE_NOW, &state);
     else if (state.role == CLUSTER_STANDBY && how != PROMOTE_NOW) st = catch_up(run, &state);
     if (st == ST_BUSY && how == PROMOTE_CAUGHT_UP) run_note(run, "%s", run->err.text);
@@ -179,6 +201,37 @@ enum status standby_promote(struct backup_run *run, enum promotion how, struct p
         run_note(run, "these tables are missing or out of date, as the archive leaves them out: %s",
                  state.stale_tables);
     return st;
+}
+
+enum status standby_promote(struct backup_run *run, struct promote_options options, struct promoted *out)
+{
+    struct state state;
+    bool has_marks;
+    enum status st = run_call_inventory(run, "inventory", &(struct buf){0});
+    if (st == ST_OK) st = ask_state(run, &state);
+    if (st != ST_OK) return st;
+    *out = (struct promoted){state.role};
+    if (state.role == CLUSTER_DEMOTED && options.how == PROMOTE_PLANNED)
+        return error_set(&run->err, ST_INVALID, "this is the demoted primary: name a node of the standby");
+    st = prepare(run, options, &has_marks);
+    /* A superseded cluster that no command has demoted is open by now. */
+    if (st == ST_OK && state.id != 0) st = open_for_writes(run, options.how, state, out);
+    bool was_standby = state.role == CLUSTER_STANDBY || state.role == CLUSTER_SEEDING;
+    if (st != ST_OK || options.is_drill || (!was_standby && !state.owes_mark)) return st;
+    if (has_marks) await_mark(run, out);
+    else out->mark = MARK_TOO_NEW;
+    return ST_OK;
+}
+
+enum status standby_report_promotion(struct backup_run *run)
+{
+    struct buf body = {0};
+    uint64_t promotion;
+    enum status st = marks_get_promotion(run->options.storage, run->cluster.cluster_id, &promotion, &run->err);
+    if (st != ST_OK || promotion == 0) return st;
+    buf_put_varint(&body, promotion);
+    st = call(run, "standby-supersede", &body, NULL);
+    return st == ST_UNSUPPORTED ? ST_OK : st;
 }
 
 /* ---- demoting ---- */

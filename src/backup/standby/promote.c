@@ -16,6 +16,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "backup/standby/fence.h"
 #include "backup/standby/standby_internal.h"
 #include "base/buf_array.h"
 #include "base/diag.h"
@@ -107,6 +108,8 @@ enum status serve_standby_promote(struct served *r)
         if (st != ST_OK) error_set(r->err, st, "%s", s.err.text);
         applied = standby_applied_of(&s);
         standby_close(&s);
+    } else if (catalog_is_superseded(gate_catalog(r->gate))) {
+        st = error_set(r->err, ST_INVALID, SUPERSEDED_TEXT);
     } else if (id == catalog_demotion_id(gate_catalog(r->gate))) {
         st = data_set_setting(r->session, DEMOTED_SETTING, "", r->err);
     }
@@ -125,6 +128,7 @@ static enum status check_may_demote(struct served *r, bool accepts_unarchived)
     const struct catalog *catalog = gate_catalog(r->gate);
     struct backup_record record;
     if (catalog_standby_id(catalog) != 0) return error_set(r->err, ST_INVALID, "the cluster is a standby");
+    if (catalog_is_superseded(catalog)) return error_set(r->err, ST_INVALID, SUPERSEDED_TEXT);
     if (catalog_setting(catalog, DATA_RESTORE_SETTING)[0] != 0)
         return error_set(r->err, ST_INVALID, "a restore into the cluster is unfinished");
     catalog_backup_record(catalog, &record);

@@ -8,6 +8,7 @@
  * The table outlives the promotion until its notes of erased ranges are done. */
 #include <stdio.h>
 
+#include "backup/standby/marks.h"
 #include "backup/standby/standby_internal.h"
 #include "base/diag.h"
 #include "base/mem.h"
@@ -210,6 +211,8 @@ static enum status serve_term(struct term *term)
     st = scheduled_place_open(&term->place, &s->err);
     if (st == ST_OK && s->progress.reached == 0 && (st = seed(term)) == ST_OK) st = open_for_reads(s);
     if (st == ST_OK) {
+        /* The start may have failed to write it, or have been an earlier release's. */
+        (void)marks_put_followed(term->place.impatient, s->tables.inventory.cluster_id, s->id, &(struct error){0});
         term->is_erasing = true;
         data_spawn(s->data, keep_erasing, term);
         st = follow(term);

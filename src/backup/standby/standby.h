@@ -25,13 +25,29 @@ enum promotion {
     PROMOTE_PLANNED,   /* likewise, and is refused if a write of the primary could be lost */
     PROMOTE_NOW,
 };
+struct promote_options {
+    enum promotion how;
+    bool is_drill;  /* it leaves no mark in the place, so the primary goes on */
+    bool is_forced; /* it opens a primary that has found such a mark, or can't look for one */
+};
+enum mark_outcome {
+    MARK_NONE, /* none was to be written, or it was before */
+    MARK_WRITTEN,
+    MARK_OWED,    /* the nodes keep trying */
+    MARK_TOO_NEW, /* for the cluster's version */
+};
 struct promoted {
     enum cluster_role was;
     struct standby_applied applied;
     bool lost_nothing;
+    enum mark_outcome mark;
+    char mark_problem[BACKUP_TEXT_MAX + 1];
 };
 /* Opens a standby, or a demoted cluster, for writes. */
-enum status standby_promote(struct backup_run *run, enum promotion how, struct promoted *out);
+enum status standby_promote(struct backup_run *run, struct promote_options options, struct promoted *out);
+
+/* For an archiver outside the cluster, whose nodes do not know the place: tells them of a promotion's mark there. */
+enum status standby_report_promotion(struct backup_run *run);
 
 /* Makes a primary read-only, and waits until its archive has the second of its last write. */
 enum status standby_demote(struct backup_run *run, bool accepts_unarchived, uint64_t *out_final_second);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "backup/schedule/policy.h"
+#include "backup/standby/marks.h"
 #include "backup/standby/standby_internal.h"
 #include "backup/unrestored.h"
 #include "base/mem.h"
@@ -223,6 +224,14 @@ static enum status change_place(struct served *r, struct look *look, const struc
     return st == ST_OK ? store_place(r, look) : st;
 }
 
+static void announce(struct served *r, struct look *look, const uint8_t *primary)
+{
+    struct error err = {0};
+    if (marks_put_followed(look->place.impatient, primary, catalog_standby_id(gate_catalog(r->gate)), &err) != ST_OK)
+        buf_printf(r->out, "the standby can't write to the place, so its promotion would not stop the primary: %s%c",
+                   err.text, 0);
+}
+
 static enum status take_place(struct served *r, struct backup_schedule *out)
 {
     enum status st = gate_require_version(r->gate, FEATURE_STANDBY, "a standby", r->err);
@@ -256,6 +265,7 @@ enum status serve_standby_start(struct served *r)
     if (st == ST_OK) st = check_place(&look->run, &seed);
     if (st == ST_OK) st = has_begun ? change_place(r, look, &seed) : begin(r, look, &seed);
     if (st == ST_OK) put_notes(&seed.inventory, r->out);
+    if (st == ST_OK) announce(r, look, seed.inventory.cluster_id);
     backup_manifest_deinit(&seed);
     return served_audit(r, "standby_started", look_close(r, look, st));
 }
@@ -281,6 +291,7 @@ enum status serve_standby_state(struct served *r)
 {
     struct standby_record standby;
     struct backup_record backups;
+    struct owed_mark owed;
     enum status st = reader_done(&r->in) ? served_read_record(r, &backups) : served_malformed(r);
     if (st != ST_OK) return st;
     const struct catalog *catalog = gate_catalog(r->gate);
@@ -288,7 +299,10 @@ enum status serve_standby_state(struct served *r)
     buf_put_varint(r->out, catalog_role(catalog));
     buf_put_varint(r->out, standby.id != 0 ? standby.id : catalog_demotion_id(catalog));
     buf_put_varint(r->out, standby.id != 0 ? standby.applied.ms : backups.is_hold_lost ? 0 : backups.hold_ms);
-    protocol_put_text(standby.id != 0 ? standby.problem : backups.failures[ACTIVITY_ARCHIVE].cause, r->out);
+    bool owes_mark = catalog_role(catalog) == CLUSTER_PRIMARY && catalog_owed_mark(catalog, &owed);
+    const char *problem = standby.id != 0 ? standby.problem : backups.failures[ACTIVITY_ARCHIVE].cause;
+    protocol_put_text(owes_mark ? owed.problem : problem, r->out);
     protocol_put_text(standby.stale_tables, r->out);
+    buf_put_u8(r->out, owes_mark);
     return ST_OK;
 }

@@ -6,12 +6,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/hex.h"
 #include "model/catalog/catalog.h"
 
-#define APPLIED_SETTING "standby-applied"
-#define STALE_SETTING   "standby-stale"
-#define PROBLEM_SETTING "standby-problem"
-#define FINAL_SETTING   "demoted-at"
+#define APPLIED_SETTING      "standby-applied"
+#define STALE_SETTING        "standby-stale"
+#define PROBLEM_SETTING      "standby-problem"
+#define FINAL_SETTING        "demoted-at"
+#define SUPERSEDED_SETTING   "superseded"
+#define OVERRULED_SETTING    "superseded-overruled"
+#define FOLLOWED_SETTING     "followed"
+#define OWED_SETTING         "mark-owed"
+#define MARK_PROBLEM_SETTING "mark-problem"
 
 /* Takes a number and the space after it. What is no number counts as 0. */
 static uint64_t take_number(const char **text)
@@ -41,7 +47,7 @@ enum cluster_role catalog_role(const struct catalog *catalog)
 {
     uint64_t id = catalog_standby_id(catalog);
     if (id != 0) return value_for(catalog, APPLIED_SETTING, id)[0] != 0 ? CLUSTER_STANDBY : CLUSTER_SEEDING;
-    return catalog_demotion_id(catalog) != 0 ? CLUSTER_DEMOTED : CLUSTER_PRIMARY;
+    return catalog_demotion_id(catalog) != 0 || catalog_is_superseded(catalog) ? CLUSTER_DEMOTED : CLUSTER_PRIMARY;
 }
 
 const char *cluster_role_name(enum cluster_role role)
@@ -54,7 +60,7 @@ enum status cluster_role_check_writable(enum cluster_role role, struct error *er
 {
     if (role == CLUSTER_PRIMARY) return ST_OK;
     return error_set(err, ST_READ_ONLY, "the cluster is read-only, because %s",
-                     role == CLUSTER_DEMOTED ? "it was demoted for a switch to its standby" : "it is a standby");
+                     role == CLUSTER_DEMOTED ? "it was demoted in favour of its standby" : "it is a standby");
 }
 
 uint64_t catalog_final_second(const struct catalog *catalog)
@@ -72,18 +78,50 @@ struct standby_applied catalog_standby_applied(const struct catalog *catalog, ui
     return applied;
 }
 
+static void copy_place(const struct catalog *catalog, char out[SCHEDULE_TEXTS][BACKUP_TEXT_MAX + 1])
+{
+    for (enum schedule_text text = 0; text < SCHEDULE_TEXTS; text++)
+        snprintf(out[text], sizeof out[text], "%s", catalog_setting(catalog, standby_place_setting(text, "").name));
+}
+
 void catalog_standby(const struct catalog *catalog, struct standby_record *out)
 {
     *out = (struct standby_record){catalog_standby_id(catalog)};
     if (out->id == 0) return;
-    for (enum schedule_text text = 0; text < SCHEDULE_TEXTS; text++)
-        snprintf(out->texts[text], sizeof out->texts[text], "%s",
-                 catalog_setting(catalog, standby_place_setting(text, "").name));
+    copy_place(catalog, out->texts);
     out->applied = catalog_standby_applied(catalog, out->id);
     backup_copy_text(value_for(catalog, STALE_SETTING, out->id), out->stale_tables, sizeof out->stale_tables);
     const char *problem = value_for(catalog, PROBLEM_SETTING, out->id);
     out->problem_since_ms = take_number(&problem);
     backup_copy_text(problem, out->problem, sizeof out->problem);
+}
+
+bool catalog_is_superseded(const struct catalog *catalog)
+{
+    uint64_t id = id_in(catalog, SUPERSEDED_SETTING);
+    return id != 0 && id != id_in(catalog, OVERRULED_SETTING);
+}
+
+bool catalog_must_heed_promotion(const struct catalog *catalog, uint64_t standby_id)
+{
+    return standby_id != 0 && standby_id != id_in(catalog, SUPERSEDED_SETTING) &&
+           standby_id != id_in(catalog, OVERRULED_SETTING);
+}
+
+bool catalog_is_followed(const struct catalog *catalog)
+{
+    uint64_t id = id_in(catalog, FOLLOWED_SETTING);
+    return id != 0 && id == catalog_backup_schedule_id(catalog);
+}
+
+bool catalog_owed_mark(const struct catalog *catalog, struct owed_mark *out)
+{
+    uint64_t id = id_in(catalog, OWED_SETTING);
+    if (id == 0 || catalog_standby_id(catalog) != 0) return false;
+    *out = (struct owed_mark){id};
+    copy_place(catalog, out->texts);
+    backup_copy_text(value_for(catalog, MARK_PROBLEM_SETTING, id), out->problem, sizeof out->problem);
+    return hex_parse(bytes_str(value_for(catalog, OWED_SETTING, id)), out->primary, sizeof out->primary);
 }
 
 /* ---- writing ---- */
@@ -125,4 +163,31 @@ struct backup_setting standby_problem_setting(uint64_t id, uint64_t since_ms, co
 struct backup_setting final_second_setting(uint64_t demotion_id, uint64_t second)
 {
     return setting_of(FINAL_SETTING, (uint64_t[]){demotion_id, second}, 2, "");
+}
+
+struct backup_setting superseded_setting(uint64_t standby_id)
+{
+    return setting_of(SUPERSEDED_SETTING, &standby_id, 1, "");
+}
+
+struct backup_setting overruled_setting(const struct catalog *catalog)
+{
+    return setting_of(OVERRULED_SETTING, (uint64_t[]){id_in(catalog, SUPERSEDED_SETTING)}, 1, "");
+}
+
+struct backup_setting followed_setting(uint64_t schedule_id)
+{
+    return setting_of(FOLLOWED_SETTING, &schedule_id, 1, "");
+}
+
+struct backup_setting owed_mark_setting(uint64_t id, const uint8_t primary[16])
+{
+    char text[2 * 16 + 1] = "";
+    if (id != 0) hex_format(bytes_of(primary, 16), text);
+    return setting_of(OWED_SETTING, &id, id != 0, text);
+}
+
+struct backup_setting mark_problem_setting(uint64_t id, const char *cause)
+{
+    return setting_of(MARK_PROBLEM_SETTING, &id, 1, cause);
 }

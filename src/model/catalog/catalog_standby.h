@@ -14,6 +14,14 @@
  *               standby-problem      ID, since when in ms, the cause
  *               demoted              ID
  *               demoted-at           ID, the second that has the last write
+ *
+ *             These are about a promotion's mark in the place. A cluster is superseded while the first two differ.
+ *
+ *               superseded           the ID of the standby whose promotion the cluster has found
+ *               superseded-overruled the ID of a promotion that an operator has told it to ignore
+ *               followed             the id of the schedule in whose place a standby has been seen
+ *               mark-owed            ID, the primary's cluster id in hex: the mark is to be written once the standby is promoted
+ *               mark-problem         ID, why that has failed
  * Threading:  pure. */
 #ifndef CAIRN_MODEL_CATALOG_STANDBY_H
 #define CAIRN_MODEL_CATALOG_STANDBY_H
@@ -29,7 +37,7 @@ enum cluster_role {
     CLUSTER_PRIMARY,
     CLUSTER_SEEDING, /* a standby that is still loading its first backup. It serves no reads */
     CLUSTER_STANDBY,
-    CLUSTER_DEMOTED, /* a primary that was made read-only for a switch */
+    CLUSTER_DEMOTED, /* a primary that was made read-only for a switch, or is superseded */
 };
 enum cluster_role catalog_role(const struct catalog *catalog); /* the catalog may be NULL */
 const char *cluster_role_name(enum cluster_role role);
@@ -62,9 +70,30 @@ struct backup_setting standby_applied_setting(uint64_t id, struct standby_applie
 struct backup_setting standby_stale_setting(uint64_t id, const char *names);
 struct backup_setting standby_problem_setting(uint64_t id, uint64_t since_ms, const char *cause);
 
-uint64_t catalog_demotion_id(const struct catalog *catalog); /* 0: the cluster is not demoted */
+uint64_t catalog_demotion_id(const struct catalog *catalog); /* 0: no command has demoted the cluster */
 /* 0: it is not demoted, or writes may still be under way. */
 uint64_t catalog_final_second(const struct catalog *catalog);
 struct backup_setting final_second_setting(uint64_t demotion_id, uint64_t second);
+
+/* ---- the mark of a promotion ---- */
+
+bool catalog_is_superseded(const struct catalog *catalog); /* the catalog may be NULL */
+/* Whether a promotion, which is 0 for none, is neither stored nor overruled. */
+bool catalog_must_heed_promotion(const struct catalog *catalog, uint64_t standby_id);
+bool catalog_is_followed(const struct catalog *catalog);
+struct backup_setting superseded_setting(uint64_t standby_id);
+struct backup_setting overruled_setting(const struct catalog *catalog);
+struct backup_setting followed_setting(uint64_t schedule_id);
+
+struct owed_mark {
+    uint64_t id;
+    uint8_t primary[16];
+    char texts[SCHEDULE_TEXTS][BACKUP_TEXT_MAX + 1];
+    char problem[BACKUP_TEXT_MAX + 1]; /* "": no attempt has failed yet */
+};
+/* False unless the cluster is a promoted standby that has yet to write its mark. The catalog may be NULL. */
+bool catalog_owed_mark(const struct catalog *catalog, struct owed_mark *out);
+struct backup_setting owed_mark_setting(uint64_t id, const uint8_t primary[16]); /* 0 and NULL: none */
+struct backup_setting mark_problem_setting(uint64_t id, const char *cause);
 
 #endif

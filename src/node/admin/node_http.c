@@ -33,6 +33,7 @@
 #include "data/access/key_privacy.h"
 #include "env/tls.h"
 #include "model/catalog/catalog_networks.h"
+#include "model/catalog/catalog_standby.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
 #include "node/admin/node_login.h"
@@ -134,6 +135,7 @@ static void answer_health(struct http_exchange *x, const struct shard *s, int st
     if (!good) json_put_text(&j, "reason", reason);
     json_put_u64(&j, "node", s->node_id);
     json_put_text(&j, "version", CAIRN_VERSION);
+    if (s->catalog != NULL) json_put_text(&j, "role", cluster_role_name(catalog_role(s->catalog)));
     json_end_object(&j);
     buf_put_u8(&body, '\n');
     http_answer(x, status, JSON_TYPE, buf_view(&body));
@@ -172,8 +174,14 @@ static void health_for_balancer_reported(void *ctx, struct shard *s, const struc
 
 static void get_health(struct shard *s, struct http_exchange *x, const struct http_request *r)
 {
-    char leaving[PARAMETER_BYTES];
-    if (!http_query(r->query, "leaving", leaving, sizeof leaving)) node_report(s, REPORT_HEALTH, health_reported, x);
+    char leaving[PARAMETER_BYTES], role[PARAMETER_BYTES];
+    bool has_role = http_query(r->query, "role", role, sizeof role);
+    if (has_role && strcmp(role, "primary") != 0 && strcmp(role, "standby") != 0)
+        answer_error(x, 400, "the values of role are primary and standby");
+    else if (has_role && strcmp(role, cluster_role_name(catalog_role(s->catalog))) != 0)
+        answer_health(x, s, 503, "the cluster has another role");
+    else if (!http_query(r->query, "leaving", leaving, sizeof leaving))
+        node_report(s, REPORT_HEALTH, health_reported, x);
     else if (strcmp(leaving, "fail") == 0) node_report(s, REPORT_HEALTH, health_unless_leaving_reported, x);
     else if (strcmp(leaving, "drain") == 0) node_report(s, REPORT_HEALTH, health_for_balancer_reported, x);
     else answer_error(x, 400, "the values of leaving are fail and drain");

@@ -7,6 +7,7 @@
 #include "base/release.h"
 #include "node/node_internal.h"
 #include "node/settings.h"
+#include "wire/resp/resp_role.h"
 
 #define REDIS_VERSION "7.0.15" /* whose behaviour the Redis door has */
 
@@ -97,7 +98,7 @@ static void info_stats(struct shard *s, struct buf *out)
 
 static void info_replication(struct shard *s, struct buf *out)
 {
-    buf_printf(out, "role:master\r\n"); /* every node takes writes */
+    buf_put_bytes(out, bytes_str(resp_role_info(s->gate)));
     line(out, "connected_slaves", 0);
     line(out, "replicas", SUM(s, hosts.replicas));
     line(out, "replicas_leading", SUM(s, hosts.leaders));

@@ -4,10 +4,12 @@
 
 #include <stdio.h>
 
+#include "backup/standby/fence.h"
 #include "base/mem.h"
 #include "node/alert/alert.h"
 #include "node/init.h"
 #include "node/memory/node_memory.h"
+#include "router/gate/gate_hold.h"
 #include "table/place.h"
 
 struct gathering {
@@ -189,6 +191,12 @@ static void count_leaderless(struct shard *s, char *out, size_t max)
                  map.partition_count);
 }
 
+/* NULL: it is not. The reads of a superseded cluster are out of date, so clients must be led away from it altogether. */
+static const char *why_fenced(const struct shard *s)
+{
+    return catalog_is_superseded(s->catalog) ? SUPERSEDED_TEXT : gate_writes_held(s->gate);
+}
+
 static void fill_health(struct shard *s, char *out, size_t max)
 {
     struct node *n = s->node;
@@ -208,12 +216,14 @@ static void fill_health(struct shard *s, char *out, size_t max)
     }
     if (out[0] == 0 && node_memory_stays_exhausted(n->memory)) snprintf(out, max, "%s", MEMORY_EXHAUSTED_TEXT);
     if (out[0] == 0 && !n->ready_told) snprintf(out, max, "the node leads partitions but waits for its leases");
+    if (out[0] == 0 && why_fenced(s) != NULL) snprintf(out, max, "%s", why_fenced(s));
 }
 
 static enum report_routing routing_of(struct shard *s)
 {
     const struct node *n = s->node;
     if (n->draining || s->gate == NULL) return ROUTING_STOPS;
+    if (why_fenced(s) != NULL) return ROUTING_FAILS;
     struct gate_map map;
     size_t up = 0;
     gate_map(s->gate, TABLE_DEFAULT, &map);

@@ -50,10 +50,13 @@ static void put_following(struct json *j, const struct standby_view *view)
 void node_put_standby(struct json *j, const struct shard *s)
 {
     struct standby_view view;
+    struct owed_mark owed;
     look(s, &view);
     json_put_text(j, "cluster_role", cluster_role_name(view.role));
+    if (catalog_owed_mark(s->catalog, &owed)) json_put_text(j, "unwritten_mark", owed.problem);
     if (view.role == CLUSTER_PRIMARY) return;
     json_begin_object(j, "standby");
+    if (view.role == CLUSTER_DEMOTED) json_put_bool(j, "superseded", catalog_is_superseded(s->catalog));
     if (view.role != CLUSTER_DEMOTED) put_following(j, &view);
     uint64_t final_second = view.role == CLUSTER_DEMOTED ? catalog_final_second(s->catalog)
                                                          : view.record.applied.final_second;

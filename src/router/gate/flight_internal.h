@@ -97,6 +97,7 @@ struct aim gate_aim_at(const struct op *op, struct partitioner by);
 void flight_body_back(struct flight *f);
 void flight_encode_op(struct flight *f);
 bool flight_find_place(struct flight *f);
+bool flight_is_held(const struct flight *f); /* by gate_hold_writes */
 
 /* ---- gate_send.c ---- */
 

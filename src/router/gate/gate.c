@@ -244,11 +244,17 @@ static bool is_agreed_on(const struct gate *g, const struct request *r)
     return t != NULL && definition_agrees(&t->is) && !catalog_table_is_dropped(t);
 }
 
+bool flight_is_held(const struct flight *f)
+{
+    const struct request *r = f->request;
+    return f->gate->writes_held != NULL && r->kind == REQUEST_WRITE && r->table != TABLE_CATALOG && f->sends == 0;
+}
+
 bool flight_find_place(struct flight *f)
 {
     struct gate *g = f->gate;
     struct request *r = f->request;
-    if (g->catalog == NULL || g->catalog->epoch < r->epoch) return false;
+    if (g->catalog == NULL || g->catalog->epoch < r->epoch || flight_is_held(f)) return false;
     if (flight_is_too_new(f)) {
         if (g->catalog->epoch != 0) gate_read_version(g); /* else the cluster is still being founded */
         return false;

@@ -50,7 +50,8 @@ struct gate {
     uint64_t awaits_checked_ns; /* when it last looked for awaits that a broken connection has lost */
     bool has_patience;          /* gate_patience.h */
     bool stopped;
-    const char *refusal; /* not NULL: why new requests are refused */
+    const char *refusal;     /* not NULL: why new requests are refused */
+    const char *writes_held; /* gate_hold.h */
     /* It has heard from the metadata leader since the node started. Until then the cluster may have given this node up, and what
      * its replicas hold may have been declared lost. So all reads go to leaders. */
     bool in_touch;

@@ -4,6 +4,7 @@
 #include "base/mutation.h"
 #include "mesh/mesh_silence.h"
 #include "router/gate/flight_internal.h"
+#include "router/gate/gate_hold.h"
 #include "router/gate/gate_restore.h"
 #include "router/gate/gate_role.h"
 
@@ -84,6 +85,14 @@ void gate_retry_early(struct gate *g)
     }
 }
 
+void gate_hold_writes(struct gate *g, const char *why)
+{
+    g->writes_held = why;
+    if (why == NULL && g->refusal == NULL) gate_retry_early(g);
+}
+
+const char *gate_writes_held(const struct gate *g) { return g->writes_held; }
+
 /* Has that time come? If not there is a tick for it. Nearly all requests are answered long before any of their times. */
 static bool is_due(struct gate *g, uint64_t now, uint64_t at_ns)
 {
@@ -141,6 +150,7 @@ void gate_on_tick(struct env_timer *timer)
         if (!late && f->request->timeout_ns == 0) break;
         if (!late || is_patient(f, now) || flight_outwaits_deadline(f, now)) continue;
         flight_give_up(f, flight_is_too_new(f)    ? GATE_VERSION_UNKNOWN
+                          : flight_is_held(f)     ? g->writes_held
                           : f->place == NULL      ? "this node does not know the partitions yet"
                           : f->place->leader == 0 ? "the partition has no leader that this node can reach"
                           : f->locked             ? "a key stayed locked by a transaction"

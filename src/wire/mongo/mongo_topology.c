@@ -3,6 +3,7 @@
  *
  * Every node serves every request, which is what drivers expect of the routers of a sharded cluster. As a replica set,
  * the nodes name one primary only because drivers need one. */
+#include "data/read_only.h"
 #include "document/record.h"
 #include "env/clock_guard.h"
 #include "env/stream_origin.h"
@@ -41,6 +42,17 @@ const char *mongo_address_of(struct doc_context *context, const struct gate_node
     return arena_printf(&context->arena, needs_brackets ? "[%s]:%u" : "%s:%u", node->host, node->port);
 }
 
+static bool takes_writes(const struct mongo_command *command)
+{
+    return data_role(command->server->options.data) == CLUSTER_PRIMARY;
+}
+
+/* NULL too in a site that takes no writes, whose nodes are all secondaries. */
+static const struct gate_node *primary_of(const struct mongo_command *command, const struct gate_map *map)
+{
+    return takes_writes(command) ? first_node(map) : NULL;
+}
+
 /* Returns whether this node is the primary. */
 static bool put_replica_set(struct mongo_command *command)
 {
@@ -48,7 +60,7 @@ static bool put_replica_set(struct mongo_command *command)
     struct doc_builder *reply = &command->reply, hosts = doc_begin(context, BSON_ARRAY);
     struct gate_map map;
     mongo_map_for_client(command, &map);
-    const struct gate_node *primary = first_node(&map);
+    const struct gate_node *primary = primary_of(command, &map);
     for (size_t i = 0; i < map.node_count; i++) {
         const struct gate_node *node = &map.nodes[i];
         if (hosts.count < MEMBERS_MAX || (primary != NULL && node->node_id == primary->node_id))
@@ -58,7 +70,7 @@ static bool put_replica_set(struct mongo_command *command)
     doc_put_text(reply, "setName", command->server->options.replica_set);
     doc_put(reply, "hosts", doc_end(&hosts));
     if (primary != NULL) doc_put_text(reply, "primary", mongo_address_of(context, primary));
-    doc_put(reply, "secondary", bson_bool(primary != NULL && !primary->self));
+    doc_put(reply, "secondary", bson_bool(primary != NULL ? !primary->self : !takes_writes(command)));
     /* Drivers need not avoid a stale node: the node enforces maxStalenessSeconds itself, for each partition. */
     doc_put(reply, "lastWrite",
             doc_of(context, "lastWriteDate", doc_wide(context, BSON_DATE, (int64_t)context->now_ms)));
@@ -77,7 +89,7 @@ void mongo_hello(struct mongo_command *command)
 {
     struct doc_context *context = &command->context;
     struct doc_builder *reply = &command->reply;
-    bool is_writable = true;
+    bool is_writable = takes_writes(command);
     command->login->is_balanced |= bson_is_true(command_field(command, "loadBalanced"));
     if (command->login->is_balanced) put_service_id(command);
     if (command->server->options.replica_set[0] != 0 && !command->login->is_balanced)
@@ -93,7 +105,7 @@ void mongo_hello(struct mongo_command *command)
     doc_put_integer(reply, "connectionId", (int64_t)command->login->connection_id);
     doc_put_integer(reply, "minWireVersion", 0);
     doc_put_integer(reply, "maxWireVersion", WIRE_VERSION);
-    doc_put(reply, "readOnly", bson_bool(false));
+    doc_put(reply, "readOnly", bson_bool(!takes_writes(command)));
     if (command_field(command, "saslSupportedMechs").type == BSON_MISSING) return;
     struct doc_builder mechanisms = doc_begin(context, BSON_ARRAY);
     doc_put_text(&mechanisms, "", "SCRAM-SHA-256");
@@ -109,7 +121,7 @@ void mongo_replica_set_status(struct mongo_command *command)
     struct doc_builder members = doc_begin(context, BSON_ARRAY), config = doc_begin(context, BSON_DOCUMENT);
     struct gate_map map;
     mongo_map_for_client(command, &map);
-    const struct gate_node *primary = first_node(&map);
+    const struct gate_node *primary = primary_of(command, &map);
     for (size_t i = 0; i < map.node_count; i++) {
         const struct gate_node *node = &map.nodes[i];
         struct doc_builder member = doc_begin(context, BSON_DOCUMENT);

@@ -164,7 +164,7 @@ def promotion_says_what_is_lost():
     wait_archived(primary, time.time())
     primary.kill()
     said = cairn(copy, "standby", "promote")
-    assert "is lost" in said and "merged" in said and "nothing stops the old primary" in said, said
+    assert "is lost" in said and "merged" in said and "has the promotion's mark" in said, said
     sql(copy, "INSERT INTO notes (body) VALUES ('new'), ('newer')")
     wait_until(lambda: sql(copy, "TABLE counted") == [(21,)], "the view goes on")
     assert keys_client(copy).get("still") == b"writable"

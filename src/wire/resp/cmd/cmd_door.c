@@ -5,6 +5,7 @@
 #include "wire/resp/resp_conn.h"
 #include "wire/resp/resp_job.h"
 #include "wire/resp/resp_pubsub.h"
+#include "wire/resp/resp_role.h"
 #include "wire/resp/resp_txn.h"
 #include "wire/resp/tracking/tracking.h"
 
@@ -52,7 +53,7 @@ static void hello_reply(struct resp_conn *c)
     resp_put_bulk_str(out, "mode");
     resp_put_bulk_str(out, c->door->config.redirects ? "cluster" : "standalone");
     resp_put_bulk_str(out, "role");
-    resp_put_bulk_str(out, "master");
+    resp_put_bulk_str(out, resp_is_master(c->door->gate) ? "master" : "replica");
     resp_put_bulk_str(out, "modules");
     resp_put_array(out, 0);
 }
@@ -142,10 +143,19 @@ void cmd_readwrite(struct resp_conn *c, const struct bytes *argv, size_t argc)
 /* Slots never move half: there is no ASK redirection, so there is nothing to remember. */
 void cmd_asking(struct resp_conn *c, const struct bytes *argv, size_t argc) { resp_put_ok(resp_conn_out(c)); }
 
-/* Every node takes writes, and none has replicas in Redis's sense. */
+/* Every node of a primary takes writes, and none has replicas in Redis's sense. */
 void cmd_role(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     struct buf *out = resp_conn_out(c);
+    if (!resp_is_master(c->door->gate)) {
+        resp_put_array(out, 5);
+        resp_put_bulk_str(out, "slave");
+        resp_put_bulk_str(out, ""); /* its master's host and port */
+        resp_put_int(out, 0);
+        resp_put_bulk_str(out, gate_role(c->door->gate) == CLUSTER_STANDBY ? "connected" : "connect");
+        resp_put_int(out, 0);
+        return;
+    }
     resp_put_array(out, 3);
     resp_put_bulk_str(out, "master");
     resp_put_int(out, 0);

@@ -4,7 +4,9 @@
  * Every node serves every command, so nothing breaks while nodes name different masters. The master is the node that leads
  * the first partition of database 0. Raft replaces a leader sooner than the failure detector gives a verdict, and all nodes
  * agree on it without a message of their own. The node that leads the most partitions would change with splits and moves,
- * and clients drop their connections at each change. */
+ * and clients drop their connections at each change.
+ *
+ * A site that takes no writes has no master to offer, so a client that knows both sites goes on to the other. */
 #include "wire/resp/cmd/cmd_sentinel.h"
 
 #include <inttypes.h>
@@ -15,6 +17,7 @@
 #include "model/kv/kv.h"
 #include "router/gate/gate_nodes.h"
 #include "wire/resp/resp_pubsub.h"
+#include "wire/resp/resp_role.h"
 
 #define SWITCH_CHANNEL  BYTES_LIT("+switch-master")
 #define REPLICA_CHANNEL BYTES_LIT("+slave")
@@ -91,7 +94,8 @@ static void put_instance(struct resp_conn *c, struct buf *out, const struct gate
     struct fields fields = {0};
     snprintf(id, sizeof id, "%040" PRIx64, node->node_id);
     snprintf(address, sizeof address, "%s:%u", node->host, node->port);
-    snprintf(flags, sizeof flags, is_alive(node) ? "%s" : "s_down,%s,disconnected", roles[role]);
+    bool is_up = role == AS_MASTER ? resp_is_master(c->door->gate) : is_alive(node);
+    snprintf(flags, sizeof flags, is_up ? "%s" : "s_down,%s,disconnected", roles[role]);
     put_text(&fields, "name", role == AS_MASTER ? c->door->config.sentinel_name : role == AS_REPLICA ? address : id);
     put_text(&fields, "ip", node->host);
     put_number(&fields, "port", node->port);
@@ -115,7 +119,7 @@ static void put_instance(struct resp_conn *c, struct buf *out, const struct gate
 
 void cmd_sentinel_address(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
-    if (!names_master(c, argv[2])) {
+    if (!names_master(c, argv[2]) || !resp_is_master(c->door->gate)) {
         resp_put_nil_array(resp_conn_out(c), c->proto);
         return;
     }
@@ -146,6 +150,7 @@ static void list_others(struct resp_conn *c, const struct bytes *argv, size_t ar
     const struct gate_node *master = find_master(c, argv, argc, &map);
     if (master == NULL) return;
     const struct gate_node *left_out = role == AS_REPLICA ? master : node_of(&map, map.self_node);
+    if (role == AS_REPLICA && !resp_is_master(c->door->gate)) left_out = NULL;
     struct buf *out = resp_conn_out(c);
     resp_put_array(out, map.node_count - (left_out != NULL));
     for (size_t i = 0; i < map.node_count; i++)
@@ -199,7 +204,7 @@ void sentinel_note_subscription(struct resp_door *d, struct bytes topic)
 void sentinel_tick(struct resp_door *d)
 {
     if (d->conn_count == 0) d->sentinel_master = 0;
-    if (d->sentinel_master == 0) return;
+    if (d->sentinel_master == 0 || !resp_is_master(d->gate)) return;
     struct gate_map map;
     map_of(d, "", &map);
     const struct gate_node *leader = living_leader(&map);

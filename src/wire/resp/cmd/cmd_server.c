@@ -11,6 +11,7 @@
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/resp_keyspace.h"
 #include "wire/resp/resp_peers.h"
+#include "wire/resp/resp_role.h"
 #include "wire/resp/resp_stats.h"
 
 /* ---- INFO ---- */
@@ -59,6 +60,11 @@ static const struct {
     {"stats", info_stats},   {"cluster", info_cluster},
 };
 
+static void info_project_replication(const struct resp_door *d, struct buf *out)
+{
+    buf_printf(out, "# Replication\r\n%sconnected_slaves:0\r\n", resp_role_info(d->gate));
+}
+
 /* The node's figures would tell of other projects. The counts of this one are added to these sections later. */
 static void info_project_section(const struct resp_door *d, const char *name, struct buf *out)
 {
@@ -68,7 +74,7 @@ static void info_project_section(const struct resp_door *d, const char *name, st
     } all[] = {
         {"server", .put = info_server},   {"clients", "# Clients\r\n"},
         {"memory", "# Memory\r\n"},       {"persistence", .put = info_persistence},
-        {"stats", "# Stats\r\n"},         {"replication", "# Replication\r\nrole:master\r\nconnected_slaves:0\r\n"},
+        {"stats", "# Stats\r\n"},         {"replication", .put = info_project_replication},
         {"cluster", .put = info_cluster}, {"keyspace", KEYSPACE_HEAD},
     };
     for (size_t i = 0; i < ARRAY_COUNT(all); i++) {
