@@ -104,7 +104,7 @@ def check_late_move(cluster, node):
     root, passes = login(node, "root"), len(entries_left(cluster))
     run(root, "BEGIN; CALL cairn.undo('s.gone'); COMMIT; BEGIN; LOCK s.gone")
     wait_until(lambda: len(entries_left(cluster)) >= passes + 2, "two passes have found the entry")
-    assert fails(login(node, "dan"), "TABLE s.gone") is None
+    assert run(login(node, "dan"), "SELECT has_table_privilege('s.gone', 'SELECT')") == [(True,)]
     run(root, "REVOKE SELECT ON s.gone FROM dan; COMMIT")
     wait_until(lambda: outcomes(node, "dan") is None, "his entry has left the policy, and with it his CONNECT")
 
