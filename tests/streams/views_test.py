@@ -97,7 +97,7 @@ def test_dump_and_restore(client: Client) -> None:
     restored.sql("INSERT INTO t VALUES ('2020-01-01'), ('2020-01-01')")
     restored.expect("SELECT count, watermark::date::text FROM v, cairn.continuous_views", [(3, "2019-12-31")])
     job = restored.job_of("v")
-    client.sql("DROP DATABASE restored")
+    client.sql("DROP DATABASE restored (FORCE)")
     wait_until(lambda: client.job(job)["state"] == "cancelled", "the job has ended with its database")
 
 
