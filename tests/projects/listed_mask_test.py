@@ -68,7 +68,7 @@ SELECT cairn.commit_offset({S}, 'prices', 0, 0, 1);
 CREATE MATERIALIZED VIEW emails WITH (continuous, topic = 'emails', files = '/uploads/public/emails',
     files_interval = '100 ms') AS SELECT email, count(*) FROM people GROUP BY 1;
 CREATE MATERIALIZED VIEW seen WITH (continuous) AS SELECT DISTINCT who FROM read_topic('events') AS t (who text);
-CREATE MATERIALIZED VIEW careful WITH (continuous, on_error = 'skip') AS
+CREATE MATERIALIZED VIEW careful WITH (continuous, on_error = 'skip', on_lost_input = 'fail') AS
     SELECT who FROM read_topic('private') AS t (who int);
 CREATE MATERIALIZED VIEW resumed WITH (continuous, start_at = '{{"private": [5], "events": [5]}}') AS
     SELECT who FROM read_topic('private') AS a (who text)
@@ -391,6 +391,7 @@ def check_listed_values(copy):
         == [(7, "user7@example.com", None, "glad", "2000-01-01", "user7@example.com!")]
     for table, count in {"orders": 200, "ranged": 200, "y1": 1, "audit": 0, "unlisted": 0, "earlier": 200,
                          "looked_up": 200, "resumed": 250, "cron.job": 0,
+                         "pg_class WHERE 'on_lost_input=fail' = ANY (reloptions)": 1,
                          "pg_class WHERE 'on_lost_input=warn' = ANY (reloptions)": 0,
                          "emails": 200, "pg_stats WHERE attname = 'note' AND null_frac = 1": 1,
                          "pg_largeobject_metadata": 1,

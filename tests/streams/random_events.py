@@ -73,7 +73,8 @@ class View:
         self.options = ", ".join([
             f"continuous, checkpoint_interval = '100 ms', topic = '{name}', lookup = '{', '.join(self.tables)}'",
             f"spread_rows = {self.pick([1, 1, 1000])}, store_rows = {self.has_rows}",
-            *[f"watermark = '{ROUND_SECONDS} s'"] * self.is_windowed, *["emit = final"] * self.is_final,
+            *[f"watermark = '{ROUND_SECONDS} s', idle_timeout = '100 ms'"] * self.is_windowed,
+            *["emit = final"] * self.is_final,
             *[f"retention = '{RETENTION_SECONDS} s'"] * self.has_retention])
 
     def lookup(self, events: str) -> str:

@@ -48,7 +48,6 @@ struct transfer {
     struct buf *out;
     struct reader in;
     struct arena *arena;
-    bool has_view_warnings; /* that section has been passed */
 };
 
 static int64_t transfer_number(struct transfer *transfer, int64_t number)
@@ -660,8 +659,8 @@ static void transfer_shown_settings(struct transfer *transfer, struct relation *
 static bool has_view_reading(const struct relation *view)
 {
     const struct view_reading *reading = &view->continuous.reading;
-    return reading->is_paused || reading->has_skipped_errors || reading->idle_timeout_us != 0 ||
-           reading->start_at != NULL;
+    return reading->is_paused || reading->has_skipped_errors || reading->refuses_loss ||
+           reading->idle_timeout_us != 0 || reading->start_at != NULL;
 }
 
 static void transfer_view_reading(struct transfer *transfer, struct relation *view)
@@ -683,7 +682,10 @@ static void transfer_spread_rows(struct transfer *transfer, struct relation *vie
     NUMBER(view->continuous.spread_rows);
 }
 
-static bool has_view_outputs(const struct relation *view) { return view->continuous.sinks.state_id != 0; }
+static bool has_view_outputs(const struct relation *view)
+{
+    return view->continuous.sinks.state_id != 0 || view->continuous.stop_fails_readers;
+}
 
 static void transfer_view_outputs(struct transfer *transfer, struct relation *view)
 {
@@ -694,19 +696,6 @@ static void transfer_view_outputs(struct transfer *transfer, struct relation *vi
     TEXT(sinks->files);
     NUMBER(sinks->key_number);
     NUMBER(sinks->files_interval_us);
-}
-
-static bool has_view_warnings(const struct relation *view)
-{
-    const struct continuous_options *options = &view->continuous;
-    return options->state_id != 0 && (!options->reading.refuses_loss || !options->stop_fails_readers);
-}
-
-static void transfer_view_warnings(struct transfer *transfer, struct relation *view)
-{
-    NUMBER(view->continuous.reading.refuses_loss);
-    NUMBER(view->continuous.stop_fails_readers);
-    transfer->has_view_warnings = true;
 }
 
 static bool skips_rejected_rows(const struct relation *view) { return view->continuous.sinks.skips_rejected; }
@@ -898,7 +887,6 @@ static const struct section {
     {'s', has_shown_settings, transfer_shown_settings},
     {'Z', has_view_reading, transfer_view_reading},
     {'K', has_view_outputs, transfer_view_outputs},
-    {'y', has_view_warnings, transfer_view_warnings},
     {'Q', has_spread_rows, transfer_spread_rows},
     {'J', skips_rejected_rows, transfer_skips_rejected},
     {'j', has_sinks_off, transfer_sinks_off},
@@ -1083,9 +1071,6 @@ struct relation *object_decode(struct bytes stored)
     if (object->placement.kind != PLACED_IN_DATABASE) object->placement.home_oid = object->oid;
     if (format == OBJECT_FORMAT_EXTENDED) transfer_extension(&transfer, object);
     if (format == OBJECT_FORMAT_EXTENDED) transfer_sections(&transfer, object);
-    /* Two older sections have these fields too, but there a zero does not show that the user has asked for warnings. */
-    if (object->continuous.state_id != 0 && !transfer.has_view_warnings)
-        object->continuous.reading.refuses_loss = object->continuous.stop_fails_readers = true;
     if (reader_done(&transfer.in) && is_whole(object)) return object;
     object_unref(object);
     return NULL;

@@ -9,6 +9,7 @@
 #include "sql/continuous/stopped.h"
 #include "sql/continuous/stream_rows.h"
 #include "sql/continuous/table_feed.h"
+#include "sql/continuous/view_defaults.h"
 
 bool flow_will_read(void *flow, size_t rows)
 {
@@ -151,7 +152,7 @@ bool flow_note_missed(struct flow_operator *source, uint64_t count)
     struct dataflow *flow = source->flow;
     flow->checkpoint.skipped_rows += count;
     flow->missed_entries += count;
-    if (count == 0 || flow->is_first || !flow->view->continuous.reading.refuses_loss) return true;
+    if (count == 0 || flow->is_first || view_warns_of_loss(flow->view)) return true;
     sql_error_set(flow->state.err, "55000", "%s \"%s\" has lost records before the view read them: %" PRIu64,
                   source->log->is_topic ? "topic" : "stream", source->source_name, count);
     return sql_hint(flow->state.err, "To go on without them, set the view's option on_lost_input to 'warn'.");

@@ -11,6 +11,7 @@
 #include "sql/catalog/txn.h"
 #include "sql/continuous/dataflow_internal.h"
 #include "sql/continuous/view.h"
+#include "sql/continuous/view_defaults.h"
 
 enum { FORMAT = 1, SPACE_ERROR = 0xf010 };
 
@@ -108,7 +109,7 @@ static bool tell(struct sql_txn *txn, const struct relation *view, const struct 
                       stopped->name, cause);
     sql_error_hint(&told, "It goes on when the cause is mended; cairn job logs says how. With when_stopped = 'warn', "
                           "readers get the rows of its last checkpoint.");
-    if (view->continuous.stop_fails_readers) {
+    if (!view_warns_when_stopped(view)) {
         *err = told;
         return false;
     }

@@ -8,7 +8,6 @@
 #include "sql/continuous/start_at.h"
 #include "sql/continuous/view.h"
 #include "sql/continuous/view_change.h"
-#include "sql/continuous/view_defaults.h"
 #include "sql/ddl/ddl_internal.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/view_rules_ddl.h"
@@ -18,8 +17,7 @@
 #define FILES_DEFAULT_US    (60 * SECOND_US)
 #define WATERMARK_MAX_US    (3650 * DAY_US)
 
-static const struct continuous_options default_options = {
-    .interval_us = INTERVAL_DEFAULT_US, .watermark_us = -1, .reading.refuses_loss = true, .stop_fails_readers = true};
+static const struct continuous_options default_options = {.interval_us = INTERVAL_DEFAULT_US, .watermark_us = -1};
 
 bool continuous_require(struct ddl *ddl, enum cluster_feature feature, const char *what)
 {
@@ -63,13 +61,6 @@ static bool read_choice(struct ddl *ddl, const PgQuery__DefElem *option, const c
     *out = strcmp(text, other) == 0;
     return *out || strcmp(text, usual) == 0 ||
            sql_fail(ddl->err, "22023", "%s must be %s or %s", option->defname, usual, other);
-}
-
-static bool read_warn_or_fail(struct ddl *ddl, const PgQuery__DefElem *option, bool *out_fails)
-{
-    return read_choice(ddl, option, "warn", "fail", out_fails) &&
-           (*out_fails || continuous_require(ddl, (enum cluster_feature)FEATURE_VIEW_WARNINGS,
-                                             arena_printf(ddl->arena, "%s = warn", option->defname)));
 }
 
 static bool read_start_at(struct ddl *ddl, const PgQuery__DefElem *option, struct view_reading *reading)
@@ -134,7 +125,7 @@ bool continuous_read_options(struct ddl *ddl, PgQuery__Node *const *options, siz
             reading->has_skipped_errors = reading->has_skipped_errors || reading->skips_errors;
         } else if (strcmp(name, "on_lost_input") == 0) {
             ok = require_for(ddl, FEATURE_VIEW_CHANGES, option) &&
-                 read_warn_or_fail(ddl, option, &reading->refuses_loss);
+                 read_choice(ddl, option, "warn", "fail", &reading->refuses_loss);
         } else if (strcmp(name, "start_at") == 0) {
             ok = require_for(ddl, FEATURE_VIEW_CHANGES, option) && read_start_at(ddl, option, reading);
         } else if (strcmp(name, "idle_timeout") == 0) {
@@ -148,7 +139,7 @@ bool continuous_read_options(struct ddl *ddl, PgQuery__Node *const *options, siz
         } else if (strcmp(name, "spread_rows") == 0) {
             ok = read_spread_rows(ddl, option, &out->options.spread_rows);
         } else if (strcmp(name, "when_stopped") == 0) {
-            ok = read_warn_or_fail(ddl, option, &out->options.stop_fails_readers);
+            ok = read_choice(ddl, option, "warn", "fail", &out->options.stop_fails_readers);
         } else if (strcmp(name, "topic") == 0) {
             ok = read_text(ddl, option, &sinks->topic);
         } else if (strcmp(name, "topic_key") == 0) {
@@ -272,6 +263,7 @@ static bool change_options(struct ddl *ddl, struct relation *view, const PgQuery
     if (!continuous_read_options(ddl, own->items, resets ? 0 : own->n_items, &request)) return false;
     if (options->reading.start_at == NULL) options->reading.start_ends = NULL;
     view->continuous = *options;
+    view_rules_note_warnings(view, own->items, own->n_items, resets, ddl->arena);
     return !concerns_query || continuous_check_query(ddl, view);
 }
 

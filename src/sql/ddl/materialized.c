@@ -11,6 +11,7 @@
 #include "sql/ddl/collation.h"
 #include "sql/ddl/ddl_internal.h"
 #include "sql/ddl/owners.h"
+#include "sql/ddl/view_rules_ddl.h"
 
 bool materialized_view_fill(struct ddl *ddl, const struct relation *view, uint64_t *out_rows)
 {
@@ -85,6 +86,7 @@ bool create_materialized_view(struct ddl *ddl, const PgQuery__CreateTableAsStmt 
     if (node->if_not_exists && ddl_already_there(ddl, namespace_oid, into->rel->relname)) return true;
     struct relation *view = ddl_new(ddl, OBJECT_TABLE, namespace_oid, into->rel->relname);
     if (view == NULL || !define(ddl, view, node)) return false;
+    view_rules_note_warnings(view, into->options, into->n_options, false, ddl->arena);
     if (request.is_continuous) return continuous_create(ddl, view, &request, !into->skip_data);
     view->unpopulated = into->skip_data;
     if (!ddl_store(ddl, view)) return false;

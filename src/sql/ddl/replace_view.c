@@ -6,6 +6,7 @@
  * readers and sinks would see changes undone. All of it is one transaction. */
 #include "sql/continuous/view.h"
 #include "sql/continuous/view_change.h"
+#include "sql/continuous/view_defaults.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/ddl_internal.h"
 #include "sql/ddl/owners.h"
@@ -24,7 +25,7 @@ bool continuous_check_loss(struct ddl *ddl, const struct relation *old, const st
     if (*warned) return true;
     if (!view_change_find_loss(ddl->txn, old, view, ddl->arena, &source, ddl->err)) return false;
     if (source == NULL) return true;
-    if (view->continuous.reading.refuses_loss) {
+    if (!view_warns_of_loss(view)) {
         sql_error_set(ddl->err, "55000", "view \"%s\" would lose the effect of records that %s no longer has",
                       view->name, source);
         return sql_hint(ddl->err,

@@ -4,6 +4,7 @@
 
 #include "router/gate/gate.h"
 #include "scalar/value/scalar.h"
+#include "sql/continuous/view_defaults.h"
 
 /* Takes the next item off a list with commas. Those within double quotes don't count. */
 static struct bytes take_item(const char **list)
@@ -104,4 +105,17 @@ bool view_rules_set_upsert_keys(struct ddl *ddl, struct relation *view, const ch
         rules->upsert_keys[rules->upsert_key_count++] = view->columns[position].number;
     }
     return true;
+}
+
+void view_rules_note_warnings(struct relation *view, PgQuery__Node *const *options, size_t count, bool resets,
+                              struct arena *arena)
+{
+    for (size_t i = 0; i < count; i++) {
+        const PgQuery__DefElem *option = options[i]->def_elem;
+        unsigned bit = strcmp(option->defname, "on_lost_input") == 0  ? VIEW_WARNS_OF_LOSS
+                       : strcmp(option->defname, "when_stopped") == 0 ? VIEW_WARNS_WHEN_STOPPED
+                                                                      : 0;
+        view->view_options &= ~bit;
+        if (bit != 0 && !resets && strcmp(option_text(option, arena), "warn") == 0) view->view_options |= bit;
+    }
 }

@@ -13,5 +13,8 @@ bool view_rules_read_option(struct ddl *ddl, const PgQuery__DefElem *option, str
 bool view_rules_check(struct ddl *ddl, const struct view_request *request);
 /* For a view whose topic gets upserts: finds the columns that topic_key names. */
 bool view_rules_set_upsert_keys(struct ddl *ddl, struct relation *view, const char *names);
+/* Stores which of on_lost_input and when_stopped these options, which have been checked, set to 'warn'. */
+void view_rules_note_warnings(struct relation *view, PgQuery__Node *const *options, size_t count, bool resets,
+                              struct arena *arena);
 
 #endif

@@ -14,6 +14,7 @@
 #include "sql/catalog/publication.h"
 #include "sql/catalog/statistics_objects.h"
 #include "sql/catalog/txn.h"
+#include "sql/continuous/view_defaults.h"
 #include "sql/system/addresses.h"
 #include "sql/system/built_in_catalogs.h"
 #include "sql/system/class_catalogs.h"
@@ -88,15 +89,17 @@ static bool is_in_foreign_key(struct system_scan *scan, const struct relation *t
 
 enum { READING_OPTIONS = 5 };
 
-static size_t list_reading_options(struct arena *arena, const struct view_reading *reading, struct value *texts)
+static size_t list_reading_options(struct arena *arena, const struct relation *view, struct value *texts)
 {
+    const struct view_reading *reading = &view->continuous.reading;
     size_t count = 0;
     if (reading->idle_timeout_us != 0)
         texts[count++] = value_string(
             arena_printf(arena, "idle_timeout=%.15g ms", (double)reading->idle_timeout_us / 1000));
     if (reading->start_at != NULL) texts[count++] = value_string(arena_printf(arena, "start_at=%s", reading->start_at));
     if (reading->skips_errors) texts[count++] = value_string("on_error=skip");
-    if (!reading->refuses_loss) texts[count++] = value_string("on_lost_input=warn");
+    if (reading->refuses_loss) texts[count++] = value_string("on_lost_input=fail");
+    if (view_warns_of_loss(view)) texts[count++] = value_string("on_lost_input=warn");
     if (reading->is_paused) texts[count++] = value_string("paused=true");
     return count;
 }
@@ -146,10 +149,11 @@ static void set_continuous_options(struct system_scan *scan, const struct relati
     size_t count = 2;
     if (options->watermark_us >= 0)
         texts[count++] = value_string(arena_printf(arena, "watermark=%.15g ms", (double)options->watermark_us / 1000));
-    count += list_reading_options(arena, &options->reading, texts + count);
+    count += list_reading_options(arena, view, texts + count);
     if (options->spread_rows != 0)
         texts[count++] = value_string(arena_printf(arena, "spread_rows=%lld", (long long)options->spread_rows));
-    if (!options->stop_fails_readers) texts[count++] = value_string("when_stopped=warn");
+    if (options->stop_fails_readers) texts[count++] = value_string("when_stopped=fail");
+    if (view_warns_when_stopped(view)) texts[count++] = value_string("when_stopped=warn");
     if (sinks->topic != NULL) texts[count++] = value_string(arena_printf(arena, "topic=%s", sinks->topic));
     if (sinks->key_number != 0)
         texts[count++] = value_string(arena_printf(

@@ -16,7 +16,7 @@ enum { DEPTH_MAX = 100 }; /* beyond it, the repeated passes find the order */
 struct stored_view {
     const char *name;
     bool needs_rows;
-    bool refuses_loss;     /* it has on_lost_input = 'fail', and a mask loses input on purpose */
+    const char *restoring; /* sets on_lost_input back, as a mask loses input on purpose; NULL: it need not change */
     bool has_lost_offsets; /* its start_at stands for offsets in a topic that was created anew */
 };
 
@@ -49,9 +49,11 @@ static bool add_view(struct masking *m, const struct relation *view, void *ctx)
     order->depth--;
     if (view->kind != OBJECT_TABLE) return true;
     const struct view_reading *reading = &view->continuous.reading;
-    bool can_warn = gate_cluster_version(data_gate(m->project)) >= FEATURE_VIEW_WARNINGS;
-    struct stored_view stored = {mask_relation_name(m, view), !view->unpopulated, reading->refuses_loss && can_warn,
+    struct stored_view stored = {mask_relation_name(m, view), !view->unpopulated, NULL,
                                  starts_in_new_topic(m, reading)};
+    if (view->continuous.state_id != 0 && !view_warns_of_loss(view) &&
+        gate_has_feature(data_gate(m->project), FEATURE_VIEW_CHANGES))
+        stored.restoring = reading->refuses_loss ? "SET (on_lost_input = 'fail')" : "RESET (on_lost_input)";
     buf_put(&order->views, &stored, sizeof stored);
     return true;
 }
@@ -64,10 +66,10 @@ static bool run_on_view(struct masking *m, const char *verb, const struct stored
 
 static bool empty_view(struct masking *m, const struct stored_view *view)
 {
-    bool ok = (!view->refuses_loss || run_on_view(m, "ALTER", view, "SET (on_lost_input = 'warn')")) &&
+    bool ok = (view->restoring == NULL || run_on_view(m, "ALTER", view, "SET (on_lost_input = 'warn')")) &&
               (!view->has_lost_offsets || run_on_view(m, "ALTER", view, "RESET (start_at)")) &&
               run_on_view(m, "REFRESH", view, "WITH NO DATA") &&
-              (!view->refuses_loss || run_on_view(m, "ALTER", view, "RESET (on_lost_input)"));
+              (view->restoring == NULL || run_on_view(m, "ALTER", view, view->restoring));
     if (ok && view->has_lost_offsets)
         mask_notice(m, "%s loses its option start_at, because a topic that it reads has new offsets", m->subject);
     return ok;
