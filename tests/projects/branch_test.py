@@ -286,7 +286,8 @@ def test_failures():
                             ("\\c absent", "does not exist"), ("COPY pause FROM STDIN", "COPY FROM STDIN"),
                             ("\n", "is empty")):
         command("create", "failed", "--project", "small", mask_option(script), refusal=refusal)
-    command("create", "failed", "--project", "small", mask_option(CONFLICTING_VIEW), refusal="materialized view public.v")
+    command("create", "failed", "--project", "small", mask_option(CONFLICTING_VIEW),
+            refusal="materialized view public.v")
     copy = branch("kept", mask_option("SELECT pg_sleep(seconds) FROM pause"), parent="small")
     keys(copy).set("own", 1)
     sql(small, "UPDATE pause SET seconds = 3600", database="cairn")

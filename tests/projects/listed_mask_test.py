@@ -420,8 +420,9 @@ def check_listed_values(copy):
 def test_list():
     copy, notices = branch("masked", mask_option(MASK + "table public.absent\n"), by=shop)
     for notice in ("topic emails is the sink", "of_file of database store is left empty", "lists table public.absent",
-                   "recent of database store loses its option start_at", "drop settings:private has 1 match in keys default",
-                   "replace user:* has 2 matches", "replace avatars/* has 1 match in bucket uploads", "keep 8 has 1 match"):
+                   "recent of database store loses its option start_at", "replace user:* has 2 matches",
+                   "drop settings:private has 1 match in keys default", "keep 8 has 1 match",
+                   "replace avatars/* has 1 match in bucket uploads"):
         assert notice in notices, notices
     assert "loses the effect" not in notices, notices
     check_listed_values(copy)
@@ -518,9 +519,9 @@ def test_refusals():
 def test_draft_of_keys():
     """No key keeps its value, unless a sequence gave it. Keys stay distinct, and foreign keys hold."""
     cards, number = create_project(node, "cards"), 4111111111110000
-    keys_of_types = {"int8": f"{number} + i", "numeric(16)": f"{number} + i", "int": "123450000 + i", "int2": "4000 + i",
-                     "date": "date '1970-01-01' + i", "uuid": "md5(i::text)::uuid", "bytea": "i::text::bytea",
-                     "timestamptz": "to_timestamp(i)"}
+    keys_of_types = {"int8": f"{number} + i", "numeric(16)": f"{number} + i", "int": "123450000 + i",
+                     "int2": "4000 + i", "date": "date '1970-01-01' + i", "uuid": "md5(i::text)::uuid",
+                     "bytea": "i::text::bytea", "timestamptz": "to_timestamp(i)"}
     for at, (name, value) in enumerate(keys_of_types.items()):
         sql(cards, f"CREATE TABLE p{at} (k {name} PRIMARY KEY, id serial UNIQUE, address inet UNIQUE)",
             f"CREATE TABLE c{at} (id int REFERENCES p{at} (id), k {name} NOT NULL REFERENCES p{at})",
@@ -536,7 +537,8 @@ def test_draft_of_keys():
         client.app.cards.insert_one({"_id": number})
     dynamo = aws(cards, "dynamodb")
     dynamo.create_table(TableName="cards", BillingMode="PAY_PER_REQUEST",
-                        KeySchema=[{"AttributeName": "N", "KeyType": "HASH"}, {"AttributeName": "B", "KeyType": "RANGE"}],
+                        KeySchema=[{"AttributeName": "N", "KeyType": "HASH"},
+                                   {"AttributeName": "B", "KeyType": "RANGE"}],
                         AttributeDefinitions=[{"AttributeName": each, "AttributeType": each} for each in "NB"])
     dynamo.put_item(TableName="cards", Item={"N": {"N": str(number)}, "B": {"B": b"card"}})
 
@@ -557,7 +559,8 @@ def test_draft_of_keys():
 def test_script_renews_derived_data():
     script = """\\c store
         ALTER EVENT TRIGGER every_change DISABLE; UPDATE people SET note = NULL; UPDATE unlisted SET email = 'masked'"""
-    command("create", "scripted", "--project", "shop", mask_option('DELETE FROM wide."t$rows"'), refusal='CQL view "by_v"')
+    command("create", "scripted", "--project", "shop", mask_option('DELETE FROM wide."t$rows"'),
+            refusal='CQL view "by_v"')
     copy, _ = branch("scripted", mask_option(script))
     assert sql(copy, "SELECT DISTINCT email FROM unlisted_view") == [("masked",)]
     for derived in ("seen", "looked_up", "resumed", "cairn.set_aside_rows('careful')"):

@@ -133,7 +133,8 @@ def branches(shop, other):
     must(trial, "INSERT INTO small VALUES (3)")
     change_projects(node, "drop", name="shop", purge=True)
     wait_until(lambda: b'"shop"' not in node.http("GET", "/api/projects")[1], "the parent is purged")
-    assert sql(trial, "SELECT length(line), (SELECT sum(n) FROM small WHERE n > 1) FROM read_text('/files/f')") == [(PART, 5)]
+    assert sql(trial, "SELECT length(line), (SELECT sum(n) FROM small WHERE n > 1) "
+                      "FROM read_text('/files/f')") == [(PART, 5)]
 
 
 def main():
