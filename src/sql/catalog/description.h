@@ -56,7 +56,6 @@ struct query_description {
     bool returns_rows;                    /* also with no columns: `SELECT;` */
     bool writes;                          /* changes or locks rows, in a WITH clause too */
     unsigned writers;                     /* INSERT, UPDATE and DELETE clauses */
-    unsigned ctid_uses;                   /* how often it names that column */
     bool point;                           /* touches one row of one table, by its whole primary key */
     bool reads_files;                     /* its columns were inferred from files, so it is planned anew each time */
     struct model_reads models;            /* its calls that read other data models */

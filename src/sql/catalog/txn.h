@@ -42,7 +42,6 @@ struct sql_run {
     bool irrevocable;      /* the client has seen or sent rows, or a part is committed: it can't be run again */
     bool read_latest;      /* it reads one key, so it needs no snapshot */
     hlc_t read_at;         /* … and this is when it has read that key */
-    hlc_t ctids_read_at;   /* not 0: its conditions have ctids that an earlier statement has read at this time */
     bool repeatable;       /* it is in its first attempt, and another would follow a conflict */
     bool may_give_way;     /* see relation_lock_missed */
     bool gave_way;

@@ -409,7 +409,7 @@ void storage_end_transaction(struct sql_txn *txn, bool committed)
     if (txn->storage->has_loaded) database_collect_garbage(txn->database);
     txn->storage->has_loaded = false;
     txn->storage->stamp = 0;
-    txn->storage->rows_removed = txn->storage->rows_deleted = txn->storage->ctids_read_at = 0;
+    txn->storage->rows_removed = txn->storage->rows_deleted = 0;
     load_forget_renewed(txn->storage);
     statistics_end_transaction(txn, committed);
 }

@@ -48,7 +48,6 @@ struct storage_session {
     struct buf routine_writes;     /* see locking.c */
     struct buf key_changes;        /* of the transaction; see following.c */
     struct buf drawn_keys; /* unique keys from sequences, which routines saw before they were checked (pending.c) */
-    hlc_t ctids_read_at;   /* by the last statement of the transaction that has read any; 0: it is not known */
     uint64_t rows_removed, rows_deleted; /* by the transaction. An update removes its old row too */
     struct statement_triggers *triggers; /* see triggers.c; NULL: it has met none */
     struct buf deferred_triggers;
