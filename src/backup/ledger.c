@@ -31,12 +31,11 @@ void names_merge(struct buf *names, const struct buf *others)
     sort_names(names);
 }
 
-/* A line that is no name is passed over, since the next backup writes the ledger again. */
+/* What can't be read is passed over, since the next backup writes the ledger again. */
 static enum status read_ledger(struct backup_run *run, struct buf *out_names)
 {
-    struct storage *storage = run->options.storage;
     struct buf text = {0};
-    enum status st = storage->ops->get(storage, BACKUPS, &text, &run->err);
+    enum status st = repository_get_object(run, BACKUPS, &text);
     buf_put_u8(&text, 0);
     for (const char *line = (const char *)text.p; st == ST_OK && *line != 0;) {
         char name[BACKUP_NAME_BYTES] = {0};
@@ -48,7 +47,7 @@ static enum status read_ledger(struct backup_run *run, struct buf *out_names)
     }
     sort_names(out_names);
     buf_deinit(&text);
-    return st == ST_NOT_FOUND ? ST_OK : st;
+    return st == ST_NOT_FOUND || st == ST_CORRUPT || st == ST_DENIED ? ST_OK : st;
 }
 
 static bool is_out_of_date(const struct buf *ledger, const struct buf *listed, const char *just_made)
@@ -88,12 +87,9 @@ enum status ledger_check(struct backup_run *run, struct error *err)
 
 enum status ledger_write(struct backup_run *run, const struct buf *names)
 {
-    struct storage *storage = run->options.storage;
     struct buf text = {0};
     for (size_t i = 0; i < count_of(names); i++) buf_printf(&text, "%s\n", backup_name_at(names, i));
-    enum status st = storage->ops->put(storage, BACKUPS, buf_view(&text), &run->err);
-    buf_deinit(&text);
-    return st == ST_OK ? storage->ops->sync(storage, BACKUPS.folder, &run->err) : st;
+    return repository_publish(run, MANIFESTS, BACKUPS, &text);
 }
 
 enum status ledger_remove(struct backup_run *run, const char *name)

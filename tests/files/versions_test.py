@@ -203,7 +203,7 @@ class Versions(unittest.TestCase):
         self.assertEqual(self.versions(), before)
         self.assertEqual([self.get("k", VersionId=each) for each in ("null", locked)], [content(70001), content(70002)])
         self.refused("AccessDenied", s3.delete_object, Key="k", VersionId=locked)
-        self.refused("NoSuchBucketPolicy", s3.get_bucket_policy)
+        self.assertIn("arn:aws:s3:::restored/k", s3.get_bucket_policy(Bucket=self.bucket)["Policy"])
         self.assertEqual(s3.get_bucket_lifecycle_configuration(Bucket=self.bucket)["Rules"][0]["Status"], "Disabled")
 
 
