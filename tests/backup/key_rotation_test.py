@@ -52,9 +52,9 @@ def by_hand(place):
     write_keys(NEW)  # too early
     cairn(node, *words("restore", place, "--bucket", "files", "--as", "again"))
     assert request(node, "GET", "/again/picture") == (200, PICTURE)
-    assert "another key" in cairn(node, *words("verify", place))
+    refused("another key", node, *words("verify", place))
     assert restorable(node)["backups"] == 1
-    create(place, "fourth", "--keep", "3")
+    refused("the backup is whole, but the older", node, *words("create", place, "--keep", "3"))
     write_keys(NEW, OLD)
     assert "still needs more" in cairn(node, *words("verify", place)), "the lack of a key must cost no block"
     create(place, "fifth", "--keep", "2")
