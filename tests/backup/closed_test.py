@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""What a restore fills is closed to clients until it ends, and what returns alone is whole: a database with its settings
-and jobs, and a bucket with its policy. A checkpoint is not restored without its large files unasked."""
+"""What a restore fills is closed to clients until it ends, and what returns alone is whole: a database with its
+settings and jobs, and a bucket with its policy. A checkpoint is not restored without its large files unasked."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import random
@@ -80,7 +80,8 @@ def a_whole_restore(nodes):
         is_closed(sql, node, "TABLE sales", database="shop")
         is_closed(documents(node).find_one)
         is_closed(documents(node).insert_one, {})
-        for method, path in ("GET", "/photos/open"), ("PUT", "/photos/new"), ("GET", "/webhdfs/v1/photos?op=LISTSTATUS"):
+        for method, path in (("GET", "/photos/open"), ("PUT", "/photos/new"),
+                             ("GET", "/webhdfs/v1/photos?op=LISTSTATUS")):
             is_closed(request, node, method, path)
     refused(UNFINISHED, nodes[0], "backup", "create", "--to", place.parent / "half")
     refused(UNFINISHED, nodes[0], *restore, "--table", "default", "--as", "other")

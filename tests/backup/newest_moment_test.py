@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A restore takes the newest moment of the backups and the archive, or says that there is a newer one than it was given.
+"""A restore takes the newest moment of the backups and the archive, or says that there is a newer one.
 The status fails for a table that neither of them protects."""
 # SPDX-License-Identifier: Apache-2.0
 import itertools

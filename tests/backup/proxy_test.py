@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Backups reach S3 through a proxy and never past it, at the endpoint that the SDKs take, and by a bucket's host name."""
+"""Backups reach S3 through a proxy and never past it, at the SDKs' endpoint, and by a bucket's host name."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import select
