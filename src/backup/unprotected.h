@@ -12,7 +12,6 @@
 #include "model/catalog/catalog.h"
 #include "model/catalog/catalog_backup.h"
 
-enum { FEATURE_BACKED_UP_TABLES = CLUSTER_VERSION_7 }; /* the catalog knows which tables the newest backup has */
 #define BACKUP_TABLES_SETTING "backup-tables"
 
 enum protection {

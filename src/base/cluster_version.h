@@ -134,6 +134,17 @@ enum cluster_feature {
     FEATURE_REQUIRED_KEYS = CLUSTER_VERSION_6,     /* an encrypted cluster admits no node without a key */
 
     FEATURE_EDITION_2 = CLUSTER_VERSION_7, /* transactions compute in edition 2 of the functions */
+
+    FEATURE_PROMOTION_MARK = CLUSTER_VERSION_7,   /* a promotion makes the old primary read-only */
+    FEATURE_BACKED_UP_TABLES = CLUSTER_VERSION_7, /* the catalog knows which tables the newest backup has */
+    FEATURE_DATABASE_GRANTS = CLUSTER_VERSION_7,  /* owners that are no administrators; grants on collections alone */
+    FEATURE_KEPT_POSITIONS = CLUSTER_VERSION_7,   /* a cancelled topology keeps its position; its on_lost_input */
+    FEATURE_CLOSED_RESTORES = CLUSTER_VERSION_7,  /* a restore closes what it fills, and finishes a single database */
+    FEATURE_KNOWN_NAMES = CLUSTER_VERSION_7,     /* a branch records the columns that its mask script was written for */
+    FEATURE_READERS_WAIT = CLUSTER_VERSION_7,    /* shards are told when a LOCK closes a relation to readers */
+    FEATURE_ROLE_REFERENCES = CLUSTER_VERSION_7, /* definitions record the ids of the roles that they name */
+    FEATURE_NAMED_ENCODINGS = CLUSTER_VERSION_7, /* a scan of files can have any encoding that ICU knows */
+    FEATURE_NUMBERED_MESSAGES = CLUSTER_VERSION_7, /* PEERS_NUMBERED and PEERS_CONFIRMED */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */

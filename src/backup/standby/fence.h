@@ -11,8 +11,6 @@
 #include "base/cluster_version.h"
 #include "model/catalog/catalog_standby.h"
 
-enum { FEATURE_PROMOTION_MARK = CLUSTER_VERSION_7 }; /* a promotion makes the old primary read-only */
-
 #define FENCE_HELD_TEXT                                                                                          \
     "this node holds writes back until it has read the place of the backups, which tells whether a standby was " \
     "promoted. If the place is lost and none was, run `cairn standby promote --force` on this cluster"

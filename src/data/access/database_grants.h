@@ -10,10 +10,6 @@
 #include "base/cluster_version.h"
 #include "data/access/policy.h"
 
-enum {
-    FEATURE_DATABASE_GRANTS = CLUSTER_VERSION_7
-}; /* owners that are no administrators; grants on collections alone */
-
 /* A privilege of a grant on a database, which says nothing about the relations in it. This number is stored. */
 enum { MAY_OWN_DATABASE = 128 };
 

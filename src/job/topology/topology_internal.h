@@ -16,9 +16,6 @@
 
 enum { BATCH_RECORDS = 1024, BATCH_BYTES = 4 << 20, ROUND_CHANNEL = 0 };
 
-/* A cancelled topology keeps its position, and a description may have on_lost_input. */
-enum { FEATURE_KEPT_POSITIONS = CLUSTER_VERSION_7 };
-
 struct program_stage;
 struct topic_writer;
 

@@ -13,9 +13,6 @@
 #include "base/cluster_version.h"
 #include "base/status.h"
 
-enum {
-    FEATURE_CLOSED_RESTORES = CLUSTER_VERSION_7
-}; /* a restore closes what it fills, and finishes a single database */
 enum { RESTORE_MARK_BYTES = 256, RESTORE_NAME_BYTES = 65 };
 
 struct catalog;

@@ -11,8 +11,6 @@
 #include "base/cluster_version.h"
 #include "sql/catalog/defaults.h"
 
-enum { FEATURE_ROLE_REFERENCES = CLUSTER_VERSION_7 }; /* definitions record the ids of the roles that they name */
-
 /* A reference is a grant on a column that no table has, so it gives nothing. These numbers are stored. */
 enum { ROLE_REFERENCE_COLUMN = INT16_MIN };
 #define ID_OF_NO_ROLE UINT64_MAX

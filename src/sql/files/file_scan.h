@@ -13,8 +13,6 @@
 #include "sql/plan/source_condition.h"
 #include "sql/plan/split_source.h"
 
-enum { FEATURE_NAMED_ENCODINGS = CLUSTER_VERSION_7 }; /* a scan of files can have any encoding that ICU knows */
-
 enum file_format { FILE_CSV, FILE_JSON, FILE_TEXT, FILE_PARQUET, FILE_FORMAT_COUNT };
 enum on_error { ON_ERROR_FAIL, ON_ERROR_SKIP, ON_ERROR_KEEP };
 

@@ -20,8 +20,6 @@
 #include "wire/resp/resp_peers.h"
 #include "wire/resp/resp_pubsub.h"
 
-enum { FEATURE_NUMBERED_MESSAGES = CLUSTER_VERSION_7 }; /* PEERS_NUMBERED and PEERS_CONFIRMED */
-
 #define REPEAT_NS  (NS_PER_S / 2)
 #define CUT_OFF_NS (3 * NS_PER_S)
 

@@ -11,9 +11,6 @@
 #include "base/status.h"
 
 enum { MASK_BYTES_MAX = 32 << 10, KNOWN_NAME_BYTES = 4, KNOWN_NAMES_BYTES_MAX = 32 << 10 };
-enum {
-    FEATURE_KNOWN_NAMES = CLUSTER_VERSION_7
-}; /* a branch records the columns that its mask script was written for */
 
 struct branch_origin {
     uint32_t family; /* the project whose share it counts against: the first ancestor that is no branch */

@@ -10,8 +10,6 @@
 #include "base/cluster_version.h"
 #include "sql/catalog/locks/relation_locks.h"
 
-enum { FEATURE_READERS_WAIT = CLUSTER_VERSION_7 }; /* shards are told when a LOCK closes a relation to readers */
-
 bool cluster_lets_readers_wait(const struct sql_txn *txn);
 
 /* The locker calls the first for each relation that it holds in ACCESS EXCLUSIVE mode, and then the second once. */
