@@ -94,7 +94,7 @@ def segment_with(second):
     return list(place.glob(f"archive/{begins}*")), tables, sorted(blocks, key=lambda path: path.stat().st_size)
 
 
-def damage(paths, content, names, lost, kept, name=()):
+def damage(paths, content, names, lost, kept, name=(), code=1):
     """Of the seconds `lost` none may be claimed, and of `kept` all must be. Content None removes the objects."""
     if next(cases) % by_tier(4, 1) != 0:
         return
@@ -102,7 +102,7 @@ def damage(paths, content, names, lost, kept, name=()):
     assert saved
     for path in paths:
         path.unlink() if content is None else path.write_bytes(content)
-    said = verify(*name, code=1)
+    said = verify(*name, code=code)
     claimed, spans = claim()
     seconds = {second for first, last in spans for second in range(first, last + 1)}
     assert claimed == names and not seconds & set(lost) and seconds >= set(kept), (paths, said, claimed, spans, steps)
@@ -126,7 +126,8 @@ def each_kind_of_object():
     damage([picture], None, everything, [steps[2], after_newest - 1], [steps[1], after_newest, end])
     for content in None, b"rotten":
         damage(segment_with(end)[0], content, everything, [end], [begin, steps[2]])
-        damage(segment_with(begin)[0], content, everything, [begin, steps[0]], [after_middle, end])
+        damage(segment_with(begin)[0], content, everything, [begin, steps[0]], [after_middle, end],
+               code=int(content is not None))
 
     for paths, content in (of_newest, None), (of_newest, b"rotten"), ([place / "manifests" / newest], b"rotten"):
         damage(paths, content, [first, middle], [after_newest, end], [begin, after_newest - 1])
