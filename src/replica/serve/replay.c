@@ -4,14 +4,26 @@
 
 #include <string.h>
 
-static uint64_t *word(struct replay *r, uint64_t number) { return &r->seen[number % REPLAY_WINDOW / 64]; }
+static uint64_t *word(struct replay_window *r, uint64_t number) { return &r->seen[number % REPLAY_WINDOW / 64]; }
 
 static uint64_t bit(uint64_t number) { return 1ull << number % 64; }
 
-bool replay_first(struct replay *r, uint64_t life, uint64_t number)
+static struct replay_window *window_of(struct replay *replay, uint64_t life)
 {
-    if (number == 0 || life == r->before) return false;
-    if (life != r->life) *r = (struct replay){.life = life, .before = r->life};
+    struct replay_window *oldest = replay->windows;
+    for (struct replay_window *window = replay->windows; window < replay->windows + REPLAY_LIVES; window++) {
+        if (window->life == life) return window;
+        if (window->heard < oldest->heard) oldest = window;
+    }
+    *oldest = (struct replay_window){.life = life};
+    return oldest;
+}
+
+bool replay_first(struct replay *replay, uint64_t life, uint64_t number)
+{
+    if (number == 0) return false;
+    struct replay_window *r = window_of(replay, life);
+    r->heard = ++replay->messages;
     if (number > r->highest) {
         if (number - r->highest >= REPLAY_WINDOW) memset(r->seen, 0, sizeof r->seen);
         else

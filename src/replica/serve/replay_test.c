@@ -18,17 +18,28 @@ static void test_table(void **state)
         bool first;
     } steps[] = {
         {1, 0, false}, /* no number */
-        {1, 5, true},      {1, 5, false},        {1, 3, true},           {1, 3, false}, {1, 4, true},
-        {1, 6, true},      {1, 4, false},        {1, W + 4, true},       {1, 4, false}, /* too old */
+        {1, 5, true},      {1, 5, false},        {1, 3, true},          {1, 3, false}, {1, 4, true},
+        {1, 6, true},      {1, 4, false},        {1, W + 4, true},      {1, 4, false}, /* too old */
         {1, 5, false},                                              /* still in the window, and seen */
         {1, 7, true},      {1, 7, false},        {1, 10 * W, true}, /* all that was seen is out */
-        {1, 9 * W, false}, {1, 9 * W + 1, true}, {1, 9 * W + 1, false},  {2, 1, true}, /* another life */
-        {2, 1, false},     {2, 2, true},         {1, 10 * W + 1, false},               /* of the life before: late */
+        {1, 9 * W, false}, {1, 9 * W + 1, true}, {1, 9 * W + 1, false}, {2, 1, true}, /* another life */
+        {2, 1, false},     {2, 2, true},         {1, 10 * W, false},                  /* a copy from the life before */
         {2, 2, false},
     };
     struct replay r = {0};
     for (size_t i = 0; i < sizeof steps / sizeof *steps; i++)
         assert_int_equal(replay_first(&r, steps[i].life, steps[i].number), steps[i].first);
+}
+
+/* The store has never heard of the lives that the late messages are from. */
+static void test_late_lives_shut_no_sender_out(void **state)
+{
+    struct replay r = {0};
+    for (uint64_t number = 1; number <= 2 * REPLAY_LIVES; number++) {
+        assert_true(replay_first(&r, 1, number));
+        assert_true(replay_first(&r, 100 + number, 7));
+        assert_false(replay_first(&r, 1, number));
+    }
 }
 
 /* Against a set of all numbers seen. */
@@ -55,6 +66,8 @@ static void test_random(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_table), cmocka_unit_test(test_random)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_table),
+                                       cmocka_unit_test(test_late_lives_shut_no_sender_out),
+                                       cmocka_unit_test(test_random)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
