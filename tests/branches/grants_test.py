@@ -13,7 +13,9 @@ from backup_client import cairn, keys_client, put_file, request  # noqa: E402
 
 PASSWORD = "a password"
 PUBLIC = {"Statement": [{"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject",
-                         "Resource": "arn:aws:s3:::site/open/*"}]}
+                         "Resource": "arn:aws:s3:::site/open/*"},
+                        {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject",
+                         "Resource": "arn:aws:s3:::*ite/open/denied"}]}
 CREATE = "SELECT cairn.create_branch('{}', 'shop', tables => '{{default}}', buckets => '{{site}}')".format
 
 
@@ -27,7 +29,7 @@ def login(name, database):
 
 with Cluster(sys.argv[1], 1, ONE_SHARD) as cluster:
     node = cluster.nodes[0]
-    for path in ("/site", "/site/open/page", "/site/closed"):
+    for path in ("/site", "/site/open/page", "/site/open/denied", "/site/closed"):
         put_file(node, path, b"")
     assert request(node, "DELETE", "/site?publicAccessBlock")[0] == 204
     assert request(node, "PUT", "/site?policy", json.dumps(PUBLIC))[0] in (200, 204)
@@ -61,6 +63,7 @@ with Cluster(sys.argv[1], 1, ONE_SHARD) as cluster:
     assert keys_client(node, "default_test", username="app", password=PASSWORD).set("k", 1)
     assert request(node, "GET", "/site-test/open/page")[0] == 200
     assert request(node, "GET", "/site-test/closed")[0] in (401, 403)
+    assert request(node, "GET", "/site-test/open/denied")[0] in (401, 403)
     assert run(app, "SELECT * FROM cairn.branches()") == []
     for function in ("drop_branch", "reset_branch", "branch_changes"):
         assert fails(login("app", "shop"), f"SELECT * FROM cairn.{function}('test')") == "42501"

@@ -16,6 +16,7 @@
 #include "blob/files/files_internal.h"
 #include "blob/files/homes.h"
 #include "blob/files/lock.h"
+#include "blob/files/policy_rename.h"
 #include "blob/service_internal.h"
 
 enum { BATCH_ROWS = 1024, BATCH_BYTES = 1 << 20, LAYOUT_BYTES = 2 };
@@ -147,19 +148,10 @@ enum status bucket_copy_check_source(struct blob_client *c, const struct bucket_
     return error_set(&c->err, ST_TOO_OLD, "deleted files are not kept for so long");
 }
 
-/* A policy names its bucket in each resource. */
 static void put_policy(const struct bucket_copy *copy, const char *policy, struct buf *attributes)
 {
-    static const char prefix[] = "arn:aws:s3:::";
     struct buf renamed = {0};
-    for (const char *at; (at = strstr(policy, prefix)) != NULL;) {
-        at += strlen(prefix);
-        buf_put(&renamed, policy, (size_t)(at - policy));
-        struct bytes bucket = bytes_of(at, strcspn(at, "/\\\""));
-        buf_put_bytes(&renamed, bytes_equal(bucket, bytes_str(copy->source)) ? bytes_str(copy->name) : bucket);
-        policy = at + bucket.n;
-    }
-    buf_put(&renamed, policy, strlen(policy) + 1);
+    bucket_policy_rename(policy, copy->source, copy->name, &renamed);
     pairs_put(attributes, BUCKET_POLICY, (const char *)renamed.p);
     buf_deinit(&renamed);
 }
@@ -171,13 +163,14 @@ static void put_policy(const struct bucket_copy *copy, const char *policy, struc
 static void choose_attributes(struct filling *f, bool is_in_same_project)
 {
     struct id_text id;
+    bool is_renamed = strcmp(f->copy->source, f->copy->name) != 0;
     char no_default[LOCK_TEXT_MAX];
     lock_format_default((struct default_retention){0}, no_default);
     struct bytes source = f->bucket.root.attributes;
     for (struct pair a; pairs_next(&source, &a);) {
         if (is_in_same_project && strcmp(a.name, BUCKET_EVENTS) == 0) continue;
         if (strcmp(a.name, BUCKET_REHOMED) == 0) pairs_put(&f->attributes, BUCKET_CONVERTED, a.value);
-        if (strcmp(a.name, BUCKET_POLICY) == 0) put_policy(f->copy, a.value, &f->attributes);
+        if (strcmp(a.name, BUCKET_POLICY) == 0 && is_renamed) put_policy(f->copy, a.value, &f->attributes);
         else if (strcmp(a.name, BUCKET_LOCK) == 0) pairs_put(&f->attributes, a.name, no_default);
         else if (strcmp(a.name, BUCKET_CONVERTED) != 0 && strcmp(a.name, BUCKET_RETENTION) != 0 &&
                  strcmp(a.name, BUCKET_BRANCH) != 0)
