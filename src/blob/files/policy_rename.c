@@ -46,7 +46,7 @@ static void rename_resource(const struct renaming *r, json_t *resource, json_t *
     for (size_t i = 0; names_bucket && i <= length; i++) {
         if (!reached[i] || (i != length && pattern[i] != '*' && pattern[i] != '?')) continue;
         add_resource(out, r->to, pattern + i);
-        if (pattern[i] == '*') break; /* it covers all later rests */
+        if (pattern[i] == '*' && i + 1 == length) break; /* it may match nothing, and so covers the last rest */
     }
     mem_free(reached);
     if (json_array_size(out) != count) return;
