@@ -152,3 +152,24 @@ unsigned relation_updatable_events(const struct sql_context *context, const stru
     arena_deinit(&arena);
     return events;
 }
+
+bool view_takes_check_option(const struct sql_context *context, const struct relation *view)
+{
+    if ((relation_updatable_events(context, view, -1) & UPDATABLE_UPDATE) != 0) return true;
+    struct arena arena = {0};
+    struct sql_error ignored;
+    struct builder builder;
+    struct bound_statement statement = {0};
+    struct scope scope = {0};
+    struct binder binder = {&builder,         &arena,         &scope, &statement, .no_parameters = true,
+                            .no_files = true, .view_depth = 1};
+    PgQuery__ParseResult *parsed;
+    builder_init(&builder, context, &arena, &ignored);
+    const PgQuery__SelectStmt *select = sql_parse(bytes_str(view->view_sql), &arena, &parsed, &ignored)
+                                            ? parsed->stmts[0]->stmt->select_stmt
+                                            : NULL;
+    bool takes = select != NULL && is_simple(select) &&
+                 bind_written_table(&binder, select->from_clause[0]->range_var, "change") == NULL;
+    arena_deinit(&arena);
+    return takes;
+}

@@ -267,9 +267,7 @@ bool view_apply_options(struct ddl *ddl, struct relation *view, PgQuery__Node *c
         if (on) view->view_options |= mask;
     }
     struct sql_context context = sql_txn_local_context(ddl->txn, ddl->arena, ddl->err);
-    if (view->view_options & (VIEW_CHECK_LOCAL | VIEW_CHECK_CASCADED) &&
-        !(relation_updatable_events(&context, view, -1) & UPDATABLE_UPDATE))
-        sql_txn_notice(ddl->txn, "WARNING", "0A000",
-                       "WITH CHECK OPTION has no effect, as view \"%s\" is not automatically updatable", view->name);
+    if (view->view_options & (VIEW_CHECK_LOCAL | VIEW_CHECK_CASCADED) && !view_takes_check_option(&context, view))
+        return sql_fail(ddl->err, "0A000", "WITH CHECK OPTION is supported only on automatically updatable views");
     return view->view_options == 0 || ddl_require_version_3(ddl, "an option of a view");
 }

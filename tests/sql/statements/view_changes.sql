@@ -44,3 +44,6 @@ ALTER VIEW villages ALTER name SET DEFAULT 'village';
 INSERT INTO villages (number) VALUES (50), (51) RETURNING *;
 INSERT INTO towns VALUES (7, 50), (DEFAULT, 52) ON CONFLICT (number) DO UPDATE SET people = towns.people + excluded.twice RETURNING *;
 INSERT INTO villages (number) VALUES (51) ON CONFLICT DO NOTHING;
+-- refused
+CREATE VIEW totals AS SELECT count(*) FROM cities WITH CHECK OPTION;
+ALTER VIEW places SET (check_option = local);
