@@ -177,6 +177,17 @@ def test_a_stream_that_is_trimmed_unread(client: Client) -> None:
     client.expect(f"SELECT sum, skipped_rows FROM cut, ({progress('*', 'cut')}) p", [(15, 3)])
 
 
+def test_a_stream_that_is_deleted_unread(client: Client) -> None:
+    client.redis.xadd("gone", {"n": 1})
+    client.sql(f"CREATE MATERIALIZED VIEW gone WITH ({FAST}) AS SELECT sum(n) FROM read_stream('gone') AS s (n int)")
+    later = "99999999999999-1"
+    client.redis.pipeline().xadd("gone", {"n": 10}).delete("gone").xadd("gone", {"n": 100}, id=later).execute()
+    client.expect_stop("gone", 'stream "gone" was deleted')
+    assert "accept_loss" in client.refusal("REFRESH MATERIALIZED VIEW gone")
+    client.sql("ALTER MATERIALIZED VIEW gone SET (on_lost_input = 'warn')")
+    client.expect("TABLE gone", [(101,)])
+
+
 def test_start_at(client: Client) -> None:
     query = """SELECT sum(n) FROM (SELECT * FROM read_topic('since') AS t (n int)
                                    UNION ALL SELECT * FROM read_stream('since') AS s (n int)) u"""

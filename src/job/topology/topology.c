@@ -156,6 +156,8 @@ bool topology_send_batch(struct source_batch *batch)
 }
 
 /* A first epoch that misses records is the same as one that begins a moment later. */
+#define LOSS_HINT "To go on without them, replace it by one that has \"on_lost_input\": \"warn\"."
+
 bool topology_note_missed(struct source_batch *batch, uint64_t count)
 {
     struct topology *topology = batch->topology;
@@ -163,7 +165,16 @@ bool topology_note_missed(struct source_batch *batch, uint64_t count)
     if (count == 0 || topology->checkpoint.number == 0 || topology->spec.accepts_loss) return true;
     sql_error_set(topology->err, "55000", "\"%s\" has lost records before the topology read them: %" PRIu64,
                   stage_object_name(&topology->spec.stages[batch->stage], &batch->arena), count);
-    return sql_hint(topology->err, "To go on without them, replace it by one that has \"on_lost_input\": \"warn\".");
+    return sql_hint(topology->err, LOSS_HINT);
+}
+
+static bool note_deletion(struct source_batch *batch)
+{
+    struct topology *topology = batch->topology;
+    if (topology->spec.accepts_loss) return true;
+    sql_error_set(topology->err, "55000", "\"%s\" was deleted, perhaps with records that the topology had not read",
+                  stage_object_name(&topology->spec.stages[batch->stage], &batch->arena));
+    return sql_hint(topology->err, LOSS_HINT);
 }
 
 static bool add_entry(struct source_batch *batch, struct stream_entry *entry)
@@ -200,7 +211,7 @@ static bool read_stream(struct source_batch *batch)
     uint64_t deadline_ns = sql_txn_clock_ns(sql_session_txn(topology->session)) + READING_NS;
     uint64_t missed;
     bool ok = stream_resume(&reader, &topology->state, topology->spaces[batch->stage], &missed) &&
-              topology_note_missed(batch, missed);
+              topology_note_missed(batch, missed) && (!reader.was_deleted || note_deletion(batch));
     do {
         ok = ok && stream_read_page(&reader, BATCH_RECORDS, topology->err);
         while (ok && stream_next_entry(&reader, &entry)) ok = add_entry(batch, &entry);

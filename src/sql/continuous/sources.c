@@ -146,6 +146,8 @@ struct record_tracking flow_tracking(struct flow_operator *op)
                                     .ctx = op};
 }
 
+#define LOSS_HINT "To go on without them, set the view's option on_lost_input to 'warn'."
+
 /* A first epoch that misses records is the same as one that begins a moment later. */
 bool flow_note_missed(struct flow_operator *source, uint64_t count)
 {
@@ -155,7 +157,7 @@ bool flow_note_missed(struct flow_operator *source, uint64_t count)
     if (count == 0 || flow->is_first || view_warns_of_loss(flow->view)) return true;
     sql_error_set(flow->state.err, "55000", "%s \"%s\" has lost records before the view read them: %" PRIu64,
                   source->log->is_topic ? "topic" : "stream", source->source_name, count);
-    return sql_hint(flow->state.err, "To go on without them, set the view's option on_lost_input to 'warn'.");
+    return sql_hint(flow->state.err, LOSS_HINT);
 }
 
 /* Gives the id just before the first one that a new view reads. */
@@ -233,6 +235,11 @@ static bool read_stream(struct flow_operator *op)
     rows->tracking = flow_tracking(op);
     rows->reader.position = *flow_position(op);
     if (!stream_resume(&rows->reader, &flow->state, op->number, &missed)) return false;
+    if (rows->reader.was_deleted && !view_warns_of_loss(flow->view)) {
+        sql_error_set(flow->state.err, "55000",
+                      "stream \"%s\" was deleted, perhaps with records that the view had not read", op->source_name);
+        return sql_hint(flow->state.err, LOSS_HINT);
+    }
     /* Deleting the entry at which a view has stopped is a way to mend it, and so is no loss. */
     bool is_mended = false;
     if (rows->reader.has_gaps_ahead && !stopped_view_is_at_record(&flow->state, flow->checkpoint.number, &is_mended))

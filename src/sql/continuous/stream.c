@@ -248,6 +248,7 @@ bool stream_resume(struct stream_reader *reader, const struct state *state, uint
     if (starts_ahead || (end_order != 0 && !holds_only_new)) return true;
     uint64_t passed = holds_only_new ? stream.added - stream.length : stream.added;
     if (reader->knows_passed && passed > reader->passed) *out_missed = passed - reader->passed;
+    reader->was_deleted = reader->knows_passed && passed < reader->passed;
     reader->passed = passed;
     reader->knows_passed = true;
     return true;

@@ -38,6 +38,7 @@ struct stream_reader {
     bool knows_passed, forgets_passed;
     struct position last_at_resume;
     uint64_t added_at_resume;
+    bool was_deleted;    /* since the last epoch. Its count went with it, so nothing tells whether all was read */
     bool has_gaps_ahead; /* XDEL has removed an entry after the position, and trimming has removed none there */
 };
 
