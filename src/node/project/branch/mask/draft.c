@@ -174,9 +174,21 @@ static const struct relation *referenced_column(struct masking *m, const struct 
     return table;
 }
 
-static bool is_numbered(const struct column *column)
+static bool has_default_number(const struct column *column)
 {
     return column->identity != 0 || (column->default_sql != NULL && strstr(column->default_sql, "nextval(") != NULL);
+}
+
+/* An application can put any number into such a column, and then move the sequence past it. So only small ones below the sequence stay. */
+static const char *unless_from_sequence(struct masking *m, const struct relation *table, const struct column *column,
+                                        const char *value, const char *replacement)
+{
+    return arena_printf(
+        &m->arena,
+        "CASE WHEN %s BETWEEN 0 AND (SELECT least(coalesce(pg_sequence_last_value(pg_get_serial_sequence(%s, %s)), "
+        "0), %d)) THEN %s ELSE %s END",
+        value, mask_literal(m, mask_relation_name(m, table)), mask_literal(m, column->name), INT32_MAX, value,
+        replacement);
 }
 
 static void draft_key(struct masking *m, const struct relation *table, int position)
@@ -189,7 +201,9 @@ static void draft_key(struct masking *m, const struct relation *table, int posit
     int modifier = first->typmod - VARCHAR_HEADER, digits = (modifier >> 16) - (modifier & 0x7ff);
     if (first->type == TYPE_NUMERIC && modifier > 0)
         replacement = arena_printf(&m->arena, "%s %% 1e%d", replacement, digits);
-    bool is_kept = is_numbered(first) || chooses_partition(table, position);
+    if (replacement != NULL && has_default_number(first) && type_category(first->type) == 'N')
+        replacement = unless_from_sequence(m, table, first, mask_identifier(m, column->name), replacement);
+    bool is_kept = first->identity == 'a' || chooses_partition(table, position);
     put_rule(m, is_kept ? MASK_KEEP : replacement != NULL ? MASK_REPLACE : MASK_DROP, column->name, replacement);
 }
 
@@ -200,10 +214,10 @@ static void draft_column(struct masking *m, const struct relation *table, int po
     bool is_text = column->type == TYPE_TEXT || column->type == TYPE_VARCHAR || column->type == TYPE_BPCHAR;
     bool is_key = is_in_key(table, position);
     if (column->generated_sql != NULL) return;
-    if (column->type == TYPE_BOOL || (type != NULL && type->kind == OBJECT_ENUM) || column->identity != 0 ||
+    if (column->type == TYPE_BOOL || (type != NULL && type->kind == OBJECT_ENUM) || column->identity == 'a' ||
         chooses_partition(table, position)) {
         put_rule(m, MASK_KEEP, column->name, NULL);
-    } else if (is_key && !is_text) {
+    } else if ((is_key && !is_text) || column->identity != 0) {
         draft_key(m, table, position);
     } else if (is_text && (is_key || column->not_null)) {
         const char *hash = hash_of(m, mask_identifier(m, column->name));
