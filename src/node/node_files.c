@@ -45,6 +45,7 @@ static struct bytes first_segment(const struct http_head *head)
 static struct bytes bucket_in_host(struct shard *s, struct bytes host, const char *domain)
 {
     size_t length = strlen(domain);
+    if (host.n != 0 && host.p[host.n - 1] == '.') host.n--; /* the root of DNS */
     if (length == 0 || host.n < length + 2 || host.p[host.n - length - 1] != '.' ||
         strncasecmp((const char *)host.p + host.n - length, domain, length) != 0 || node_is_named(s, host) ||
         bytes_equal_nocase(host, s->node->options.s3_domain))

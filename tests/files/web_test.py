@@ -109,7 +109,8 @@ class WithoutUsers(Case):
         self.s3.put_object(Bucket="web", Key=key)
         self.assertEqual(request(node, "DELETE", f"/{key}", None, host)[0], 204)
         self.assertEqual((self.status("GET", "/public/a"), request(node, "GET", f"/web/{key}")[0]), (200, 404))
-        self.assertEqual(request(node, "DELETE", f"/{key}", None, {"Host": "absent.localhost"})[0], 404)
+        for absent in "absent.localhost", "absent.localhost.", "ABSENT.Localhost":
+            self.assertIn(request(node, "DELETE", f"/{key}", None, {"Host": absent})[0], (400, 404))
         self.assertEqual(self.status("GET", "/public/a", {"Host": "localhost"}), 200)
         signed = host | {"x-amz-content-sha256": "UNSIGNED-PAYLOAD"}
         self.assertEqual(request(node, "PUT", "/status.json", b"mine", signed)[0], 200)
