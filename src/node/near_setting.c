@@ -4,7 +4,7 @@
  * Names are compared by their letters and digits alone. A variable is a near miss of a setting if
  *   - it is *misspelt*: it has the same letters in any order, or differs in one letter, or in two of a long name; or
  *   - it is *renamed*, and the setting is not given: it adds, drops or changes a last word such as FILE or DIR, or it speaks of
- *     encryption. A script may well keep a value in CAIRN_DATA_DIR, and pass that to --data. */
+ *     encryption or of a key file. A script may well keep a value in CAIRN_DATA_DIR, and pass that to --data. */
 #include "node/near_setting.h"
 
 #include <ctype.h>
@@ -69,7 +69,8 @@ static bool is_renamed(const char *name, const struct setting *row)
     char given[NAME_BYTES], own[NAME_BYTES];
     copy_letters(name, given);
     copy_letters(row->name, own);
-    if (row->offset == offsetof(struct settings, encryption_key_file)) return strstr(given, "encrypt") != NULL;
+    if (row->offset == offsetof(struct settings, encryption_key_file))
+        return strstr(given, "encrypt") != NULL || strcmp(given, "keyfile") == 0;
     /* Without its last word, password-dir is another thing: CAIRN_PASSWORD is the commands' own. */
     if (strchr(row->name, '-') != strrchr(row->name, '-')) drop_path_word(own);
     drop_path_word(given);

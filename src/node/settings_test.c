@@ -207,6 +207,7 @@ static void test_near_misses(void **state)
 {
     static char *const refused[][2] = {
         {"CAIRN_ENCRYPTION_KEYFILE=k", "CAIRN_ENCRYPTION_KEY_FILE"},
+        {"CAIRN_KEY_FILE=k", "CAIRN_ENCRYPTION_KEY_FILE"},
         {"CAIRN_ENCRYPTION_KEY=k", "CAIRN_ENCRYPTION_KEY_FILE"},
         {"CAIRN_ENCRIPTION_KEY_FILE=k", "CAIRN_ENCRYPTION_KEY_FILE"},
         {"cairn_encryption_key_file=k", "CAIRN_ENCRYPTION_KEY_FILE"},
