@@ -128,10 +128,11 @@ static const struct cli_command commands[] = {
     {"backup",
      "schedule set --to PLACE --every TIME | schedule show | schedule remove | "
      "create --to PLACE | schedule --to PLACE --every TIME | archive --to PLACE | end-archive | list | verify [NAME] | "
-     "restore [NAME] [--at TIME] --from PLACE | dismiss | expect AGE",
+     "restore [NAME] [--at TIME] --from PLACE | abandon | forget NAME | dismiss | expect AGE",
      "backs up a whole cluster as it was at one moment, and restores it",
      "A backup runs while the cluster serves, and stores only what the place lacks. It can be restored into a cluster of\n"
-     "any size. NAME defaults to the newest backup. expect raises an alert when the last good backup is older than AGE.\n"
+     "any size. Without NAME or --at, restore takes the newest moment. abandon gives up an unfinished restore, and forget a\n"
+     "backup that can't be restored. expect raises an alert when the last good backup is older than AGE.\n"
      "archive stays in the foreground and stores every change, so that restore --at can give any second.\n"
      "dismiss ends the status's reminders of the schedule, the webhook and the slots that a restore has not brought back.\n"
      "schedule set has the cluster itself make, archive, verify and remove backups; schedule alone stays in the foreground.",
@@ -198,8 +199,9 @@ static const struct cli_command commands[] = {
      import_main, import_help},
     {"load", "FILE|- [--key COLUMN] [--table NAME] [--prefix TEXT] [--sql TABLE] …",
      "loads a CSV, TSV, JSON, JSON Lines, Parquet or deb822 file",
-     "Stores each record as a hash, or with --sql as a row of an SQL table. The format, the encoding and gzip or zstd\n"
-     "compression are detected. A hash replaces whatever its key held, so the last record with a key wins.",
+     "Stores each record as a hash, or with --sql as a row of an SQL table. The format and gzip or zstd compression\n"
+     "are detected. Text is UTF-8, unless a byte-order mark or --encoding says otherwise. A hash replaces whatever its key\n"
+     "held. With --key the last record of a key wins; without it, a key that repeats is an error.",
      load_main, load_help},
     {"fs", "ls [PATH …] | cp SOURCE … TARGET | cat PATH … | rm PATH … | mv PATH TARGET | du [PATH …]  [--recursive]",
      "lists, copies, prints, removes, moves and measures files",
