@@ -47,6 +47,8 @@ def expressions(cursor):
     for name, volatility, parameters in answer(cursor, FUNCTIONS)[1]:
         types = [STAND_INS.get(one, one) for one in parameters.split()]
         arguments = ["a_text::cstring" if one == "cstring" else f"a_{one}" for one in types]
+        if name == "pg_catalog.pg_row_is_sampled":
+            arguments[-1] = "0"  # REPEATABLE; otherwise each statement draws another sample
         if all(one in TYPES or one == "cstring" for one in types):
             names = any(one == "oid" or one.startswith("reg") for one in types)
             yield f"{name}({', '.join(arguments)})", volatility == "s" or names
