@@ -251,6 +251,7 @@ def beyond_loopback_it_is_locked_from_the_start():
         node = cluster.new_node()
         node.options += ["--listen", f"LOCALHOST:{node.port}"]
         node.start()
+        expect("", CAIRN, "init", "--tls", "certs/node", "--address", node.address)
         node.wait_ready()
         nobody = Client(node, None, AUTHORITY)
         has("NOAUTH", nobody.redis().call("GET", "k"))
