@@ -86,7 +86,7 @@ static bool is_service_link(const char *variable)
 static void copy_variable_name(const struct setting *row, char out[NAME_BYTES])
 {
     snprintf(out, NAME_BYTES, PREFIX "%s", row->name);
-    for (char *c = out; *c != 0; c++) *c = *c == '-' ? '_' : (char)toupper((unsigned char)*c);
+    for (char *c = out; *c != 0; c++) *c = (char)(*c == '-' ? '_' : toupper((unsigned char)*c));
 }
 
 /* NULL: the variable is a setting's, or is far from all. */

@@ -98,8 +98,8 @@ static bool try_object(struct cascade *c, const struct relation *then)
     else if (!gather_needs(c, then, &obstacle)) return false;
     else if (obstacle == NEED_IS_GONE) reason = "it needs another object that is gone";
     else if (is_name_taken(c, then)) reason = "its name is taken";
-    else if (obstacle == NO_OBSTACLE && object_statements(then) != NULL &&
-             !undo_has_same_meaning(c->undo, then, &is_same))
+    if (reason == NULL && obstacle == NO_OBSTACLE && object_statements(then) != NULL &&
+        !undo_has_same_meaning(c->undo, then, &is_same))
         return false;
     if (reason == NULL && (obstacle == NEED_IS_ALTERED || !is_same)) {
         if (then->kind == OBJECT_POLICY)
