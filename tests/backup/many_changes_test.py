@@ -67,7 +67,7 @@ def all_kinds_of_changes():
     said = cairn(node, "backup", "restore", "--from", place, "--at", time_text(second), "--table", "mixed", "--as",
                  "nowhere", "--sort-memory", "64KiB", code=1, TMPDIR=str(node.log))
     assert "can't be sorted in" in said, said
-    cairn(node, "backup", "restore", "--from", place, "--sort-memory", "1MiB", code=2)
+    assert "is for restore" in cairn(node, "backup", "verify", "--from", place, "--sort-memory", "1MiB", code=2)
 
 
 with Cluster(sys.argv[1], 1, aged=False) as cluster:
