@@ -4,6 +4,7 @@
  * A condition can reveal a row that it is computed on, by an error or by what a function does. Conditions on several tables are
  * computed above the scan. Those of the scan itself may be reordered, or go to another node, so each that could reveal a row
  * is put inside a CASE on the barrier. The others stay as they are, and indexes can serve them. */
+#include "sql/plan/ctid.h"
 #include "sql/plan/planner_internal.h"
 
 bool condition_is_leakproof(struct builder *builder, struct expr *expr, struct column_set columns)
@@ -12,6 +13,7 @@ bool condition_is_leakproof(struct builder *builder, struct expr *expr, struct c
     if (expr_strip_casts(expr)->kind == EXPR_COLUMN) return true;
     bool safe = expr->kind == EXPR_AND || expr->kind == EXPR_OR || expr->kind == EXPR_NOT ||
                 expr->kind == EXPR_IS_NULL || expr->kind == EXPR_IS_TRUE ||
+                (expr->kind == EXPR_CALL && expr->function == ctid_functions) ||
                 ((expr->kind == EXPR_CALL || expr->kind == EXPR_ANY) && expr->function->comparison != COMPARE_NONE);
     for (size_t i = 0; safe && i < expr->arg_count; i++)
         safe = builder_step(builder) && condition_is_leakproof(builder, expr->args[i], columns);
