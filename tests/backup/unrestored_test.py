@@ -46,7 +46,7 @@ def wait_for_reminders(node, expected):
 
 
 def reminders_last_until_dealt_with(node, directory):
-    assert named_by_restore(node) == ALL
+    assert named_by_restore(node, min(path.name for path in (place / "manifests").iterdir())) == ALL
     wait_for_reminders(node, ALL)
     node.stop()
     node.start()

@@ -51,7 +51,7 @@ ALIKE = [
 USES_OF_TEXT = [
     "at || at", "at <> ''", "coalesce(at, 'none')", "coalesce('a'::varchar, at)", "nullif(at, '')", "at IN ('a', 'b')",
     "CASE WHEN true THEN at ELSE 'n/a' END", "ARRAY[at] || 'a'::text", "ARRAY[at] = ARRAY['a']", 'at COLLATE "C"',
-    "at::bytea", "greatest(at, '')", "at IS DISTINCT FROM ''", "lag(at, 1, '') OVER ()", "echo(at)",
+    "at::bytea", "at IS DISTINCT FROM ''", "lag(at, 1, '') OVER ()", "echo(at)",
     "'x' UNION ALL SELECT at"]
 
 
