@@ -684,7 +684,9 @@ static enum status rewrite_definition(struct translator *t, const struct key_rec
     buf_put_bytes(&t->key, record->key);
     struct role_renumbering roles = {&t->source_users, &t->target_users};
     bool is_valid = subscription_has_key(record->key) ? subscription_detach(value, &t->value)
-                                                      : restored_roles_renumber(roles, record->key, value, &t->value);
+                    : t->target->rules.scope == RESTORE_SQL_TABLE
+                        ? restored_roles_go_by_name(record->key, value, &t->value)
+                        : restored_roles_renumber(roles, record->key, value, &t->value);
     if (!is_valid) return error_set(err, ST_CORRUPT, "the backup has a definition that can't be decoded");
     return put_rewritten(t, record, out, err);
 }
@@ -694,7 +696,8 @@ enum status translate_records(struct translator *t, struct bytes records, struct
     const char *table = t->target->source_name;
     enum restore_scope scope = t->target->rules.scope;
     bool is_files = strcmp(table, FILES_TABLE) == 0, is_jobs = strcmp(table, JOBS_TABLE) == 0;
-    bool renumbers = !is_jobs && t->target->source_users.n != 0, detaches = detaches_subscriptions(t->target);
+    bool renumbers = !is_jobs && (t->target->source_users.n != 0 || scope == RESTORE_SQL_TABLE),
+         detaches = detaches_subscriptions(t->target);
     bool is_alone = scope == RESTORE_COLLECTION || scope == RESTORE_SQL_TABLE;
     struct reader in = reader_of(records);
     struct key_record record;

@@ -110,6 +110,24 @@ static bool renumber_object(struct role_renumbering roles, struct bytes value, s
     return true;
 }
 
+bool restored_roles_go_by_name(struct bytes key, struct bytes value, struct buf *out)
+{
+    struct relation *object = get_be32(key.p) == PREFIX_OBJECT && value.n != 0 ? object_decode(value) : NULL;
+    if (object == NULL) {
+        buf_put_bytes(out, value);
+        return get_be32(key.p) != PREFIX_OBJECT || value.n == 0;
+    }
+    if (object->policy == NULL) {
+        buf_put_bytes(out, value);
+    } else {
+        role_references_clear(object);
+        if (compatible_since(value) != 0) compatible_note_put(out, compatible_since(value));
+        object_encode(object, out);
+    }
+    object_unref(object);
+    return true;
+}
+
 bool restored_roles_renumber(struct role_renumbering roles, struct bytes key, struct bytes value, struct buf *out)
 {
     if (get_be32(key.p) == PREFIX_OBJECT) return value.n == 0 || renumber_object(roles, value, out);

@@ -17,5 +17,7 @@ struct role_renumbering {
 bool restored_roles_are_in_row(struct bytes key); /* of a database's own table */
 /* Appends such a row's value with the roles' new ids. Returns false if it can't be decoded. */
 bool restored_roles_renumber(struct role_renumbering roles, struct bytes key, struct bytes value, struct buf *out);
+/* Likewise for a table that is restored alone. DDL gives it its owner, grants and row policies by name, so a policy loses its ids. */
+bool restored_roles_go_by_name(struct bytes key, struct bytes value, struct buf *out);
 
 #endif
