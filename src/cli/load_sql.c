@@ -25,9 +25,8 @@ struct column {
     struct bytes name, sql_name; /* in the file; in the table */
     struct column_survey survey;
     struct column_reading reading;
-    enum column_type other_type; /* that the other value of FILE_TYPING_SETTING would give it */
-    const char *type_name;       /* in a new table */
-    enum column_type type;       /* the kind of its type in the table */
+    const char *type_name; /* in a new table */
+    enum column_type type; /* the kind of its type in the table */
     enum notation notation;
     bool is_unnamed;
     const struct record_field *field; /* of the current record, or NULL */
@@ -42,7 +41,6 @@ struct sql_loader {
     struct arena arena;
     struct buf table; /* quoted for SQL */
     bool exists;
-    bool earlier_typing;                /* FILE_TYPING_SETTING asks for the tables and the rows of release 0.2 */
     struct sql_client_column *existing; /* the columns of that table */
     size_t existing_count;
     struct column *columns[RECORD_FIELDS_MAX];
@@ -136,11 +134,7 @@ static void decide_readings(struct sql_loader *l)
     for (size_t i = 0; i < l->count; i++) {
         struct column *column = l->columns[i];
         if (column->is_unnamed && column->survey.values == 0) continue; /* as a trailing delimiter makes it */
-        struct column_reading current = column_survey_decide(&column->survey, &l->options->types, evidence);
-        struct column_reading earlier = column_survey_decide_as_earlier_load(&column->survey, &l->options->types,
-                                                                             evidence);
-        column->reading = l->earlier_typing ? earlier : current;
-        column->other_type = l->earlier_typing ? current.type : earlier.type;
+        column->reading = column_survey_decide(&column->survey, &l->options->types, evidence);
         column->type = column->reading.type != COLUMN_UNKNOWN ? column->reading.type : COLUMN_TEXT;
         column->type_name = column_type_name(column->type);
         l->columns[kept++] = column;
@@ -177,8 +171,8 @@ static void survey_parquet(struct sql_loader *l, const struct parquet_records *p
 static enum status survey(struct sql_loader *l, struct error *err)
 {
     l->format = l->options->format;
-    l->format.as_rows = !l->earlier_typing;
-    l->format.allows_empty_rows = !l->earlier_typing && !l->exists && l->options->key == NULL;
+    l->format.as_rows = true;
+    l->format.allows_empty_rows = !l->exists && l->options->key == NULL;
     enum status st = load_input_make_seekable(l->input, err);
     if (st == ST_OK) st = load_input_start(l->input, &l->format, err);
     if (st != ST_OK) return st;
@@ -197,20 +191,6 @@ static enum status run(struct sql_loader *l, struct buf *sql, const struct sql_c
     enum status st = sql_client_query(l->client, (const char *)sql->p, handler, err);
     buf_deinit(sql);
     return st;
-}
-
-static void on_typing(void *ctx, const struct bytes *values, size_t count)
-{
-    struct sql_loader *l = ctx;
-    l->earlier_typing = count == 1 && bytes_equal(values[0], BYTES_LIT(FILE_TYPING_EARLIER));
-}
-
-/* A node of an earlier release lacks the setting. */
-static enum status look_up_typing(struct sql_loader *l, struct error *err)
-{
-    enum status st = sql_client_query(l->client, "SHOW " FILE_TYPING_SETTING,
-                                      &(struct sql_client_handler){.row = on_typing, .ctx = l}, err);
-    return st == ST_INVALID && strcmp(sql_client_sqlstate(l->client), "42704") == 0 ? ST_OK : st;
 }
 
 static void on_table_columns(void *ctx, const struct sql_client_column *existing, size_t count)
@@ -332,7 +312,7 @@ static void put_value(struct sql_loader *l, struct buf *out, const struct column
 {
     const struct record_field *field = column->field;
     bool is_json_string = field != NULL && field->kind == FIELD_STRING && column->type == COLUMN_JSONB &&
-                          column->reading.type == COLUMN_JSONB && !l->earlier_typing;
+                          column->reading.type == COLUMN_JSONB;
     if (field == NULL || field_is_null(field, l->null_text) ||
         (field->value.n == 0 && column->type != COLUMN_TEXT && !is_json_string)) {
         buf_put_bytes(out, BYTES_LIT("\\N"));
@@ -406,14 +386,8 @@ static void print_name(struct bytes name)
 
 static bool explain_type(const struct sql_loader *l, const struct column *column, char out[NOTICE_BYTES])
 {
-    if (l->earlier_typing && column->reading.type == COLUMN_TEXT && column->other_type != COLUMN_TEXT) {
-        snprintf(out, NOTICE_BYTES, "is text, because " FILE_TYPING_SETTING " is '" FILE_TYPING_EARLIER "'");
-        return !l->exists;
-    }
-    if (column_explain_cast(&column->survey, column->reading, column->type, out)) return true;
-    if (l->exists || !column_explain_text(&column->survey, column->reading, STYLE_COMMAND, out)) return false;
-    if (!l->earlier_typing) column_explain_earlier(column->type, column->other_type, out);
-    return true;
+    return column_explain_cast(&column->survey, column->reading, column->type, out) ||
+           (!l->exists && column_explain_text(&column->survey, column->reading, STYLE_COMMAND, out));
 }
 
 static void explain_column(const struct sql_loader *l, const struct column *column)
@@ -457,7 +431,6 @@ int load_sql(struct load_input *input, const struct load_options *options)
     l->null_text = bytes_str(options->null_text != NULL ? options->null_text : "");
     put_table_name(&l->table, options->sql_table);
     enum status st = sql_client_open(options->address, database, &l->client, &err);
-    if (st == ST_OK) st = look_up_typing(l, &err);
     if (st == ST_OK) st = look_up_table(l, &err);
     if (st == ST_OK) st = survey(l, &err);
     if (st == ST_OK) st = prepare_table(l, &err);

@@ -73,7 +73,7 @@ static unsigned field_form(enum notation notation, const struct type_options *op
     if (field->kind > FIELD_STRING && notation != NOTATION_PLAIN) return FORM_TEXT;
     unsigned form = notation_form(notation, options, field->value, NULL);
     if (field->kind == FIELD_STRING && (form & FORMS_TIME) == 0) return FORM_TEXT;
-    return field->kind == FIELD_NUMBER ? form & ~(unsigned)(MARK_LOOSE | MARK_UNCOMMON) : form;
+    return field->kind == FIELD_NUMBER ? form & ~(unsigned)MARK_LOOSE : form;
 }
 
 static bool is_null_word(struct bytes text)
@@ -103,7 +103,6 @@ void column_survey_add(struct column_survey *survey, const struct type_options *
     for (enum notation notation = 0; notation < NOTATION_COUNT; notation++) {
         all |= forms[notation] = field_form(notation, options, field);
         survey->forms[notation] |= (uint16_t)forms[notation];
-        if (field->value.n != 0) survey->filled_forms[notation] |= (uint16_t)forms[notation];
     }
     if (survey->code[0] == 0 && (forms[NOTATION_PLAIN] & FORMS_NUMBER) != 0 && cast_may_change(forms[NOTATION_PLAIN]))
         text_excerpt(field->value, survey->code);
@@ -184,21 +183,6 @@ struct column_reading column_survey_decide(const struct column_survey *survey, c
     if (best == DAY_FIRST_DATES) reading.cast_notation = NOTATION_DAY_FIRST;
     if (best == MONTH_FIRST_DATES && months->fits == days->fits && strcmp(months->misfit, days->misfit) == 0)
         reading.doubt = DOUBT_DAY_ORDER;
-    return reading;
-}
-
-struct column_reading column_survey_decide_as_earlier_load(const struct column_survey *survey,
-                                                           const struct type_options *options,
-                                                           struct number_evidence evidence)
-{
-    struct column_survey filled = *survey;
-    memcpy(filled.forms, survey->filled_forms, sizeof filled.forms);
-    struct column_reading reading = column_survey_decide(&filled, options, evidence);
-    unsigned forms = filled.forms[reading.notation];
-    if ((forms & (MARK_LOOSE | MARK_UNCOMMON)) == 0 && (reading.type != COLUMN_JSONB || forms == FORM_JSON))
-        return reading;
-    reading.type = COLUMN_TEXT;
-    reading.notation = NOTATION_PLAIN;
     return reading;
 }
 
@@ -299,15 +283,6 @@ bool column_explain_cast(const struct column_survey *survey, struct column_readi
                  survey->code);
     else return false;
     return true;
-}
-
-void column_explain_earlier(enum column_type type, enum column_type earlier_type, char text[NOTICE_BYTES])
-{
-    size_t length = strlen(text);
-    if (earlier_type == type || earlier_type == COLUMN_UNKNOWN) return;
-    snprintf(text + length, NOTICE_BYTES - length,
-             ". With the setting " FILE_TYPING_SETTING " = '" FILE_TYPING_EARLIER "' it is %s",
-             column_type_name(earlier_type));
 }
 
 /* ---- SQL's types ---- */

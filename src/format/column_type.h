@@ -43,11 +43,6 @@ enum notation {
     NOTATION_COUNT
 };
 
-/* The SQL setting that brings back the types of release 0.2, and its value for that. They were not the same everywhere:
- * read_csv and read_json inferred what is now the cast_type, and `cairn load` what column_survey_decide_as_earlier_load gives. */
-#define FILE_TYPING_SETTING "cairn.file_typing"
-#define FILE_TYPING_EARLIER "0.2"
-
 struct type_options {
     uint8_t decimal;                            /* ',' or '.'; 0: detected */
     const char *date_format, *timestamp_format; /* NULL or "": none */
@@ -59,10 +54,9 @@ enum { SURVEY_CANDIDATES = 8 }; /* booleans, and numbers or dates in each of the
 enum day_order { DAY_ORDER_NONE = 0, DAY_ORDER_OPEN = 1, DAY_ORDER_DAY_FIRST = 2, DAY_ORDER_MONTH_FIRST = 4 };
 
 struct column_survey {
-    uint16_t forms[NOTATION_COUNT];        /* for each notation, a bit for each form that some value has in it */
-    uint16_t filled_forms[NOTATION_COUNT]; /* the same without the empty strings of JSON */
-    char code[48];                         /* the first number that could be a code, such as 12E3 */
-    unsigned day_orders;                   /* of all values, also of those that no notation fits */
+    uint16_t forms[NOTATION_COUNT]; /* for each notation, a bit for each form that some value has in it */
+    char code[48];                  /* the first number that could be a code, such as 12E3 */
+    unsigned day_orders;            /* of all values, also of those that no notation fits */
     /* The rest serves to explain why a column is text. */
     uint64_t values, null_words, lookalikes; /* all; those such as NA; those that people take for numbers or dates */
     struct survey_candidate {
@@ -102,11 +96,6 @@ void number_evidence_add(struct number_evidence *evidence, const struct column_s
 struct column_reading column_survey_decide(const struct column_survey *survey, const struct type_options *options,
                                            struct number_evidence evidence);
 
-/* An empty string of JSON is then NULL, unless the column is text. */
-struct column_reading column_survey_decide_as_earlier_load(const struct column_survey *survey,
-                                                           const struct type_options *options,
-                                                           struct number_evidence evidence);
-
 /* The notation in which to read the column as `type`, which the user or a stored definition may have chosen. */
 enum notation column_notation_as(struct column_reading reading, const struct type_options *options,
                                  enum column_type type);
@@ -123,9 +112,6 @@ bool column_explain_text(const struct column_survey *survey, struct column_readi
                          char out[NOTICE_BYTES]);
 bool column_explain_cast(const struct column_survey *survey, struct column_reading reading, enum column_type type,
                          char out[NOTICE_BYTES]);
-
-/* Appends to an explanation that the setting gives the column another type, if it does. */
-void column_explain_earlier(enum column_type type, enum column_type earlier_type, char text[NOTICE_BYTES]);
 
 struct value_reading {
     enum column_type type; /* the narrowest that a cast accepts; COLUMN_TEXT if the value is not in the notation */

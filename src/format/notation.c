@@ -86,7 +86,6 @@ static unsigned number_form(struct bytes text, uint8_t point, uint8_t group)
     size_t decimals = has_point ? take_digits(&r) : 0;
     if (digits + decimals == 0 || (group == '.' && groups == 3 && may_be_address && !has_point)) return FORM_TEXT;
     unsigned marks = (has_point ? MARK_FRACTION : 0) | (groups != 0 ? MARK_GROUPS : 0) |
-                     (digits == 0 ? MARK_UNCOMMON : 0) |
                      (decimals != 0 ? MARK_MEASURE
                       : has_point   ? MARK_LOOSE
                                     : 0);
@@ -118,26 +117,23 @@ static bool is_date(int year, int month, int day)
 /* What follows the time: "Z", "+05:30", " UTC" or " Europe/Oslo". An abbreviation such as CST stands for several zones. */
 static unsigned zone_form(struct reader *r, int hour)
 {
-    unsigned marks = take_byte(r, ' ') ? MARK_UNCOMMON : 0;
+    take_byte(r, ' ');
     if (take(r, "+-")) {
         int hours = take_number(r, 2, 2);
         int minutes = take_byte(r, ':') || !reader_done(r) ? take_number(r, 2, 2) : 0;
         bool valid = hours >= 0 && hours <= 15 && minutes >= 0 && minutes <= 59;
-        if (take_byte(r, ':')) {
-            valid &= (unsigned)take_number(r, 2, 2) <= 59;
-            marks = MARK_UNCOMMON;
-        }
-        return valid && reader_done(r) ? FORM_TIMESTAMPTZ | marks : FORM_TEXT;
+        if (take_byte(r, ':')) valid &= (unsigned)take_number(r, 2, 2) <= 59;
+        return valid && reader_done(r) ? FORM_TIMESTAMPTZ : FORM_TEXT;
     }
     struct bytes name = reader_bytes(r, reader_left(r));
     struct time_zone zone;
-    if (bytes_equal(name, BYTES_LIT("Z"))) return FORM_TIMESTAMPTZ | marks;
+    if (bytes_equal(name, BYTES_LIT("Z"))) return FORM_TIMESTAMPTZ;
     if (bytes_equal_nocase(name, "am") || bytes_equal_nocase(name, "pm"))
-        return hour <= 12 ? FORM_TIMESTAMP | MARK_UNCOMMON : FORM_TEXT;
+        return hour <= 12 ? FORM_TIMESTAMP : FORM_TEXT;
     if (name.n == 0 || !isalpha(name.p[0]) || !time_zone_find_in_value(name, &zone)) return FORM_TEXT;
     bool is_clear = bytes_equal_nocase(name, "utc") || bytes_equal_nocase(name, "gmt") ||
                     memchr(name.p, '/', name.n) != NULL;
-    return FORM_TIMESTAMPTZ | (is_clear ? MARK_UNCOMMON : MARK_LOOSE);
+    return FORM_TIMESTAMPTZ | (is_clear ? 0 : MARK_LOOSE);
 }
 
 /* What follows the date. */
@@ -152,9 +148,8 @@ static unsigned time_form(struct reader *r, size_t hour_digits_min)
     bool ends_day = hour == 24 && minute == 0 && second == 0;
     if (hour < 0 || (hour > 23 && !ends_day) || minute < 0 || minute > 59 || second < 0 || second > 60 || decimals == 0)
         return FORM_TEXT;
-    unsigned marks = decimals > 6 ? MARK_UNCOMMON : 0;
     for (const uint8_t *end = r->p; decimals > 6 && end[-1] == '0'; end--) decimals--;
-    if (decimals > 6 || ends_day || second == 60) marks = MARK_LOOSE;
+    unsigned marks = decimals > 6 || ends_day || second == 60 ? MARK_LOOSE : 0;
     return marks | (reader_done(r) ? FORM_TIMESTAMP : zone_form(r, hour));
 }
 

@@ -21,12 +21,10 @@ enum {
     MARK_GROUPS = 1 << 11,   /* it has the notation's separator of thousands */
     MARK_LONG = 1 << 12,     /* a double would lose some of its digits */
     MARK_MEASURE = 1 << 13,  /* it has decimals or a signed exponent, which codes lack */
-    MARK_UNCOMMON =
-        1 << 14, /* it is like ".5", or a time with PM, a zone's name or padding. cairn load of 0.2 left it text */
 
     FORMS_NUMBER = FORM_INTEGER | FORM_DECIMAL | FORM_EXPONENT,
     FORMS_TIME = FORM_DATE | FORM_TIMESTAMP | FORM_TIMESTAMPTZ,
-    MARKS = MARK_LOOSE | MARK_FRACTION | MARK_GROUPS | MARK_LONG | MARK_MEASURE | MARK_UNCOMMON,
+    MARKS = MARK_LOOSE | MARK_FRACTION | MARK_GROUPS | MARK_LONG | MARK_MEASURE,
 };
 
 /* `out` is as for notation_read. */

@@ -54,6 +54,21 @@ class TypingTest(unittest.TestCase):
                 self.assertEqual(table.types[1], "text")
                 self.assertCountEqual([row[1] for row in table.rows], [shown, *others])
 
+    def test_types_of_uncommon_values(self):
+        nanoseconds = "2024-01-01T10:00:00.123456789Z"
+        csv = {"numeric": [("1e-3", "2"), ("1e-3", "12345678901234567890123"), (".5", "2")],
+               "timestamp": [("2024-01-01 10:00:00.123456000",), ("2024-01-01 10:00 PM",)],
+               "timestamptz": [(f"2024-01-01 10:00{zone}",) for zone in (" UTC", " +01:00", "+01:00:30", "+01:00")],
+               "text": [("1.", "2"), (nanoseconds,), ("2024-01-01 24:00", "2016-12-31 23:59:60"),
+                        ("2024-01-01", "2024-01-01 10:00Z"), ("31.12.2024 10:00:00.123456789",)]}
+        cases = [(values, name) for name, columns in csv.items() for values in columns]
+        rows = [[f"c{i}" for i in range(len(cases))], *([values[row] for values, _ in cases] for row in (0, -1))]
+        table, _ = readers.both("".join(",".join(row) + "\n" for row in rows))
+        self.assertEqual(table.types, [name for _, name in cases])
+        table, _ = readers.both(f'''{{"a": 10, "b": "2024-01-31", "c": true, "d": {{}}, "e": {{}}, "f": 1E5}}
+            {{"a": "", "b": "", "c": "", "d": "", "e": 2, "f": 2, "g": "{nanoseconds}"}}''', "json")
+        self.assertEqual(table.types, ["text", "text", "text", "jsonb", "jsonb", "numeric", "text"])
+
     def test_codes_among_measures(self):
         for values in [("1E5", "2.5"), ("2.5", "1E5")]:
             self.assertEqual(self.both(column(*values), '"1E5"').types[1], "numeric")

@@ -88,8 +88,8 @@ void bind_note_changed_column(struct binder *binder, uint32_t oid, int position,
     }
 }
 
-static bool bind_by_kind(struct binder *binder, const PgQuery__Node *node, struct select_options options,
-                         struct bound_query *out)
+bool bind_query(struct binder *binder, const PgQuery__Node *node, struct select_options options,
+                struct bound_query *out)
 {
     *out = (struct bound_query){0};
     switch (node->node_case) {
@@ -101,14 +101,6 @@ static bool bind_by_kind(struct binder *binder, const PgQuery__Node *node, struc
     case PG_QUERY__NODE__NODE_MERGE_STMT: return bind_merge(binder, node->merge_stmt, out);
     default: return bind_false(binder, -1, "0A000", "this kind of statement is not supported here");
     }
-}
-
-bool bind_query(struct binder *binder, const PgQuery__Node *node, struct select_options options,
-                struct bound_query *out)
-{
-    bool ok = bind_by_kind(binder, node, options, out);
-    if (!ok || binder->builder->failed) bind_hint_at_file_typing(binder);
-    return ok;
 }
 
 struct expr *bind_stored_expr(struct binder *binder, const char *text, struct from_item *item)

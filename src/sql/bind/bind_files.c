@@ -12,8 +12,6 @@
 #include "sql/files/source_sample.h"
 #include "sql/lake/lake.h"
 
-enum { RETYPED_BYTES_MAX = 300 }; /* of the list in an error's detail */
-
 /* Of a lake table, `files` holds only the path and the columns. */
 struct called_scan {
     bool is_lake;
@@ -114,69 +112,25 @@ static const struct bytes *identifiers_of(struct binder *binder, const struct fi
     return names;
 }
 
-static void note_retyped_columns(struct binder *binder, const struct file_scan *scan)
-{
-    for (const struct file_column *column = scan->columns; column < scan->columns + scan->column_count; column++) {
-        const char *before = binder->retyped_columns;
-        if (column->earlier_type == TYPE_NONE || (before != NULL && strlen(before) > RETYPED_BYTES_MAX)) continue;
-        binder->retyped_columns = arena_printf(
-            binder->arena, "%s%s\"%s\" is %s, and was %s", before != NULL ? before : "", before != NULL ? "; " : "",
-            column->name, bind_type_name(binder, column->type), bind_type_name(binder, column->earlier_type));
-    }
-}
-
-void bind_hint_at_file_typing(const struct binder *binder)
-{
-    /* No such function or operator, or several; types that do not match; no such cast; a literal of another type. */
-    static const char *const about_types = "42883 42725 42804 42846 22P02";
-    struct sql_error *error = binder->builder->error;
-    char hint[sizeof error->hint];
-    if (binder->retyped_columns == NULL || strstr(about_types, error->sqlstate) == NULL ||
-        strstr(error->hint, FILE_TYPING_SETTING) != NULL)
-        return;
-    if (error->detail[0] == 0)
-        sql_error_detail(error, "Columns of the files have other types than in Cairn " FILE_TYPING_EARLIER ": %s.",
-                         binder->retyped_columns);
-    memcpy(hint, error->hint, sizeof hint);
-    sql_error_hint(
-        error, "%s%sSET " FILE_TYPING_SETTING " = '" FILE_TYPING_EARLIER "' brings back the earlier types of files.",
-        hint, hint[0] != 0 ? " " : "");
-}
-
-static bool wants_earlier_types(const struct sql_txn *txn)
-{
-    return strcmp(sql_settings_get(txn->settings, FILE_TYPING_SETTING, NULL), FILE_TYPING_EARLIER) == 0;
-}
-
-/* Nodes of earlier releases can't read stored text that has `types`, and would ignore null_text in JSON. Until they are
- * gone, all nodes also infer the types that those do.
- *
- * The setting acts only here. Workers get the types in the scan's description, a view gets them in its stored text, and
- * a plan that reads files is never used twice. */
+/* The types are inferred only here. Workers get them in the scan's description, a view gets them in its stored text, and a plan
+ * that reads files is never used twice. A view without `types` was stored before cluster version 4, on the types of casts. */
 static bool infer_columns(struct binder *binder, const PgQuery__RangeFunction *syntax, struct file_scan *scan,
                           double *out_rows)
 {
     struct builder *builder = binder->builder;
     struct view_files *view = binder->view_files;
-    bool is_upgraded = gate_has_feature(data_gate(builder->txn->engine->options.data), FEATURE_FILE_TYPING);
     bool infers = !scan->declared && (scan->format == FILE_CSV || scan->format == FILE_JSON);
     bool has_types = scan->types_text != NULL;
     struct note *note = bind_note(binder, syntax);
-    if (!is_upgraded && ((has_types && note != NULL) || (scan->format == FILE_JSON && scan->null_text[0] != 0)))
-        return sql_fail(builder->error, "0A000", "option \"%s\": not until all nodes are upgraded",
-                        has_types ? "types" : "null_text");
     if (has_types && scan->declared)
         return sql_fail(builder->error, "22023", "give either option \"types\" or a list of columns");
     if (has_types && !type_choices_parse(&builder->context, scan->types_text, &scan->choices)) return false;
-    scan->infers_cast_types = !is_upgraded || wants_earlier_types(builder->txn);
     if (view != NULL && infers && !has_types) {
         view->lack_types = scan->infers_cast_types = true;
         scan->choices = *view->choices;
     }
     if (!file_scan_infer(builder->txn, binder->arena, scan, out_rows, builder->error)) return false;
-    note_retyped_columns(binder, scan);
-    if (note != NULL && infers && (is_upgraded || view != NULL))
-        note->file_types = type_choices_print(scan, binder->arena);
+    if (note != NULL && infers) note->file_types = type_choices_print(scan, binder->arena);
     return true;
 }
 

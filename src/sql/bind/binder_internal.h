@@ -179,7 +179,6 @@ struct binder {
     bool no_parameters;
     bool no_files;
     struct view_files *view_files;      /* NULL outside a view */
-    const char *retyped_columns;        /* of files so far, to which release 0.2 gave other types; or NULL */
     bool enforces_policies;             /* the statement is to be run, and not only described */
     unsigned invoker_depth;             /* the view_depth at which the user needs grants of its own */
     const struct relation *owning_view; /* whose owner reaches the tables that are named here; NULL: the current user */
@@ -385,8 +384,6 @@ struct plan *bind_stream(struct binder *binder, const PgQuery__RangeFunction *sy
 /* As bind_query, for the text of a view. If that reads files, the results get the types of the view's columns. */
 bool bind_view_query(struct binder *binder, const struct relation *view, const PgQuery__Node *select,
                      struct select_options options, struct bound_query *out);
-/* After a failure: if it is about types, and retyped_columns may be the cause, names the setting that would help. */
-void bind_hint_at_file_typing(const struct binder *binder);
 bool bind_reads_files(const PgQuery__RangeFunction *syntax);
 struct plan *bind_files(struct binder *binder, const PgQuery__RangeFunction *syntax, struct from_item *item);
 

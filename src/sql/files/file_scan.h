@@ -26,7 +26,6 @@ struct file_column {
     enum column_origin origin;
     enum notation notation; /* of its values in CSV or JSON */
     double distinct;        /* from inference: at most about so many values; 0: not known */
-    uint32_t earlier_type;  /* from inference: what FILE_TYPING_SETTING would make of it; TYPE_NONE: the same */
 };
 
 /* Types that replace inferred ones. Unlike declared types, they accept only values that are written as that type is. */
@@ -56,7 +55,7 @@ struct file_scan {
     /* Only for inference. */
     const char *types_text; /* the option `types`, or NULL */
     struct type_choices choices;
-    bool infers_cast_types; /* as release 0.2 did; see FILE_TYPING_SETTING */
+    bool infers_cast_types; /* for a stored view that names no types */
 
     bool declared; /* the query lists the columns, and the files may have more */
     struct file_column *columns;

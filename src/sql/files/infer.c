@@ -59,7 +59,6 @@ static void explain_column(struct inference *inference, const struct file_column
     bool warns = reading.doubt == DOUBT_DAY_ORDER;
     bool explains = is_cast ? column_explain_cast(&facts->survey, reading, column_type_of_sql(column->type), text)
                             : is_inferred_text && column_explain_text(&facts->survey, reading, STYLE_SQL, text);
-    if (explains && column->earlier_type != TYPE_NONE) column_explain_earlier(reading.type, reading.cast_type, text);
     if (explains)
         sql_txn_notice(inference->txn, warns ? "WARNING" : "NOTICE", warns ? "01000" : "00000", "%s: column \"%s\" %s",
                        scan->path, column->name, text);
@@ -116,8 +115,6 @@ static bool decide_column(struct inference *inference, struct file_column *colum
                                                       : reading.type;
     bool knows_notation = facts->choice != NULL && facts->choice->notation != NOTATION_PLAIN;
     if (!scan->declared) column->type = column_type_to_sql(type);
-    if (!scan->declared && facts->choice == NULL && !scan->all_text && type != reading.cast_type)
-        column->earlier_type = column_type_to_sql(reading.cast_type);
     column->notation = knows_notation ? facts->choice->notation
                                       : detected_notation(scan, &facts->survey, reading, type);
     if (knows_notation && column->origin != FROM_RECORD)

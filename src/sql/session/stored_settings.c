@@ -2,8 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/session/stored_settings.h"
 
-#include "format/column_type.h"
-#include "router/gate/gate.h"
 #include "sql/catalog/database_owner.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/project_scope.h"
@@ -32,16 +30,6 @@ static bool check_value(struct arena *arena, const char **name, const char *valu
     sql_settings_deinit(&trial);
     return ok && ((!is_of_one_transaction(*name) && strcmp(*name, "role") != 0) ||
                   sql_unsupported(err, "storing this setting"));
-}
-
-/* Nodes of release 0.3 would not obey cairn.file_typing. Below their cluster version all nodes infer the earlier types anyway, and
- * storing it then keeps those types through the whole upgrade. */
-static bool check_all_nodes_obey(struct sql_txn *txn, const char *name, const char *value, struct sql_error *err)
-{
-    const struct gate *gate = data_gate(txn->engine->options.data);
-    return value == NULL || strcmp(name, FILE_TYPING_SETTING) != 0 || gate_has_feature(gate, FEATURE_EARLIER_TYPING) ||
-           !gate_has_feature(gate, FEATURE_FILE_TYPING) ||
-           sql_fail(err, "0A000", "storing %s: not until all nodes are upgraded", name);
 }
 
 static bool read_target(struct sql_txn *txn, const char *database, const PgQuery__RoleSpec *role,
@@ -92,8 +80,7 @@ static bool alter(struct sql_session *session, const char *database, const PgQue
     if (set->kind == PG_QUERY__VARIABLE_SET_KIND__VAR_SET_CURRENT)
         value = sql_settings_get(txn->settings, set->name, NULL);
     target.name = set->name;
-    if (!check_value(&txn->arena, &target.name, value, err) || !check_all_nodes_obey(txn, target.name, value, err))
-        return false;
+    if (!check_value(&txn->arena, &target.name, value, err)) return false;
     struct default_entry *entry = defaults_entry(txn, &list, target);
     entry->grant.privileges = value != NULL;
     entry->value = value != NULL ? value : "";
