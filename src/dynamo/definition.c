@@ -205,16 +205,6 @@ static bool read_encryption(struct bytes request, struct dynamo_table *table, st
                           "SSESpecification with a KMSMasterKeyId is not supported: Cairn does not encrypt tables");
 }
 
-bool definition_needs_version_3(const struct dynamo_table *table)
-{
-    bool needs = table->infrequent_access || table->wants_encryption;
-    for (size_t i = 0; i <= table->index_count; i++) {
-        const struct dynamo_index *index = i == 0 ? &table->primary : &table->indexes[i - 1];
-        needs |= is_given(index->warm) || is_given(index->on_demand_max);
-    }
-    return needs;
-}
-
 const char *const stream_view_names[] = {"KEYS_ONLY", "NEW_IMAGE", "OLD_IMAGE", "NEW_AND_OLD_IMAGES", NULL};
 
 static bool read_stream(struct bytes request, struct dynamo_stream *stream, struct sql_error *err)

@@ -93,8 +93,6 @@ bool definition_add_tags(struct sql_context *context, struct bytes tags, struct 
 bool definition_set_expiry(struct dynamo_table *table, struct bytes attribute,
                            struct sql_error *err); /* no bytes: off */
 
-/* Whether the stored form has members that came with cluster version 3. */
-bool definition_needs_version_3(const struct dynamo_table *table);
 struct dynamo_index *definition_find_index(const struct dynamo_table *table, struct bytes name); /* or NULL */
 bool index_projects(const struct dynamo_index *index, struct bytes attribute);
 struct attribute index_projection_of(struct arena *arena, const struct dynamo_index *index,

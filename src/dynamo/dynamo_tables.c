@@ -5,7 +5,6 @@
  * drops indexes until they match it. */
 #include <stdlib.h>
 
-#include "base/cluster_version.h"
 #include "dynamo/dynamo_streams.h"
 #include "env/file_cipher.h"
 #include "model/catalog/catalog_encryption.h"
@@ -113,16 +112,6 @@ struct table_statement {
     struct buf sql;
 };
 
-static bool check_version(struct dynamo_request *request, const struct dynamo_table *table)
-{
-    struct error failure;
-    return !definition_needs_version_3(table) ||
-           gate_require_version(data_gate(request->engine->data), CLUSTER_VERSION_3,
-                                "OnDemandThroughput, WarmThroughput, SSESpecification and TableClass",
-                                &failure) == ST_OK ||
-           dynamo_invalid(request->err, "%s", failure.text);
-}
-
 /* Tables are encrypted exactly if all disks are. So a request for encryption changes nothing, and is refused unless it is met already. */
 static bool check_encryption(struct dynamo_request *request, const struct dynamo_table *table)
 {
@@ -187,8 +176,7 @@ bool dynamo_create_table(struct dynamo_request *request)
     static const struct index built;
     struct dynamo_table table;
     struct table_statement statement = {&table};
-    if (!definition_read(&request->context, request->parameters, &table) || !check_version(request, &table) ||
-        !check_encryption(request, &table))
+    if (!definition_read(&request->context, request->parameters, &table) || !check_encryption(request, &table))
         return false;
     stamp(request, &table);
     /* Another client may create this table, or the table of tokens, in between. */
@@ -239,8 +227,7 @@ static bool change_definition(struct dynamo_request *request, void *ctx)
     struct dynamo_table changed;
     if (!privileges_check_database(request->txn, MAY_ADMINISTER, request->err) || !open_table(request, &current) ||
         !definition_read_stored(&request->context, bytes_str(current->relation->comment), &changed) ||
-        !change->apply(request, &changed) || !check_version(request, &changed) ||
-        (!current->wants_encryption && !check_encryption(request, &changed)) ||
+        !change->apply(request, &changed) || (!current->wants_encryption && !check_encryption(request, &changed)) ||
         !catalog_lock(request->txn, current->relation, DATA_EXCLUSIVE, request->err))
         return false;
     struct relation *relation = object_copy(current->relation);

@@ -260,8 +260,7 @@ static struct cql_cell finish_column(struct merger *merger, struct cql_history *
     int64_t tombstone_s = cql_history_settle(arena, history, deleted, row->now, row->now - row->table->grace_s);
     struct cql_cell cell = cql_history_cell(arena, history);
     if (cell.value.p != NULL) merger->expiry = cql_later_expiry(merger->expiry, cell.expiry);
-    if (row->without_stamps) cell.stamps = CQL_NULL;
-    else merger->tombstone_s = MAX(merger->tombstone_s, tombstone_s);
+    merger->tombstone_s = MAX(merger->tombstone_s, tombstone_s);
     return cell;
 }
 

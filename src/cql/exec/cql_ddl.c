@@ -415,8 +415,7 @@ static bool create_materialized_view(struct definer *definer)
         return cql_invalid(definer->err, "Cannot create a materialized view on a table in a different keyspace");
     if (source.n > VIEW_TEXT_MAX)
         return cql_invalid(definer->err, "The definition of a view can have %d bytes", VIEW_TEXT_MAX);
-    if (!cql_require_version_3(request, "a materialized view") || !check_name(definer, name) ||
-        !cql_require_table(request, definer->keyspace_name, base_name.name, &old) ||
+    if (!check_name(definer, name) || !cql_require_table(request, definer->keyspace_name, base_name.name, &old) ||
         !cql_parse(definer->arena, source, &statement, definer->err) ||
         !cql_define_view(definer->context, definer->keyspace, old, &statement, &view) ||
         !cql_define_view_table(definer->context, old, &view, &statement, &table))
@@ -478,7 +477,6 @@ static bool create_index(struct definer *definer)
     if (!cql_require_table(definer->request, definer->keyspace_name, definer->statement->name.name, &old) ||
         !cql_define_index(definer->context, old, definer->statement, &index))
         return false;
-    if (index.kind != INDEX_PLAIN && !cql_require_version_3(definer->request, "an SAI or SASI index")) return false;
     if (index.name == NULL) index.name = choose_index_name(definer, old, old->columns[index.column].name);
     else if (!check_name(definer, index.name)) return false;
     if (table_of_index(definer, index.name, &ignored) != NULL)

@@ -49,7 +49,6 @@ void cql_forget_prepared(struct cql_engine *engine);          /* does not block 
 void cql_warn(struct cql_request *request, const char *text); /* once, before the result is put; does not block */
 struct scope cql_scope(struct cql_request *request, const struct bytes *arguments);
 bool cql_check_privileges(struct cql_request *request, const struct cql_table *table, unsigned privileges);
-bool cql_require_version_3(struct cql_request *request, const char *feature);
 bool cql_require_keyspace(struct cql_request *request, const char *name, const struct cql_keyspace **out);
 bool cql_require_table(struct cql_request *request, const char *keyspace, const char *name,
                        const struct cql_table **out);
@@ -148,10 +147,9 @@ struct cql_row_change {
     const struct bytes *key;
     cql_effect_pointer *effects;
     size_t effect_count;
-    int64_t covered;     /* the timestamp of an earlier deletion of a range with the row in it, or CQL_NO_TIMESTAMP */
-    int64_t deleted;     /* the same, of a deletion by this request */
-    int64_t now;         /* 0: nothing counts as expired */
-    bool without_stamps; /* the cluster is at version 2 */
+    int64_t covered; /* the timestamp of an earlier deletion of a range with the row in it, or CQL_NO_TIMESTAMP */
+    int64_t deleted; /* the same, of a deletion by this request */
+    int64_t now;     /* 0: nothing counts as expired */
 };
 /* Gives the row's new stored values, or NULL if nothing of it has to be kept. */
 bool cql_change_row(struct sql_context *context, const struct cql_row_change *change, struct value **out);

@@ -6,10 +6,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/cluster_version.h"
 #include "base/mutation.h"
 #include "cql/exec/cql_internal.h"
-#include "router/gate/gate.h"
 #include "scalar/expr/heavy.h"
 #include "scalar/value/datetime.h"
 #include "scalar/value/jsonb.h"
@@ -53,8 +51,7 @@ struct writing {
     struct cql_views *views;    /* of the table that is being written */
     struct cql_cell *first_row; /* see read_first_row; NULL: there is none, or it is not wanted */
     bool batch;
-    bool without_stamps; /* the cluster is at version 2 */
-    bool overwrites;     /* see note_overwrites */
+    bool overwrites; /* see note_overwrites */
 };
 
 static bool is_conditional(const struct cql_statement *statement)
@@ -158,7 +155,7 @@ static struct cql_time default_time(const struct writing *writing)
     int64_t ahead_s = message->timestamp_us / SECOND_US - now_us / SECOND_US;
     if (ahead_s < -TIMESTAMP_SLACK_S || ahead_s > TIMESTAMP_SLACK_S)
         return (struct cql_time){message->timestamp_us, TIME_CHOSEN};
-    return (struct cql_time){message->timestamp_us, writing->without_stamps ? TIME_OF_SERVER : TIME_OF_DRIVER};
+    return (struct cql_time){message->timestamp_us, TIME_OF_DRIVER};
 }
 
 static bool evaluate_time(struct writing *writing, struct mutation *mutation, const struct term *term,
@@ -174,7 +171,7 @@ static bool evaluate_time(struct writing *writing, struct mutation *mutation, co
     if (time.timestamp == CQL_NO_TIMESTAMP)
         return cql_invalid(writing->err, "Out of bound timestamp: it must be above %" PRId64, CQL_NO_TIMESTAMP);
     mutation->effect.time = time;
-    return time.source != TIME_CHOSEN || cql_require_version_3(request, "a timestamp that the application chooses");
+    return true;
 }
 
 /* ---- the rows that the statements name ---- */
@@ -251,7 +248,7 @@ static int compare_partitions(const void *left, const void *right)
     return compare_rows(&(struct named_row){a->table, {a->position}}, &(struct named_row){b->table, {b->position}});
 }
 
-/* NULL if its table has no ranges, or the cluster does not record them yet. */
+/* NULL if its table has no ranges. */
 static struct cql_partition *partition_of(const struct writing *writing, const struct cql_table *table,
                                           struct bytes position)
 {
@@ -295,7 +292,7 @@ static size_t partitions_of_one_table(const struct writing *writing, size_t firs
 
 static bool lock_all(struct writing *writing)
 {
-    if (!name_rows(writing) || (!writing->without_stamps && !name_partitions(writing))) return false;
+    if (!name_rows(writing) || !name_partitions(writing)) return false;
     for (size_t first = 0, count; first < writing->partition_count; first += count) {
         count = partitions_of_one_table(writing, first);
         if (!cql_lock_partitions(writing->request, &writing->partitions[first], count)) return false;
@@ -607,7 +604,6 @@ static bool write_row(struct writing *writing, struct table_writer *writer, cons
     struct value *values;
     context.arena = &writing->scratch;
     change.stored = old->values;
-    change.without_stamps = writing->without_stamps;
     return cql_change_row(&context, &change, &values) && replace_row(writing, writer, old, values);
 }
 
@@ -635,7 +631,6 @@ struct range_deletion {
     struct cql_time time;
     struct table_writer *writer;
     int64_t newest;  /* of the rows in it */
-    bool overtaken;  /* a row that it has locked was newer than its scan */
     bool has_spared; /* it has left the later parts of a row */
 };
 
@@ -667,14 +662,6 @@ static bool delete_batch(struct writing *writing, struct range_deletion *deletio
         return false;
     struct cql_row_change change = {table, .covered = CQL_NO_TIMESTAMP, .deleted = deletion->time.timestamp};
     for (size_t i = 0; i < doomed_count; i++) {
-        switch (outcomes[i]) {
-        case ROW_UPDATED:
-        case ROW_LOST: deletion->overtaken = true; break;
-        case ROW_UNCHANGED:
-        case ROW_DELETED:
-        case ROW_CHANGED_HERE:
-        case ROW_NOT_LOCKED: break;
-        }
         if (doomed[i].values == NULL) continue;
         struct arena_mark mark = arena_mark(&writing->scratch);
         bool is_later = note_timestamps(writing, deletion, doomed[i].values) > deletion->time.timestamp;
@@ -693,7 +680,6 @@ static bool delete_scanned(struct writing *writing, struct range_deletion *delet
 {
     struct cql_request *request = writing->request;
     struct table_scan *scan = NULL;
-    deletion->overtaken = false;
     txn_statement(sql_txn_data(request->txn));
     embedded_set_reads(request->txn, EMBEDDED_SNAPSHOT);
     bool ok = cql_views_flush(writing->views) && storage_finish_statement(request->txn, writing->err) &&
@@ -707,23 +693,20 @@ static bool delete_scanned(struct writing *writing, struct range_deletion *delet
     return ok;
 }
 
-/* At cluster version 2 no lock on the partition keeps writers out. A batch that has changed one of the rows since the scan may also
- * have added some, and must not be deleted in part. So the range is scanned again; that ends soon, as the rows stay locked. */
+/* The lock on the partition keeps other writers out, so no row can be added behind the scan. */
 static bool delete_span(struct writing *writing, struct range_deletion *deletion)
 {
     struct cql_span span = deletion->span;
     struct named_row *first = row_from(writing, deletion->table, span.low),
                      *end = row_from(writing, deletion->table, span.high);
-    do {
-        if (!delete_scanned(writing, deletion)) return false;
-    } while (deletion->overtaken);
+    if (!delete_scanned(writing, deletion)) return false;
     for (const struct named_row *named = first; named < end; named++, arena_reset(&writing->scratch))
         note_timestamps(writing, deletion, named->stored.values);
     struct cql_partition *partition = partition_of(writing, deletion->table, span.low);
     int64_t timestamp;
-    if (!(partition != NULL ? cql_record_deletion(writing->request, deletion->writer, partition, span, deletion->time,
-                                                  deletion->newest, &timestamp)
-                            : cql_timestamp_over(deletion->time, deletion->newest, &timestamp, writing->err)))
+    ASSERT(partition != NULL);
+    if (!cql_record_deletion(writing->request, deletion->writer, partition, span, deletion->time, deletion->newest,
+                             &timestamp))
         return false;
     if (deletion->has_spared && timestamp != deletion->time.timestamp) { /* it was raised, and so covers those too */
         deletion->time = (struct cql_time){timestamp, TIME_OF_SERVER};
@@ -816,13 +799,8 @@ static bool apply_level(const struct writing *writing)
 
 bool cql_modify(struct cql_request *request, const struct cql_call *calls, size_t count, bool batch)
 {
-    struct writing writing = {request,
-                              request->context.error,
-                              ARENA_ARRAY(&request->arena, struct mutation, count),
-                              count,
-                              .batch = batch,
-                              .without_stamps = gate_cluster_version(data_gate(request->engine->options.data)) <
-                                                CLUSTER_VERSION_3};
+    struct writing writing = {request, request->context.error, ARENA_ARRAY(&request->arena, struct mutation, count),
+                              count, .batch = batch};
     if (!evaluate_all(&writing, calls) || !lock_all(&writing) || !apply_level(&writing)) return false;
     count_ttls_from_leaders(&writing);
     bool conditional = request->write == WRITES_CONDITIONALLY, applied = true;

@@ -3,12 +3,10 @@
 #include <openssl/sha.h>
 #include <stdio.h>
 
-#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "cql/exec/cql_internal.h"
 #include "data/clock.h"
 #include "data/plan_cache.h"
-#include "router/gate/gate.h"
 #include "scalar/expr/heavy.h"
 #include "scalar/value/datetime.h"
 #include "scalar/value/scalar.h"
@@ -38,15 +36,6 @@ struct prepared {
 };
 
 /* ---- names and privileges ---- */
-
-bool cql_require_version_3(struct cql_request *request, const char *feature)
-{
-    struct sql_txn *txn = request->txn;
-    return sql_txn_ok(
-        txn,
-        gate_require_version(data_gate(request->engine->options.data), CLUSTER_VERSION_3, feature, &txn->data_error),
-        request->context.error);
-}
 
 bool cql_require_keyspace(struct cql_request *request, const char *name, const struct cql_keyspace **out)
 {

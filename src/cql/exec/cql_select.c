@@ -269,7 +269,6 @@ bool cql_select(struct cql_request *request, struct cql_call call)
     struct reading reading = {.request = request, .statement = statement, .table = statement->table};
     struct scope scope = cql_scope(request, call.arguments);
     bool ok = cql_page_init(&reading.page, request, call) && cql_check_privileges(request, reading.table, MAY_READ) &&
-              (!statement->selection->has_writetime || cql_require_version_3(request, "writetime")) &&
               cql_evaluate_operands(&scope, statement->where, statement->where_count, &reading.operands) &&
               (reading.table->relation != NULL ? read_table(&reading, &scope) : read_system_table(&reading)) &&
               cql_page_finish(&reading.page);

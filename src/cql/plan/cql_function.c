@@ -144,7 +144,6 @@ static bool bind_cell_property(struct binder *binder, struct term *term)
         return sql_fail(binder->context.error, "42601",
                         "%s() takes a column: its use on an element or a field is not supported", term->name);
     if (!bind_argument(binder, term, 0, NULL)) return false;
-    if (term->function->action == DO_WRITETIME && binder->selection != NULL) binder->selection->has_writetime = true;
     if (column->position >= binder->table->key_count && !cql_is_multicell(column->type)) return true;
     return cql_invalid(binder->context.error, "Cannot use selection function %s on %s %s", term->name,
                        cql_is_multicell(column->type) ? "the non-frozen column" : "PRIMARY KEY part", column->name);

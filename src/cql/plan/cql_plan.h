@@ -43,7 +43,7 @@ struct cql_selection {
     size_t aggregate_count;
     bool *used;           /* for each column: a selector names it */
     size_t group_columns; /* rows that agree in so many columns of the key form a group; 0: no GROUP BY */
-    bool backward, has_writetime;
+    bool backward;
     bool may_lag;          /* a read at ONE may do without a leader */
     struct bytes metadata; /* the protocol's description of the result's columns */
 };

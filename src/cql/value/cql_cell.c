@@ -3,7 +3,8 @@
  *
  * The format is permanent. A cell is a varint, the expiry, and then the value. If the parts of the value expire at
  * different times, that varint is EXPIRIES_DIFFER, and a count and each part's expiry come before the value.
- * From cluster version 3 a cell begins with STAMPED and its stamps, after their length. Without a value it ends there. */
+ * Before all that come STAMPED and the cell's stamps, after their length. Without a value it ends there. Cluster version 2
+ * wrote no stamps. */
 #include "base/status.h"
 #include "cql/value/cql_value.h"
 

@@ -12,7 +12,7 @@
 struct extension {
     const char *name, *version, *comment;
     const struct function *functions; /* with its operators; may be NULL. Its types name it (struct type_info) */
-    uint32_t cluster_version;         /* that brings it; 0: it is one of the first */
+    bool is_addition;                 /* its functions are additions (registry.h) */
     const char *required;             /* another extension, or NULL */
     const char *script;               /* creates those of its members that are stored objects; or NULL */
 };

@@ -70,10 +70,10 @@ void functions_index(const struct function *last_older)
         add_table(tables[next], NULL, false);
     } while (tables[next++] != last_older);
     for (size_t i = 0; extension_at(i) != NULL; i++)
-        if (extension_at(i)->cluster_version == 0) add_table(extension_at(i)->functions, extension_at(i), false);
+        if (!extension_at(i)->is_addition) add_table(extension_at(i)->functions, extension_at(i), false);
     while (next < table_count) add_table(tables[next++], NULL, true);
     for (size_t i = 0; extension_at(i) != NULL; i++)
-        if (extension_at(i)->cluster_version != 0) add_table(extension_at(i)->functions, extension_at(i), true);
+        if (extension_at(i)->is_addition) add_table(extension_at(i)->functions, extension_at(i), true);
 }
 
 const struct function *function_add(struct function model, const struct extension *extension)
@@ -139,12 +139,6 @@ size_t function_number(const struct function *function)
         if (offset < runs[i].count * sizeof *function) return runs[i].number + offset / sizeof *function;
     }
     return entry_count;
-}
-
-bool function_is_addition(const struct function *function)
-{
-    size_t number = function_number(function);
-    return number < entry_count && entries[number].is_addition;
 }
 
 const struct extension *function_extension(const struct function *function)

@@ -1,7 +1,7 @@
 /* registry.h - the index of all built-in functions, and which of them are additions.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   an addition is a function that came with FEATURE_CATALOG_FUNCTIONS or later. Among built-in functions, a call finds one
+ * Purpose:   an addition is a function that came with cluster version 4 or later. Among built-in functions, a call finds one
  *            only if no older one fits, so that stored text goes on calling what it called. That is all it means: where a built-in
  *            function ranks among those of users is up to the search path (user_choices.h).
  * Threading: the index is built before other threads start, and is only read afterwards. */
@@ -25,7 +25,6 @@ void functions_index(const struct function *last_older);
 /* Copies the model and its name into the index as an addition, unless that signature exists. Returns the one in the index. */
 const struct function *function_add(struct function model, const struct extension *extension);
 
-bool function_is_addition(const struct function *function);
 const struct function *older_function_named(const char *name); /* as function_named, without the additions */
 const struct function *function_next_overload(const struct function *function); /* after function_named; or NULL */
 /* The function or operator with exactly these parameters, or NULL. */

@@ -299,9 +299,3 @@ void vector_functions_add(void)
 {
     for (size_t i = 0; i < ARRAY_COUNT(additions); i++) function_add(additions[i], extension_named("vector"));
 }
-
-bool vector_function_is_added(const struct function *function)
-{
-    return type_is_added_vector(function->parameters[0]) || type_is_added_vector(function->result) ||
-           function->scalar == binary_quantize || (function->scalar == distance && function->parameters[0] == TYPE_BIT);
-}

@@ -28,8 +28,7 @@ static inline double bit_distance(enum vector_metric metric, size_t shared, size
     return shared == 0 ? 1 : 1 - (double)shared / (double)(shared + different);
 }
 
-/* For sql/built_in, after functions_index: adds those that came with FEATURE_VECTOR_INDEXES. */
+/* For sql/built_in, after functions_index: adds those of halfvec, sparsevec and bit. */
 void vector_functions_add(void);
-bool vector_function_is_added(const struct function *function);
 
 #endif

@@ -82,7 +82,6 @@ struct path_node {
 struct json_path {
     struct path_node *root;
     bool strict;
-    bool has_newer_methods; /* those from PATH_BIGINT on */
 };
 
 bool json_path_parse(struct sql_context *context, struct bytes text, struct json_path *out);

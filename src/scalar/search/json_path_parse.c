@@ -88,7 +88,6 @@ struct parser {
     struct sql_context *context;
     const char *start, *at;
     unsigned nesting, filters, subscripts;
-    bool has_newer_methods;
 };
 
 static void *fail_syntax(struct parser *p)
@@ -354,7 +353,6 @@ static struct path_node *parse_method_argument(struct parser *p, bool has_sign)
 static struct path_node *parse_method(struct parser *p, struct path_node *node)
 {
     bool is_decimal = node->kind == PATH_DECIMAL;
-    p->has_newer_methods |= node->kind >= PATH_BIGINT;
     if (node->kind == PATH_DATETIME && peek(p) == '"' && !take_text(p, true, &node->text)) return NULL;
     if ((is_decimal || node->kind >= PATH_TIME) && peek(p) != ')') {
         if ((node->left = parse_method_argument(p, is_decimal)) == NULL) return NULL;
@@ -495,7 +493,6 @@ bool json_path_parse(struct sql_context *context, struct bytes text, struct json
     out->strict = takes(&p, "strict");
     if (!out->strict) takes(&p, "lax");
     out->root = parse_level(&p, LEVEL_OR);
-    out->has_newer_methods = p.has_newer_methods;
     return out->root != NULL && (peek(&p) == '\0' || fail_syntax(&p) != NULL);
 }
 

@@ -294,7 +294,7 @@ bool terms_serve(const struct term_test *test)
     switch (test->kind) {
     case TERMS_NONE: return false;
     case TERMS_SCALAR: return function->comparison == COMPARE_EQ;
-    case TERMS_DIRECTIONS: return false; /* only nodes of earlier releases read these entries */
+    case TERMS_DIRECTIONS: return false; /* searches of vectors use no entries */
     case TERMS_LTREE: return is_among(function->name, " @> <@ = ") && test->type == TYPE_LTREE;
     case TERMS_ARRAY: return is_among(function->name, " @> <@ && = ") && type_is_array(test->type);
     case TERMS_LEXEMES: return is_among(function->name, " @@ @@@ ") && test->type == TYPE_TSQUERY;

@@ -1,4 +1,4 @@
-/* added_types.h - the types that came with FEATURE_CATALOG_FUNCTIONS.
+/* added_types.h - the geometric types, xml, and others that type.h lacks.
  * SPDX-License-Identifier: Apache-2.0 */
 #ifndef CAIRN_SCALAR_VALUE_ADDED_TYPES_H
 #define CAIRN_SCALAR_VALUE_ADDED_TYPES_H
@@ -8,7 +8,7 @@
 
 /* type.h has the oids of money, point and the MAC addresses. */
 enum { TYPE_XML = 142, TYPE_LSEG = 601, TYPE_PATH, TYPE_BOX, TYPE_POLYGON, TYPE_LINE = 628, TYPE_CIRCLE = 718 };
-enum { TYPE_EVENT_TRIGGER = 3838 }; /* with FEATURE_EVENT_TRIGGERS */
+enum { TYPE_EVENT_TRIGGER = 3838 };
 
 extern const struct type_io money_io, mac_address_io, shape_io, xml_io;
 

@@ -12,7 +12,7 @@
 enum { TYPE_HALFVEC = 16020, TYPE_SPARSEVEC = 16022 };
 enum { VECTOR_ELEMENTS_MAX = 16000 };
 
-/* These came with FEATURE_VECTOR_INDEXES. It is also true for their arrays. */
+/* halfvec and sparsevec, and their arrays. */
 static inline bool type_is_added_vector(uint32_t type) { return type >= TYPE_HALFVEC && type <= TYPE_SPARSEVEC + 1; }
 static inline bool type_is_vector(uint32_t type)
 {

@@ -1,65 +1,11 @@
-/* bind_additions.c - the built-in functions and types that came with FEATURE_CATALOG_FUNCTIONS.
+/* bind_additions.c - see bind_additions.h.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/bind/bind_additions.h"
 
-#include "base/cluster_version.h"
-#include "router/gate/gate.h"
 #include "scalar/func/collator.h"
 #include "scalar/func/encodings.h"
 #include "scalar/func/registry.h"
-#include "scalar/func/vector_functions.h"
-#include "scalar/value/added_types.h"
-#include "scalar/value/vector.h"
 #include "sql/bind/bind_collation.h"
-#include "sql/catalog/txn.h"
-
-/* What is stored already has passed this check, on a node whose catalog may have been ahead of this one's. */
-static bool require_feature(struct binder *binder, enum cluster_feature feature, const char *name, int location)
-{
-    struct sql_txn *txn = binder->builder->txn;
-    return binder->is_stored || binder->view_depth > 0 ||
-           gate_has_feature(data_gate(txn->engine->options.data), feature) ||
-           bind_false(binder, location, "0A000", "%s: not until all nodes are upgraded", name);
-}
-
-/* A query may use it at once, because plans go only to nodes of the same build. */
-bool bind_check_added_function(struct binder *binder, const struct function *function, int location)
-{
-    if (binder->notes != NULL && vector_function_is_added(function))
-        return require_feature(binder, FEATURE_VECTOR_INDEXES, function->name, location);
-    if (binder->notes == NULL || !function_is_addition(function)) return true;
-    static const struct {
-        const char *beginning;
-        enum cluster_feature feature;
-    } later[] = {{"cairn.get_key", FEATURE_ONE_SNAPSHOT},
-                 {"pg_event_trigger_", FEATURE_EVENT_TRIGGERS},
-                 {"pg_current_snapshot", FEATURE_TRANSACTION_IDS},
-                 {"txid_current_snapshot", FEATURE_TRANSACTION_IDS},
-                 {"pg_xact_status", FEATURE_TRANSACTION_IDS},
-                 {"txid_status", FEATURE_TRANSACTION_IDS},
-                 {"cairn.all_", FEATURE_PROJECT_OVERSIGHT},
-                 {"cairn.drop_slot", FEATURE_PROJECT_OVERSIGHT},
-                 {"system_user", FEATURE_NEWER_SQL},
-                 {"pg_logical_emit_message", FEATURE_NEWER_SQL},
-                 {"*=", FEATURE_NEWER_SQL},
-                 {"*<>", FEATURE_NEWER_SQL},
-                 {"record_image_", FEATURE_NEWER_SQL},
-                 {"ts_rewrite", FEATURE_NEWER_SQL},
-                 {"ts_stat", FEATURE_NEWER_SQL}};
-    enum cluster_feature feature = FEATURE_CATALOG_FUNCTIONS;
-    for (size_t i = 0; i < ARRAY_COUNT(later); i++)
-        if (strncmp(function->name, later[i].beginning, strlen(later[i].beginning)) == 0) feature = later[i].feature;
-    return require_feature(binder, feature, function->name, location);
-}
-
-bool bind_check_added_type(struct binder *binder, uint32_t type, int location)
-{
-    if (type_is_added_vector(type))
-        return require_feature(binder, FEATURE_VECTOR_INDEXES, bind_type_name(binder, type), location);
-    return !type_is_addition(type) ||
-           require_feature(binder, type == TYPE_EVENT_TRIGGER ? FEATURE_EVENT_TRIGGERS : FEATURE_CATALOG_FUNCTIONS,
-                           bind_type_name(binder, type), location);
-}
 
 static bool append_keys(struct binder *binder, struct plan_call *call, int location)
 {

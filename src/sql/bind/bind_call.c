@@ -583,7 +583,6 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
     if (!bind_extension_call(binder, syntax, call->resolved.function) ||
         !check_call_syntax(binder, syntax, call->resolved.function) ||
         !check_sequence_schema(binder, syntax, call->resolved.function) ||
-        !bind_check_added_function(binder, call->resolved.function, syntax->location) ||
         !bind_collate_addition(binder, call, syntax->location))
         return NULL;
     if (!bind_filter(binder, syntax, call)) return NULL;

@@ -1,6 +1,5 @@
 /* bind_from.c - the FROM clause: tables, views, subqueries, functions and joins.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "router/gate/gate.h"
 #include "scalar/func/row_functions.h"
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/bind_declared.h"
@@ -41,9 +40,7 @@ static const struct relation *find_in_form(struct binder *binder, const char *sc
     struct sql_txn *txn = binder->builder->txn;
     bool is_stored = binder->view_depth > 0 || binder->is_stored;
     enum postgresql_version version;
-    if (schema != NULL && version_of_catalog_schema(schema, &version) &&
-        (is_stored || gate_has_feature(data_gate(txn->engine->options.data), FEATURE_ANNOUNCED_VERSION)))
-        return catalog_of_version(name, version);
+    if (schema != NULL && version_of_catalog_schema(schema, &version)) return catalog_of_version(name, version);
     const struct relation *relation = schema_find_relation(&txn->names, schema, name);
     if (relation == NULL || !is_stored || relation_form_version(relation) == POSTGRESQL_15) return relation;
     return catalog_of_version(name, POSTGRESQL_15);

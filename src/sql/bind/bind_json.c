@@ -4,30 +4,6 @@
 
 #include "scalar/func/json_build.h"
 #include "sql/bind/bind_schemas.h"
-#include "sql/catalog/newer_sql.h"
-
-/* What is stored already has passed the check. */
-static bool is_allowed(const struct binder *binder)
-{
-    return binder->is_stored || binder->view_depth > 0 || binder->builder->txn == NULL ||
-           newer_sql_is_allowed(binder->builder->txn);
-}
-
-static bool require_newer_sql(struct binder *binder, const char *what, int location)
-{
-    return is_allowed(binder) || newer_sql_require(binder->builder->txn, what, binder->builder->error) ||
-           bind_failed_at(binder, location) != NULL;
-}
-
-bool bind_check_json_paths(struct binder *binder, uint32_t type, struct value value, int location)
-{
-    return is_allowed(binder) ||
-           newer_sql_check_value(binder->builder->txn, type, value, binder->arena, binder->builder->error) ||
-           bind_failed_at(binder, location) != NULL;
-}
-
-/* json(x) has always been a cast, so earlier releases can read it. */
-static bool is_cast(const struct json_syntax *syntax) { return syntax->form == FORM_JSON && syntax->is_plain; }
 
 const struct json_syntax *bind_json_syntax(struct binder *binder, const PgQuery__FuncCall *call)
 {
@@ -36,7 +12,7 @@ const struct json_syntax *bind_json_syntax(struct binder *binder, const PgQuery_
         return bind_fail(binder, call->location, "42601",
                          "%s() takes no WITHIN GROUP, and only an aggregate takes FILTER or OVER",
                          json_form_names[json_form_of(call)]);
-    return is_cast(syntax) || require_newer_sql(binder, "SQL/JSON", call->location) ? syntax : NULL;
+    return syntax;
 }
 
 struct resolved_call json_resolved(struct binder *binder, const struct function *function, uint32_t type,
@@ -154,7 +130,6 @@ static struct expr *bind_parse(struct binder *binder, const struct json_syntax *
         struct expr *json = bind_cast(binder, text, TYPE_JSON, -1, syntax->location);
         return json_call(binder, &sql_json_functions[SQL_JSON_UNIQUE], TYPE_JSON, &json, 1);
     }
-    if (operand->type == TYPE_BYTEA && !require_newer_sql(binder, "JSON() of bytea", syntax->location)) return NULL;
     if (operand->type == TYPE_BYTEA || format > FORMAT_JSON)
         operand = bind_json_format(binder, operand, MAX(format, (enum json_format)FORMAT_JSON));
     return bind_cast(binder, operand, TYPE_JSON, -1, syntax->location);

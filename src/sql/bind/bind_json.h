@@ -15,8 +15,6 @@ struct printer;
 bool bind_is_json_call(struct binder *binder, const PgQuery__FuncCall *call);
 /* `references` is for bind_aggregate. */
 struct expr *bind_json_call(struct binder *binder, const PgQuery__FuncCall *call, const size_t *references);
-/* Fails if a node of the cluster may not know a method of a path in the value. */
-bool bind_check_json_paths(struct binder *binder, uint32_t type, struct value value, int location);
 
 /* The rest is shared by the three files. */
 const struct json_syntax *bind_json_syntax(struct binder *binder, const PgQuery__FuncCall *call);

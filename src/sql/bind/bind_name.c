@@ -1,7 +1,5 @@
 /* bind_name.c - what names mean: column references, `*`, and the names of results.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "base/cluster_version.h"
-#include "router/gate/gate.h"
 #include "scalar/value/scalar.h"
 #include "sql/bind/bind_rows.h"
 #include "sql/bind/bind_xmin.h"
@@ -135,14 +133,11 @@ static void use_all_columns(struct binder *binder, const struct from_item *item,
         named_columns_add(binder, out, use_column(binder, &item->columns.items[i], location));
 }
 
-/* A node of an earlier version could not read a view whose column has such a type. */
 struct expr *bind_as_row_of(struct binder *binder, uint32_t oid, struct expr *row)
 {
     struct sql_txn *txn = binder->builder->txn;
     const struct relation *relation = row != NULL && oid >= OID_FIRST_USER ? schema_object(&txn->names, oid) : NULL;
-    if (relation == NULL || row->shape->count != relation->column_count ||
-        gate_cluster_version(data_gate(txn->engine->options.data)) < CLUSTER_VERSION_3)
-        return row;
+    if (relation == NULL || row->shape->count != relation->column_count) return row;
     for (size_t i = 0; i < relation->column_count; i++)
         if (row->shape->types[i] != relation->columns[i].type) return row;
     struct expr model = *row;

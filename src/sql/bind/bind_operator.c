@@ -1,7 +1,6 @@
 /* bind_operator.c - operators, and the forms that stand for them: IN, BETWEEN, ANY, NULLIF, comparisons of rows.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "scalar/value/row_types.h"
-#include "sql/bind/bind_additions.h"
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/bind_extension.h"
 #include "sql/bind/bind_user_operator.h"
@@ -89,7 +88,6 @@ static bool resolve_operator(struct binder *binder, const char *name, struct exp
         else bind_failed_at(binder, location);
         return false;
     }
-    if (!bind_check_added_function(binder, out->function, location)) return false;
     if (left != NULL && expr_is_xmin(*left) && expr_is_xmin(*right))
         return bind_false(binder, location, "0A000", "comparing the xmin of two rows is not supported");
     if (left != NULL && !is_routine(*out) && !bind_check_row_values(binder, *left, *right, location)) return false;

@@ -1,7 +1,6 @@
 /* bind_type.c - type names, casts, and the types of literals and parameters.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "scalar/value/added_types.h"
-#include "sql/bind/bind_additions.h"
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/bind_json.h"
 #include "sql/bind/bind_schemas.h"
@@ -56,7 +55,6 @@ bool bind_type(struct binder *binder, const PgQuery__TypeName *name, uint32_t *o
     if (found.type == TYPE_NONE && schema != NULL && strcmp(schema, "information_schema") == 0)
         found = standard_domain_base(last);
     uint32_t type = found.type;
-    if (!bind_check_added_type(binder, type, name->location)) return false;
     if (binder->statement != NULL && type_is_enum(type) && found.modifier == -1)
         bind_depend_on(binder, schema_object(names, type));
     if (type == TYPE_NONE &&
@@ -156,7 +154,6 @@ static struct expr *type_literal(struct binder *binder, struct expr *literal, ui
         return bind_unsupported(binder, literal->location, "a ctid as a page and an item");
     if (!literal_in_text(&binder->builder->context, type, model.typmod, text, binds_stored_text(binder), &model.value))
         return bind_failed_at(binder, literal->location);
-    if (!bind_check_json_paths(binder, type, model.value, literal->location)) return NULL;
     if (literal_is_late(binder, type, text)) return make_cast(binder, literal, type, -1, CAST_EXPLICIT);
     return expr_make(binder->builder, &model, NULL, 0);
 }

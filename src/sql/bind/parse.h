@@ -22,7 +22,7 @@ struct sql_error;
 /* Parses any number of statements; (*out)->stmts[i]->stmt is the i-th. Locations are byte offsets in `text`. */
 bool sql_parse(struct bytes text, struct arena *arena, PgQuery__ParseResult **out, struct sql_error *err);
 
-/* Whether the text had syntax of PostgreSQL 16 or 17 (lower.h), which nodes below FEATURE_NEWER_SQL can't read. */
+/* Whether the text had syntax of PostgreSQL 16 or 17 (lower.h). */
 bool sql_has_newer_syntax(const PgQuery__ParseResult *tree);
 
 /* As sql_parse, but accepts neither newer syntax nor clauses about regions. */

@@ -2,7 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/built_in/built_in.h"
 
-#include "base/cluster_version.h"
 #include "scalar/derived/derived.h"
 #include "scalar/func/collated_key.h"
 #include "scalar/func/collator.h"
@@ -173,16 +172,13 @@ static const struct extension extensions[] = {
     {"pg_stat_statements", "1.10", "statistics of the SQL statements that have run"},
     {"pg_trgm", "1.6", "text similarity measurement and index searching based on trigrams", trigram_functions},
     {"pgcrypto", "1.3", "cryptographic functions", pgcrypto_functions},
-    {"tsm_system_rows", "1.0", "TABLESAMPLE method that takes a number of rows",
-     .cluster_version = FEATURE_MORE_SQL_OBJECTS},
+    {"tsm_system_rows", "1.0", "TABLESAMPLE method that takes a number of rows", .is_addition = true},
     {"unaccent", "1.1", "text search dictionary that removes accents", unaccent_functions},
     {"uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)", uuid_ossp_functions},
-    {"cube", "1.5", "data type for multidimensional cubes", cube_functions,
-     .cluster_version = FEATURE_MORE_SQL_OBJECTS},
-    {"earthdistance", "1.1", "distances on the surface of the Earth", earth_functions,
-     .cluster_version = FEATURE_MORE_SQL_OBJECTS, .required = "cube", .script = earth_script},
-    {"fuzzystrmatch", "1.1", "similarities and distances between strings", fuzzy_match_functions,
-     .cluster_version = FEATURE_USER_OPERATORS},
+    {"cube", "1.5", "data type for multidimensional cubes", cube_functions, .is_addition = true},
+    {"earthdistance", "1.1", "distances on the surface of the Earth", earth_functions, .is_addition = true,
+     .required = "cube", .script = earth_script},
+    {"fuzzystrmatch", "1.1", "similarities and distances between strings", fuzzy_match_functions, .is_addition = true},
 };
 
 static void register_functions(const struct function *front_end_functions)

@@ -18,7 +18,6 @@
 #include "base/hash.h"
 #include "sql/catalog/routine.h"
 
-#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/access/draft.h"
@@ -27,7 +26,6 @@
 #include "data/txn/read_guards.h"
 #include "data/txn/retake.h"
 #include "data/txn/snapshot.h"
-#include "router/gate/gate.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/compatible_changes.h"
 #include "sql/catalog/database_registry.h"
@@ -551,8 +549,6 @@ static bool change(struct sql_txn *txn, uint32_t oid, const struct relation *obj
     struct buf stored = {0};
     if (since != 0) compatible_note_put(&stored, since);
     if (object != NULL) object_encode(object, &stored);
-    if (object != NULL && gate_cluster_version(data_gate(txn->engine->options.data)) < CLUSTER_VERSION_3)
-        object_unmark_resolved(&stored);
     uint32_t table = txn->database->table;
     enum status st = release_parts(txn, old, object);
     uint32_t state_id = old != NULL ? old->continuous.state_id : 0;
@@ -588,9 +584,7 @@ static bool change(struct sql_txn *txn, uint32_t oid, const struct relation *obj
 static void make_distinct(const struct sql_txn *txn, struct relation *object)
 {
     const struct relation *committed = schema_view_object(txn->catalog.base, object->oid);
-    if (committed == NULL || object->placement.kind == PLACED_IN_DATABASE ||
-        gate_cluster_version(data_gate(txn->engine->options.data)) < CLUSTER_VERSION_3)
-        return;
+    if (committed == NULL || object->placement.kind == PLACED_IN_DATABASE) return;
     struct buf stored = {0};
     object_encode(object, &stored);
     object->revision += hash64(buf_view(&stored), 0) == committed->cache->stored_hash;
@@ -618,19 +612,12 @@ static bool read_compatible_since(struct sql_txn *txn, const struct relation *ol
     return true;
 }
 
-static bool has_relation_locks(const struct sql_txn *txn)
-{
-    return gate_has_feature(data_gate(txn->engine->options.data), FEATURE_RELATION_LOCKS);
-}
-
 bool catalog_store(struct sql_txn *txn, struct relation *object, struct sql_error *err)
 {
     const struct relation *old = schema_object(&txn->names, object->oid);
     uint64_t since = 0;
     if (old != NULL &&
-        (parent_only_gains_indexes(old, object) ||
-         (has_relation_locks(txn) && !old->temporary && object_keeps_its_values(old, object))) &&
-        gate_has_feature(data_gate(txn->engine->options.data), FEATURE_CATALOG_GRANTS) &&
+        (parent_only_gains_indexes(old, object) || (!old->temporary && object_keeps_its_values(old, object))) &&
         !read_compatible_since(txn, old, 0, &since, err))
         return false;
     if (since == 0 && old != NULL && relation_admits_lockers(txn, old) && table_keeps_its_rows(old, object) &&
@@ -652,17 +639,16 @@ bool catalog_remove(struct sql_txn *txn, const struct relation *object, struct s
 /* ---- changes beside writers ---- */
 
 /* Otherwise they change as by DDL. That ends a move; and the markers of tables with a home stand for other objects too. */
-static bool grants_change_beside_writers(const struct sql_txn *txn, const struct relation *object)
+static bool grants_change_beside_writers(const struct relation *object)
 {
     return (object->kind == OBJECT_TABLE || object->kind == OBJECT_VIEW || object->kind == OBJECT_SEQUENCE) &&
            object->version != DATA_OWN_VERSION && object->move.storage_id == 0 && !table_has_home(object) &&
-           !table_is_by_region(object) &&
-           gate_has_feature(data_gate(txn->engine->options.data), FEATURE_CATALOG_GRANTS);
+           !table_is_by_region(object);
 }
 
 bool catalog_lock_grants(struct sql_txn *txn, const struct relation *object, struct sql_error *err)
 {
-    return catalog_lock(txn, object, grants_change_beside_writers(txn, object) ? DATA_UPDATE : DATA_EXCLUSIVE, err);
+    return catalog_lock(txn, object, grants_change_beside_writers(object) ? DATA_UPDATE : DATA_EXCLUSIVE, err);
 }
 
 /* An object with DATA_OWN_VERSION has no other writers, and much relies on that. So the copy keeps the committed version, and the
@@ -670,7 +656,7 @@ bool catalog_lock_grants(struct sql_txn *txn, const struct relation *object, str
 bool catalog_store_grants(struct sql_txn *txn, struct relation *object, struct sql_error *err)
 {
     const struct relation *old = schema_object(&txn->names, object->oid);
-    if (!grants_change_beside_writers(txn, old)) return catalog_store(txn, object, err);
+    if (!grants_change_beside_writers(old)) return catalog_store(txn, object, err);
     uint64_t since = 0;
     if (!read_compatible_since(txn, old, 0, &since, err)) return false;
     object->version = old->version;
@@ -683,8 +669,8 @@ bool catalog_store_grants(struct sql_txn *txn, struct relation *object, struct s
 /* Other front ends keep their own definitions in comments, and a continuous view lists the partitions that it follows. */
 static bool changes_beside_writers(const struct sql_txn *txn, const struct relation *object)
 {
-    return txn->catalog.runs_queries && has_relation_locks(txn) && grants_change_beside_writers(txn, object) &&
-           !object->temporary && !(object->followed && relation_is_partitioned(object));
+    return txn->catalog.runs_queries && grants_change_beside_writers(object) && !object->temporary &&
+           !(object->followed && relation_is_partitioned(object));
 }
 
 bool catalog_lock_beside_writers(struct sql_txn *txn, const struct relation *object, struct sql_error *err)

@@ -10,15 +10,13 @@
  *   0-9    the region: two letters, or 0
  *
  * CREATE DATABASE stores the locale's object before it registers the name. The built-in databases are never created.
- * From cluster version 3, one that has had no DDL has the default locale, and its first commit of DDL stores that
+ * One that has had no DDL has the default locale, and its first commit of DDL stores that
  * (schema_log.c). */
 #include "sql/catalog/collations.h"
 
 #include <stdio.h>
 #include <strings.h>
 
-#include "base/cluster_version.h"
-#include "router/gate/gate.h"
 #include "scalar/expr/builder.h"
 #include "scalar/func/collated_key.h"
 #include "scalar/func/collator.h"
@@ -151,15 +149,7 @@ uint32_t collation_find(struct sql_names *names, const char *schema, const char 
     return place != PLACE_NONE ? built_in : 0;
 }
 
-static bool has_version_3(const struct sql_txn *txn)
-{
-    return gate_cluster_version(data_gate(txn->engine->options.data)) >= CLUSTER_VERSION_3;
-}
-
-bool locale_is_implied(struct sql_txn *txn)
-{
-    return txn->catalog.version == 0 && txn->database->oid < OID_FIRST_USER && has_version_3(txn);
-}
+bool locale_is_implied(struct sql_txn *txn) { return txn->catalog.version == 0 && txn->database->oid < OID_FIRST_USER; }
 
 bool collation_describe(struct sql_txn *txn, struct arena *arena, uint32_t oid, struct collation *out)
 {
@@ -320,7 +310,7 @@ bool locale_of_database(struct sql_txn *txn, struct arena *arena, uint32_t oid, 
     enum status st = data_internal_table_find(txn->engine->options.data, database_table_name(&name, oid), &table);
     if (st == ST_OK) st = data_get(txn->side, table, keys, 2, DATA_NO_LOCK, DATA_LATEST, found, &txn->data_error);
     if (st != ST_NOT_FOUND && !sql_txn_ok(txn, st, err)) return false;
-    *out = !found[1].found && oid < OID_FIRST_USER && has_version_3(txn) ? usual_locale : c_locale;
+    *out = !found[1].found && oid < OID_FIRST_USER ? usual_locale : c_locale;
     struct relation *object = st == ST_OK && found[0].found ? object_decode(found[0].value) : NULL;
     if (object == NULL) return true;
     *out = (struct collation_definition){copy_text(arena, object->collation.collate),

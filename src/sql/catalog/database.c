@@ -8,7 +8,6 @@
 #include "data/bulk/transfer.h"
 #include "data/clock.h"
 #include "data/sweeper.h"
-#include "router/gate/gate.h"
 #include "sql/catalog/build_holds.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/database_registry.h"
@@ -205,8 +204,7 @@ enum status database_remove(struct data_session *s, const char *name, uint32_t o
 {
     struct database_table_name own;
     uint32_t table;
-    bool has_holds = gate_cluster_version(data_gate(data_of(s))) >= CLUSTER_VERSION_3;
-    enum status st = has_holds ? data_catch_up_settings(s, err) : ST_NOT_FOUND;
+    enum status st = data_catch_up_settings(s, err);
     if (st == ST_OK) st = data_internal_table_find(data_of(s), database_table_name(&own, oid), &table);
     if (st == ST_OK) st = slots_drop_all(s, table, err);
     if (st == ST_OK) st = build_holds_drop_all(s, table, err);

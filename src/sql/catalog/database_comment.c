@@ -2,7 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/catalog/database_comment.h"
 
-#include "router/gate/gate.h"
 #include "sql/catalog/database_owner.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/defaults.h"
@@ -15,9 +14,6 @@ bool database_comment_write(struct sql_txn *txn, const char *name, const char *c
     struct sql_database *database;
     struct catalog_key space;
     struct bytes key = catalog_key(&space, PREFIX_DEFAULTS, DEFAULT_COMMENT);
-    enum status st = gate_require_version(data_gate(data_of(txn->data)), FEATURE_MORE_SQL_OBJECTS,
-                                          "COMMENT ON DATABASE", &txn->data_error);
-    if (!sql_txn_ok(txn, st, err)) return false;
     if (strlen(comment) > COMMENT_BYTES_MAX)
         return sql_fail(err, "54000", "the comment of a database can have at most %d bytes", COMMENT_BYTES_MAX);
     if (!database_open(txn, name, &database, err)) {

@@ -5,18 +5,12 @@
  * With WIDE_PRIVILEGES in the object kind, the privileges follow as a u32. */
 #include "sql/catalog/defaults.h"
 
-#include "router/gate/gate.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/catalog/txn.h"
 
 enum { WIDE_PRIVILEGES = 0x80 };
-
-static bool is_stored(struct sql_txn *txn)
-{
-    return gate_cluster_version(data_gate(txn->engine->options.data)) >= CLUSTER_VERSION_3;
-}
 
 static enum status find_table(struct sql_txn *txn, enum default_kind kind, bool create, uint32_t *out)
 {
@@ -72,8 +66,6 @@ bool defaults_read(struct sql_txn *txn, enum default_kind kind, bool to_change, 
     struct data_value stored = {0};
     uint32_t table;
     *out = (struct default_list){0};
-    if (!is_stored(txn))
-        return !to_change || sql_fail(err, "0A000", "stored defaults: not until all nodes are upgraded");
     enum status st = find_table(txn, kind, to_change, &table);
     if (st == ST_NOT_FOUND) return true;
     bool in_transaction = to_change || (kind != DEFAULT_SETTINGS && !txn->historic && txn_active(txn->data));

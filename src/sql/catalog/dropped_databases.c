@@ -150,7 +150,6 @@ bool dropped_databases_reserve(struct sql_txn *txn, const char *name, const char
     struct buf all = {0};
     struct default_list grants = {0};
     bool is_read = false, is_changed = false;
-    if (!gate_has_feature(data_gate(data_of(txn->data)), FEATURE_DATABASE_RENAMES)) return true;
     bool ok = sql_txn_ok(txn, dropped_databases_list(txn->side, &txn->arena, &all, &txn->data_error), err);
     for (size_t i = 0; ok && i < BUF_COUNT(all, struct dropped_database); i++) {
         const struct dropped_database *dropped = &BUF_ITEMS(all, struct dropped_database)[i];

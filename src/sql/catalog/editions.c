@@ -134,13 +134,11 @@ static bool changes_in_edition_2(struct sql_context *context, const struct expr 
 /* ---- the list of corrections ---- */
 
 static const struct correction {
-    enum cluster_feature feature;
+    enum cluster_feature feature; /* 0: every cluster has it */
     bool (*changes)(struct sql_context *context, const struct expr *node);
     const char *spellings[20]; /* a routine's body that has such a node has one of these, in either case */
 } corrections[EDITION_NEWEST + 1] = {
-    [EDITION_UNICODE_CLASSES] = {FEATURE_REBUILT_INDEXES,
-                                 call_has_classes,
-                                 {"~", "regex", "substring", "similar", "jsonb_path", "@?", "@@"}},
+    [EDITION_UNICODE_CLASSES] = {0, call_has_classes, {"~", "regex", "substring", "similar", "jsonb_path", "@?", "@@"}},
     [EDITION_2] = {FEATURE_EDITION_2,
                    changes_in_edition_2,
                    {"nullif", "union", "intersect", "except", "collate", "::name", "as name", "similar", "substring",
@@ -150,7 +148,7 @@ static const struct correction {
 enum edition edition_of_cluster(struct data *data)
 {
     enum edition edition = EDITION_NEWEST;
-    while (edition > EDITION_FIRST && !gate_has_feature(data_gate(data), corrections[edition].feature)) edition--;
+    while (!gate_has_feature(data_gate(data), corrections[edition].feature)) edition--;
     return edition;
 }
 

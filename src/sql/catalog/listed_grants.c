@@ -2,18 +2,11 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/catalog/listed_grants.h"
 
-#include "base/cluster_version.h"
 #include "data/access/draft.h"
 #include "data/access/implied_connect.h"
-#include "router/gate/gate.h"
 #include "sql/catalog/past_grants.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/catalog/txn.h"
-
-bool grants_are_in_catalog(const struct sql_txn *txn)
-{
-    return gate_has_feature(data_gate(txn->engine->options.data), FEATURE_CATALOG_GRANTS);
-}
 
 const struct policy *grants_policy(const struct sql_txn *txn)
 {

@@ -2,8 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    a grant is *listed* if an administrator of the cluster gave a role SELECT, INSERT, UPDATE or DELETE on a relation that
- *             had no owner. Below FEATURE_CATALOG_GRANTS such a grant is an entry of the cluster's policy. From then on it is stored
- *             with its relation like any other, and has marks that say what it implies.
+ *             had no owner. It is stored with its relation like any other, and has marks that say what it implies. Releases
+ *             before 0.4.0 stored it as an entry of the cluster's policy.
  * Invariants: the policy's entries for a relation count until the relation has GRANTS_MOVED, and never afterwards. That mark is
  *             stored together with their copies. So a grant counts in exactly one place at any moment, a move can stop anywhere, and
  *             an entry that is left in the policy can't revive a grant that was revoked after the move.
@@ -22,7 +22,6 @@ enum {
     GRANTS_MOVED = 1 << 30 /* in a grant to PUBLIC */
 };
 
-bool grants_are_in_catalog(const struct sql_txn *txn);         /* FEATURE_CATALOG_GRANTS */
 const struct policy *grants_policy(const struct sql_txn *txn); /* with the transaction's own changes; never NULL */
 bool listed_grants_are_moved(const struct relation *object);
 void listed_grants_put_links(const struct relation *object, struct buf *out); /* for links_of_object */

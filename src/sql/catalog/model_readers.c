@@ -142,7 +142,6 @@ bool model_reads_begin(struct sql_txn *txn, const struct query_description *desc
     if (reads->of_present != NULL &&
         !model_check_present(txn, reads->of_present, "it examines what is stored now", err))
         return false;
-    if (!data_snapshots_cover_all_tables(data_of(txn->data))) return true;
     /* With nothing else to agree with, a key is read as it is now, so a busy one causes no conflict. */
     bool reads_only_keys = reads->kinds == 1u << BRANCH_TABLE && description->dependency_count == 0 &&
                            !description->calls_routines;
@@ -153,8 +152,7 @@ struct data_session *model_session_open(struct sql_runtime *runtime)
 {
     struct sql_txn *txn = runtime_txn(runtime);
     bool is_planning = txn != NULL && txn->preparing && !has_fixed_snapshot(txn);
-    bool has_snapshot = txn_snapshot_time(runtime->data) != 0 && !is_planning &&
-                        ((txn != NULL && txn->historic) || data_snapshots_cover_all_tables(data_of(runtime->data)));
+    bool has_snapshot = txn_snapshot_time(runtime->data) != 0 && !is_planning;
     return has_snapshot ? data_session_at_snapshot(runtime->data) : data_session_fork(runtime->data);
 }
 
@@ -165,8 +163,6 @@ bool model_listing_moment(struct sql_txn *txn, const char *reader, uint32_t tabl
 {
     struct data *data = data_of(txn->data);
     *out_at_snapshot = false;
-    if (!gate_has_feature(data_gate(data), FEATURE_ONE_SNAPSHOT))
-        return model_check_present(txn, reader, "not until all nodes are upgraded", err);
     if (!data_has_transactions(data, table))
         return model_check_present(txn, reader, "the key-value table has no transactions", err);
     *out_at_snapshot = has_fixed_snapshot(txn) && txn_snapshot_time(txn->data) != 0;

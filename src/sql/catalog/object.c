@@ -1044,12 +1044,6 @@ void object_encode(const struct relation *object, struct buf *out)
     if (extended) transfer_sections(&transfer, &fields);
 }
 
-void object_unmark_resolved(struct buf *encoded)
-{
-    ASSERT(encoded->n > 0);
-    if (encoded->p[0] == OBJECT_FORMAT_RESOLVED) encoded->p[0] = OBJECT_FORMAT;
-}
-
 /* Has it the sections that its other fields call for? */
 static bool is_whole(const struct relation *object)
 {

@@ -52,8 +52,6 @@ void *object_grow(const struct relation *object, const void *items, size_t count
     memmove(&(array)[position], &(array)[(position) + 1], (--(count) - (size_t)(position)) * sizeof *(array))
 
 void object_encode(const struct relation *object, struct buf *out);
-/* Makes an encoded object readable below cluster version 3, at the price of resolving its SQL again at each load. */
-void object_unmark_resolved(struct buf *encoded);
 struct relation *object_decode(struct bytes stored); /* NULL if it is corrupt, or of a later format */
 
 static inline bool object_is_relation(const struct relation *object)

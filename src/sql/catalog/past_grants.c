@@ -52,7 +52,6 @@ static void put_role_prefix(const char *role, struct buf *key)
 
 bool past_grants_forget_role(struct sql_txn *txn, const char *role, struct sql_error *err)
 {
-    if (!grants_are_in_catalog(txn)) return true;
     struct buf low = {0}, high = {0};
     put_role_prefix(role, &low);
     put_role_prefix(role, &high);
@@ -75,7 +74,7 @@ bool past_grants_forget_role(struct sql_txn *txn, const char *role, struct sql_e
 
 bool past_grants_note(struct sql_txn *txn, struct bulk_revocation revocation, struct sql_error *err)
 {
-    if (!grants_are_in_catalog(txn) || revocation.privileges == 0) return true;
+    if (revocation.privileges == 0) return true;
     struct buf key = {0};
     put_role_prefix(revocation.role, &key);
     buf_put_be32(&key, revocation.namespace_oid);

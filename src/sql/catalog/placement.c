@@ -1,7 +1,7 @@
 /* placement.c - the Cairn tables of SQL tables that ask for their own partitioning or replicas.
  * SPDX-License-Identifier: Apache-2.0
  *
- * From cluster version 3, the garbage record of a storage id (`7 u32`, the id) that is being loaded holds the oid of a
+ * The garbage record of a storage id (`7 u32`, the id) that is being loaded holds the oid of a
  * placed table or 0 (u32, big-endian), and the byte 2. The collector appends a zero byte when it claims the record. */
 #include "sql/catalog/placement.h"
 

@@ -3,7 +3,6 @@
 #include "sql/catalog/predefined_roles.h"
 
 #include "data/access/database_grants.h"
-#include "router/gate/gate.h"
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/privileges.h"
 
@@ -61,7 +60,6 @@ bool predefined_role_has_member(const struct sql_txn *txn, uint64_t role_id, uin
 uint64_t grantee_id(const struct sql_txn *txn, const char *name)
 {
     uint64_t id = privileges_role_id(txn, name);
-    if (id != 0 || find(name) == NULL || !gate_has_feature(data_gate(data_of(txn->data)), FEATURE_MORE_SQL_OBJECTS))
-        return id;
+    if (id != 0 || find(name) == NULL) return id;
     return PREDEFINED_ROLE_IDS + predefined_role_oid(name);
 }

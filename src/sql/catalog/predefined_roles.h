@@ -20,7 +20,7 @@ static inline bool role_id_is_predefined(uint64_t id)
 uint32_t predefined_role_oid(const char *name); /* or 0 */
 const char *predefined_role_name(uint32_t oid); /* or NULL */
 bool predefined_role_has_member(const struct sql_txn *txn, uint64_t role_id, uint64_t member_id);
-/* As privileges_role_id, but from FEATURE_MORE_SQL_OBJECTS on also of a predefined role. */
+/* As privileges_role_id, but also of a predefined role. */
 uint64_t grantee_id(const struct sql_txn *txn, const char *name);
 static inline bool grantee_is_predefined(const struct sql_txn *txn, const char *name)
 {

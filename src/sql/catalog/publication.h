@@ -27,7 +27,7 @@ bool column_numbers_have(struct column_numbers numbers, int16_t number);
 struct published_member {
     uint32_t oid;        /* of its row in pg_publication_rel or pg_publication_namespace */
     uint32_t target_oid; /* a table or a schema */
-    /* With FEATURE_ORDERED_EVENTS, and only of a table: */
+    /* Only of a table: */
     const char *filter_sql;         /* NULL: all rows */
     struct column_numbers filtered; /* the columns that the filter uses */
     struct column_numbers listed;   /* none: all columns */

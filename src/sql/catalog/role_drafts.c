@@ -7,11 +7,8 @@
 #include "base/mutation.h"
 #include "data/access/stored_draft.h"
 #include "data/txn/writers.h"
-#include "router/gate/gate.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/defaults.h"
-
-static bool are_stored(struct data *data) { return gate_has_feature(data_gate(data), FEATURE_ROLE_DRAFTS); }
 
 static struct bytes row_key(struct catalog_key *space)
 {
@@ -46,7 +43,7 @@ enum status role_drafts_catch_up(struct data *data, struct error *err)
 {
     uint32_t table;
     bool found;
-    if (!are_stored(data) || !database_find_default(data, &table)) return ST_OK;
+    if (!database_find_default(data, &table)) return ST_OK;
     struct data_session *s = data_session_open(data, PRINCIPAL_NODE);
     enum status st = end_last(s, table, DATA_NO_LOCK, &found, err);
     data_session_close(s);
@@ -79,7 +76,7 @@ bool role_drafts_lock(struct sql_txn *txn, uint32_t *out_table, struct sql_error
 {
     bool found;
     *out_table = 0;
-    if (!access_draft_changes_policy(txn->data) || !are_stored(data_of(txn->data)) ||
+    if (!access_draft_changes_policy(txn->data) ||
         (!txn_has_written(txn->data) && !access_draft_creates_role(txn->data)))
         return true;
     enum status st = open_table(txn, out_table);
@@ -110,9 +107,7 @@ void role_drafts_sweep(struct data *data)
     struct error ignored;
     uint32_t table;
     bool found;
-    if (!are_stored(data) || access_policy(data_access(data))->last_role_id == 0 ||
-        !database_find_default(data, &table))
-        return;
+    if (access_policy(data_access(data))->last_role_id == 0 || !database_find_default(data, &table)) return;
     struct data_session *s = data_session_open(data, PRINCIPAL_NODE);
     if (end_last(s, table, DATA_NO_LOCK, &found, &ignored) == ST_OK && found)
         (void)!txn_run(s, TXN_READ_COMMITTED, end_and_delete, &table, &ignored);

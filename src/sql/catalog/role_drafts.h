@@ -2,8 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   the transaction writes its draft (data/access/stored_draft.h) into one row of the default database. Its session then
- *            applies the draft, before it answers. If that fails, the next such transaction or a sweep does. Below
- *            FEATURE_ROLE_DRAFTS nothing is stored.
+ *            applies the draft, before it answers. If that fails, the next such transaction or a sweep does.
  * Threading: the calls block their fiber. */
 #ifndef CAIRN_SQL_CATALOG_ROLE_DRAFTS_H
 #define CAIRN_SQL_CATALOG_ROLE_DRAFTS_H

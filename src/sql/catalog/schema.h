@@ -228,7 +228,7 @@ static inline uint32_t placement_bucket_of(uint32_t partitions, uint16_t hash)
     return ((hash + 1u) * partitions - 1) / PLACEMENT_HASHES;
 }
 
-/* How a continuous view reads its sources. All of it came with FEATURE_VIEW_CHANGES and FEATURE_VIEW_WATERMARKS. */
+/* How a continuous view reads its sources. */
 struct view_reading {
     bool is_paused;
     bool skips_errors;       /* a record that causes an error is set aside; else the view waits */
@@ -325,7 +325,7 @@ struct relation {
     struct constraint *constraints;
     size_t constraint_count;
     uint32_t storage_id; /* the prefix of its rows; TRUNCATE and rewrites take a new one */
-    uint32_t cache_id;   /* the prefix of its marks (files/cached_table.h); 0: it is not cached */
+    uint32_t cache_id;   /* 0: it is not cached. An old table may have keys with this prefix */
     struct placement placement;
     struct table_move move;
 
@@ -363,7 +363,7 @@ struct relation {
     struct published *published; /* of OBJECT_PUBLICATION */
     char replica_identity;       /* 0: the primary key; 'f': the whole row; 'i': an index; 'n': nothing */
     uint32_t identity_index_oid;
-    /* From cluster version 3, how often a table got new storage for these reasons. Any other change of storage keeps its rows. */
+    /* How often a table got new storage for these reasons. Any other change of storage keeps its rows. */
     uint32_t truncations, loads;
 
     uint32_t extension_oid;              /* of the extension that it is a member of, or 0 */

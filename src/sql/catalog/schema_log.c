@@ -1,7 +1,7 @@
 /* schema_log.c - writes and follows the log of a database's schema changes, or loads all its objects.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Every commit of DDL writes the version key. From cluster version 3 that key counts the entries of a log, and the commit
+ * Every commit of DDL writes the version key. That key counts the entries of a log, and the commit
  * appends an entry for each object that it changes. The log is a ring of rows, so nothing has to trim it.
  *
  *   offset  size  an entry, at PREFIX_SCHEMA_LOG + number % LOG_ENTRIES; big-endian
@@ -12,21 +12,19 @@
  *
  * A row's version is its commit's timestamp. So the entries form a chain from one version of the version key to another, and
  * a reader checks every step of it. It needs no snapshot, since an entry that passes the check can't be any other. Where the
- * chain is broken, the reader scans all objects: it is too far behind, or a commit was too large for the ring, or a node
- * that had not yet heard of version 3 wrote no entry. A restore breaks the chain too: it gives the entries of many commits one
- * version, but they name different versions before them.
+ * chain is broken, the reader scans all objects: it is too far behind, or a commit was too large for the ring, or is older
+ * than the log. A restore breaks the chain too: it gives the entries of many commits one version, but they name different
+ * versions before them.
  *
  * The version key holds the number of entries as a big-endian u64. An empty value counts as 0. A ninth byte says that shards
  * take leases on this version (schema_lease.h), so the commit that replaces it must outwait them. */
 #include "sql/catalog/schema_log.h"
 
-#include "base/cluster_version.h"
 #include "base/hash.h"
 #include "base/mutation.h"
 #include "data/txn/regional.h"
 #include "data/txn/retake.h"
 #include "data/txn/snapshot.h"
-#include "router/gate/gate.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/txn.h"
@@ -61,7 +59,7 @@ static void last_changes(const struct catalog_session *catalog, struct buf *out)
 }
 
 /* The transaction has worked with a locale that was only implied. It stores it if it is the first to commit DDL. Whoever was
- * first has otherwise done so, unless that was a restore, or a node that had not yet heard of version 3. */
+ * first has otherwise done so, unless that was a restore. */
 static bool store_implied_locale(struct sql_txn *txn, bool first, struct sql_error *err)
 {
     struct catalog_key slot;
@@ -83,8 +81,6 @@ bool schema_log_append(struct sql_txn *txn, struct sql_error *err)
     uint32_t table = txn->database->table;
     struct catalog_key key, slot;
     struct bytes version_key = catalog_key(&key, PREFIX_VERSION, 0);
-    if (gate_cluster_version(data_gate(txn->engine->options.data)) < CLUSTER_VERSION_3)
-        return sql_txn_ok(txn, data_put(txn->data, table, version_key, BYTES_LIT(""), &txn->data_error), err);
     struct data_value current;
     enum status st = data_get(txn->data, table, &version_key, 1, DATA_UPDATE, DATA_LATEST | DATA_LOCK_RETAKEN, &current,
                               &txn->data_error);

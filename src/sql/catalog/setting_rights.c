@@ -5,7 +5,6 @@
 #include <ctype.h>
 #include <strings.h>
 
-#include "router/gate/gate.h"
 #include "sql/catalog/announced_version.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/project_scope.h"
@@ -25,15 +24,6 @@ bool setting_is_granted(struct sql_txn *txn, const char *user, const char *name,
     return true;
 }
 
-/* An older node knows neither these settings, if they are stored, nor what a session can store with them. */
-static bool check_all_nodes_know(const struct sql_txn *txn, const char *name, struct sql_error *err)
-{
-    const struct setting_definition *definition = setting_definition_find(name);
-    return definition == NULL || (definition->since == 0 && strcmp(definition->name, ANNOUNCED_VERSION_SETTING) != 0) ||
-           gate_has_feature(data_gate(txn->engine->options.data), FEATURE_ANNOUNCED_VERSION) ||
-           sql_fail(err, "0A000", "setting %s: not until all nodes are upgraded", definition->name);
-}
-
 /* An administrator of a database can disable its triggers and drop its foreign keys, so it gains nothing by a setting. */
 bool setting_check_change(struct sql_txn *txn, const char *user, const char *database, const char *name,
                           struct sql_error *err)
@@ -41,7 +31,6 @@ bool setting_check_change(struct sql_txn *txn, const char *user, const char *dat
     struct access_object object = *database != 0 ? (struct access_object){ON_DATABASE, database}
                                                  : (struct access_object){ON_CLUSTER};
     bool granted;
-    if (!check_all_nodes_know(txn, name, err)) return false;
     if (sql_settings_class(name) != SETTING_GRANTED || (privileges_of_user(txn, user, object) & MAY_ADMINISTER) != 0)
         return true;
     return setting_is_granted(txn, user, name, &granted, err) &&

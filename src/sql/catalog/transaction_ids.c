@@ -12,7 +12,6 @@
 #include "base/mem.h"
 #include "data/clock.h"
 #include "data/txn/writers.h"
-#include "router/gate/gate.h"
 
 #define RELOCK_NS   (500 * NS_PER_MS) /* a change of leaders may have lost the lock */
 #define SUSPECT_NS  (2 * NS_PER_S)
@@ -37,11 +36,6 @@ static struct data_session *open_session(struct data *data, uint64_t timeout_ns)
     data_set_frees_space(s, true);
     data_set_deadline(s, timeout_ns);
     return s;
-}
-
-static bool has_feature(struct sql_txn *txn)
-{
-    return gate_has_feature(data_gate(data_of(txn->data)), FEATURE_TRANSACTION_IDS);
 }
 
 static enum status lock_id(struct data_session *s, uint32_t table, uint64_t id, unsigned flags, struct error *err)
@@ -161,14 +155,6 @@ bool transaction_id_assign(struct sql_txn *txn, struct sql_error *err)
 {
     struct sql_database *database = txn->database;
     if (txn->ids.own != 0) return true;
-    if (!has_feature(txn)) {
-        struct id_key key;
-        int64_t id = 0;
-        enum status st = data_sequence(txn->side, database->table, id_key(&key, ID_COUNTER, 0), 1, &id,
-                                       &txn->data_error);
-        txn->ids.own = (uint64_t)id;
-        return sql_txn_ok(txn, st, err);
-    }
     data_see(txn->side, data_token(txn->data));
     if (!sql_txn_ok(txn, draw(database, txn->side, &txn->ids.own, &txn->data_error), err)) return false;
     hlc_t given_at = data_token(txn->side);
@@ -186,18 +172,6 @@ static enum status fail_abandoned(struct sql_txn *txn)
                      (unsigned long long)txn->ids.own);
 }
 
-/* Snapshots count an id from before the upgrade as ended. */
-static enum status check_earlier_id(struct sql_txn *txn)
-{
-    struct id_key space;
-    struct bytes key = id_key(&space, ID_WATCH, 0);
-    struct data_value watch;
-    if (!txn_has_written(txn->data) || !has_feature(txn)) return ST_OK;
-    enum status st = data_get(txn->data, txn->database->table, &key, 1, DATA_NO_LOCK, DATA_LATEST | DATA_VALIDATE,
-                              &watch, &txn->data_error);
-    return st == ST_OK && watch.found ? fail_abandoned(txn) : st;
-}
-
 /* A transaction that has only read records its outcome apart, since a write would have its reads validated. */
 enum status transaction_id_commit(struct sql_txn *txn)
 {
@@ -205,7 +179,6 @@ enum status transaction_id_commit(struct sql_txn *txn)
     bool has_written = txn_has_written(txn->data);
     enum status st = ST_OK;
     uint64_t id;
-    if (keeper == NULL && txn->ids.own != 0) st = check_earlier_id(txn);
     if (keeper != NULL && has_written)
         st = id_records_end(txn->data, keeper->table, keeper->id,
                             (struct id_outcome){ID_COMMITTED, keeper->outcome.given_at}, &txn->data_error);
@@ -234,14 +207,6 @@ void transaction_id_release(struct sql_txn *txn)
 }
 
 /* ---- the ids of others ---- */
-
-static bool require_feature(struct sql_txn *txn, struct sql_error *err)
-{
-    return sql_txn_ok(txn,
-                      gate_require_version(data_gate(data_of(txn->data)), FEATURE_TRANSACTION_IDS,
-                                           "the state of transaction ids", &txn->data_error),
-                      err);
-}
 
 /* Streams may send this commit, so it has an id. */
 static void renew_watch(struct sql_database *database)
@@ -297,9 +262,7 @@ bool transaction_ids_snapshot(struct sql_txn *txn, struct bytes *out, struct sql
 {
     hlc_t time = txn_snapshot_time(txn->data);
     ASSERT(time != 0);
-    if (txn->ids.snapshot_time != time &&
-        !(require_feature(txn, err) && sql_txn_ok(txn, read_snapshot(txn, time), err)))
-        return false;
+    if (txn->ids.snapshot_time != time && !sql_txn_ok(txn, read_snapshot(txn, time), err)) return false;
     *out = buf_view(&txn->ids.snapshot);
     return true;
 }
@@ -310,8 +273,7 @@ bool transaction_ids_look_up(struct sql_txn *txn, uint64_t id, struct id_outcome
         *out = (struct id_outcome){ID_RUNNING, txn->ids.keeper->outcome.given_at, DATA_OWN_VERSION};
         return true;
     }
-    if (!require_feature(txn, err) ||
-        !sql_txn_ok(txn, id_records_look_up(txn->side, txn->database->table, id, out, &txn->data_error), err))
+    if (!sql_txn_ok(txn, id_records_look_up(txn->side, txn->database->table, id, out, &txn->data_error), err))
         return false;
     if (out->status == ID_RUNNING) look_for_abandoned(txn->database);
     return true;

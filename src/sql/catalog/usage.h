@@ -23,7 +23,7 @@ enum usage_count {
     USAGE_COMMITS, /* this and the rest: only of a database */
     USAGE_ROLLBACKS,
     USAGE_DEADLOCKS,
-    USAGE_SESSIONS, /* this and the rest are asked for with FEATURE_CATALOG_FUNCTIONS */
+    USAGE_SESSIONS,
     USAGE_SESSIONS_FATAL,
     USAGE_SESSIONS_KILLED,
     USAGE_SESSION_MS,

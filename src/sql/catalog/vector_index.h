@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Searches derive all that they need from the rows (src/scalar/nearest/README.md). An index that was made before
- * FEATURE_VECTOR_INDEXES is also inverted, because nodes of earlier releases search its entries. */
+ * cluster version 5 is also inverted. Writers maintain its entries, and no search reads them. */
 #ifndef CAIRN_SQL_CATALOG_VECTOR_INDEX_H
 #define CAIRN_SQL_CATALOG_VECTOR_INDEX_H
 

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The row is a format byte, the numbers of struct checkpoint as varints, and then two varints for each position. The second
- * format, which needs FEATURE_VIEW_CHANGES, has the space as a third. */
+ * format has the space as a third. */
 #include "sql/continuous/checkpoint.h"
 
 #include "sql/catalog/txn.h"

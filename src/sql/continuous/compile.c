@@ -5,7 +5,6 @@
  * query that a release accepts must keep its operators. Conditions move down as far as they can, and unused columns are left out.
  * The fingerprint covers every choice, so that state is never read by operators that did not write it. */
 #include "base/hash.h"
-#include "router/gate/gate.h"
 #include "scalar/func/time_windows.h"
 #include "sql/bind/bind.h"
 #include "sql/bind/stored_query.h"
@@ -36,7 +35,6 @@ struct compiler {
     /* The view has a watermark, and no tumble or hop. Beside those, joins have always kept all rows and taken none for late. */
     bool watermark_is_of_rows;
     struct flow_operator *sessions, *sessions_over; /* the last that were made */
-    bool needs_version_3, needs_wider_views;        /* earlier releases refuse the query */
     struct column_list results;
     const struct view_rules *rules;
     uint32_t looked_up; /* a bit for each of rules->lookup_oids */
@@ -127,14 +125,13 @@ static bool begin_groups_print(struct compiler *c)
 static bool check_function(struct compiler *c, const struct function *function)
 {
     if ((function->flags & FUNCTION_ROUTINE) != 0) {
-        c->needs_wider_views = c->flow->calls_routines = true;
+        c->flow->calls_routines = true;
         note_number(c, view_routine_prepare(c->builder, c->flow->view, function));
         return !c->builder->failed;
     }
     note_bytes(c, bytes_str(function->name));
     /* That applies a column definition list, as of jsonb_to_recordset. It needs the session only to look up types. */
     bool declares_columns = strcmp(function->name, "declared_columns") == 0;
-    c->needs_wider_views |= declares_columns;
     if (declares_columns || !function_changes_by_itself(function)) return true;
     refuse(c, arena_printf(c->arena, "a call of %s(), whose result changes by itself", function->name),
            "Call it in the query that reads the view.");
@@ -240,7 +237,6 @@ static struct flow_operator *compile_clock(struct compiler *c, struct flow_opera
     const struct value *bound;
     check_clock(c, condition->args[side]);
     note_number(c, comparison);
-    c->needs_version_3 = true;
     struct flow_expr *time = compile_exprs(c, &condition->args[1 - side], 1);
     if (c->builder->failed) return NULL;
     int64_t created_us = c->builder->context.transaction_time_us;
@@ -263,7 +259,6 @@ static struct flow_operator *compile_timed(struct compiler *c, struct flow_opera
     int clock = builder_add_column(c->builder, (struct column_info){.type = TYPE_TIMESTAMPTZ, .typmod = -1});
     struct flow_timed timed = {list_of(c, column_set_union(c->arena, kept, expr->columns))};
     struct expr_list indicators = {0};
-    c->needs_wider_views = true;
     if (!check_retention(c, input, "this use of the clock", "Compare a column with now() minus an interval."))
         return NULL;
     expr = clock_as_column(c->builder, expr, clock);
@@ -349,7 +344,6 @@ static struct column_list table_positions(struct compiler *c, const struct plan 
         refuse(c, arena_printf(c->arena, "\"%s\" as a source: it has no stored rows", table->name), NULL);
     else if (table_whole_family(&c->builder->txn->names, c->arena, table).count > 1)
         refuse(c, arena_printf(c->arena, "\"%s\" as a source: other tables inherit from it", table->name), NULL);
-    if (table->placement.kind != PLACED_IN_DATABASE || relation_is_partitioned(table)) c->needs_version_3 = true;
     note_number(c, table->oid);
     for (size_t i = 0; i < wanted.count; i++) {
         column_list_add(c->arena, &positions, column_list_find(plan->produces, wanted.ids[i]));
@@ -384,7 +378,6 @@ static struct flow_operator *compile_collection(struct compiler *c, const struct
         names[i] = arena_string(c->arena, value_view(name->value));
         note_bytes(c, value_view(name->value));
     }
-    c->needs_version_3 = true;
     struct flow_operator *source = flow_collection(c->flow, names[0], names[1], list_of(c, columns_for(c, demand)),
                                                    plan->produces.ids[0]);
     if (source == NULL) c->builder->failed = true;
@@ -433,10 +426,8 @@ static struct expr_list inline_clock_columns(struct compiler *c, const struct pl
         column_list_add(c->arena, &columns, map->produces.ids[i]);
         expr_list_add(c->builder, &values, map->exprs.items[i]);
     }
-    for (size_t i = 0; i < conditions.count; i++) {
+    for (size_t i = 0; i < conditions.count; i++)
         expr_list_add(c->builder, &inlined, flow_substitute(c->builder, conditions.items[i], columns, values));
-        c->needs_wider_views |= inlined.items[i] != conditions.items[i];
-    }
     return inlined;
 }
 
@@ -512,7 +503,7 @@ static struct flow_operator *compile_timely(struct compiler *c, const struct pla
     struct flow_operator *input = compile(c, plan, demand);
     const struct flow_expr *event_time = compile_exprs(c, &time, 1);
     if (input == NULL || c->builder->failed) return NULL;
-    c->has_window = c->needs_version_3 = input->is_endless = true;
+    c->has_window = input->is_endless = true;
     uint64_t before = c->flow->fingerprint;
     struct column_list shown = list_of(c, demand.columns);
     leave_out(c, before);
@@ -557,7 +548,7 @@ static bool lists_rows(const struct function *function)
 
 static void add_order(struct compiler *c, const struct plan_call *plan, struct flow_call *call)
 {
-    c->needs_version_3 = call->lists = true;
+    call->lists = true;
     call->order = plan->order;
     call->order_count = plan->args.count - plan->argument_count;
     call->args = compile_exprs(c, plan->args.items, plan->args.count);
@@ -727,7 +718,6 @@ static bool can_maintain(struct compiler *c, const struct plan *plan, const stru
         *offset = 1;
         return call->args.count < 2 || constant_rows(c, plan, call->args.items[1], offset);
     }
-    c->needs_wider_views = true;
     out->number = 1;
     if ((function->variant == WINDOW_NTILE || function->variant == WINDOW_NTH_VALUE) &&
         (!constant_rows(c, plan, call->args.items[call->args.count - 1], &out->number) || out->number == 0))
@@ -826,7 +816,6 @@ static struct flow_operator *compile_window(struct compiler *c, const struct pla
     note_columns(c, keys.ids, keys.count);
     note_columns(c, results.ids, results.count);
     note_number(c, (uint64_t)over.limit);
-    c->needs_version_3 = true;
     column_list_add_all(c->arena, &keys, over.columns.ids, over.columns.count);
     struct demand below = {column_set_of(c->arena, keys)};
     int64_t gap_us;
@@ -851,7 +840,6 @@ static struct flow_operator *compile_sets(struct compiler *c, const struct plan 
     struct column_list renamed[2] = {0};
     size_t width = plan->produces.count;
     if (plan->compared.count != 0) return refuse(c, "INTERSECT or EXCEPT with a nondeterministic collation", NULL);
-    c->needs_version_3 = true;
     note_number(c, (uint64_t)plan->kind << 1 | plan->all);
     note_columns(c, plan->produces.ids, width);
     for (size_t side = 0; side < 2; side++) {
@@ -950,7 +938,6 @@ static struct flow_operator *compile_equijoin(struct compiler *c, const struct p
         else if (!sides[side].preserved) pushed[side] = take_conditions(c, &on, columns);
     }
     take_keys(c, plan, plan->join == JOIN_INNER ? &demand.conditions : &on, keys);
-    c->needs_wider_views |= keys[0].count == 0;
     struct column_set wanted = with_columns_of(c, columns_for(c, demand), on);
     struct join_interval interval;
     bool forgets = c->watermark_is_of_rows &&
@@ -1085,9 +1072,7 @@ static struct flow_operator *compile_lookup(struct compiler *c, const struct pla
 static struct flow_operator *compile_join(struct compiler *c, const struct plan *plan, struct demand demand)
 {
     struct expr_list on = {0};
-    const struct plan *written = plan;
     if (plan->join == JOIN_INNER) plan = order_joins(c->builder, plan, &demand.conditions);
-    c->needs_wider_views |= plan != written;
     if (plan->filter != NULL)
         expr_split(c->builder, EXPR_AND, plan->filter, plan->join == JOIN_INNER ? &demand.conditions : &on);
     if (plan->join == JOIN_INNER && plan_is_function_item(plan->inputs[1])) {
@@ -1191,11 +1176,9 @@ bool flow_compile(struct dataflow *flow)
     struct rewriting rewriting = {c.builder};
     statement.plan = flow_rewrite(&rewriting, statement.plan);
     if (statement.plan == NULL) return false;
-    c.needs_version_3 = rewriting.changed;
     c.rewriting = &rewriting;
     c.drops_order = rewriting.drops_order;
     c.watermark_is_of_rows = view->continuous.watermark_us >= 0 && !plan_has_time_window(c.builder, statement.plan);
-    c.needs_wider_views = rewriting.needs_wider_views;
     c.results = statement.results;
     c.rules = &view->continuous.rules;
     note_rules(&c);
@@ -1205,10 +1188,6 @@ bool flow_compile(struct dataflow *flow)
                                          (struct demand){column_set_of(c.arena, statement.results)});
     flow->state.err->position = 0;
     if (root == NULL || c.builder->failed) return false;
-    const struct gate *gate = data_gate(flow->state.txn->engine->options.data);
-    if ((c.needs_version_3 && gate_cluster_version(gate) < CLUSTER_VERSION_3) ||
-        (c.needs_wider_views && !gate_has_feature(gate, FEATURE_WIDER_VIEWS)))
-        return sql_fail(flow->state.err, "0A000", "this query in a continuous view: not until all nodes are upgraded");
     struct flow_result result = {statement.plan, root, statement.results, c.has_final_groups, c.has_idle_groups};
     if (!check_lookups_are_used(&c) || !flow_add_output(&result)) return false;
     if (flow->print == PRINT_LAYOUT) note_stored_rows(&c, root);

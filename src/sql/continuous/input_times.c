@@ -15,7 +15,6 @@
 #include "sql/continuous/input_times.h"
 
 #include "data/changes/wakeup.h"
-#include "router/gate/gate.h"
 #include "scalar/value/datetime.h"
 #include "sql/continuous/view_defaults.h"
 #include "sql/distribute/team.h"
@@ -159,9 +158,7 @@ static bool has_several_inputs(const struct input_times *times)
 
 void input_times_plan_default(struct dataflow *flow)
 {
-    if (flow->input_times != NULL || flow->view->continuous.watermark_us < 0 ||
-        !gate_has_feature(data_gate(data_of(flow->state.txn->data)), FEATURE_VIEW_WATERMARKS))
-        return;
+    if (flow->input_times != NULL || flow->view->continuous.watermark_us < 0) return;
     struct input_times *times = trace_windows(flow);
     if (times == NULL || !has_several_inputs(times)) return;
     flow->input_times = times;

@@ -11,14 +11,13 @@
  *
  * The rows of a side that never go and count no matches are never looked up singly. So they wait in memory until there are many, and
  * if hardly any two are equal, a large bucket gets them as bundles: values of many entries, under the bucket's key, the byte 1, and
- * the number of values that the bucket had. Bundles came with cluster version 3.
+ * the number of values that the bucket had.
  *
  * An interval join sets a timer for the bucket of each row, under the tag 2 or 3, and the position has how far each side's have fired.
  * A row is forgotten once it can't go any more, by its own side's watermark, and no partner can come or go, by the other's.
  *
  * A pair has the later stamp of its two rows. So the join remembers the stamps of the rows that have come in this epoch, as far as
  * ARRIVALS_BYTES_MAX allows. Beyond that, a pair has the stamp of the row that reaches the join last. */
-#include "router/gate/gate.h"
 #include "sql/continuous/timers.h"
 
 enum { BUCKET_SMALL, BUCKET_LARGE };
@@ -618,9 +617,7 @@ struct flow_operator *flow_join(const struct join_side sides[2], size_t key_coun
     join->base.append_only = true;
     for (size_t side = 0; side < 2; side++) {
         join->sides[side] = sides[side];
-        join->may_bundle[side] = inputs[side]->append_only && !sides[side].preserved && sides[side].watermark == NULL &&
-                                 gate_cluster_version(data_gate(flow->state.txn->engine->options.data)) >=
-                                     CLUSTER_VERSION_3;
+        join->may_bundle[side] = inputs[side]->append_only && !sides[side].preserved && sides[side].watermark == NULL;
         join->timers[side] = (struct timers){&join->base, (uint8_t)(2 + side), sides[0].reach_us + sides[1].reach_us,
                                              .before_key = 1};
         flow_route(&join->base, side,

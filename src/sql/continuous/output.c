@@ -11,7 +11,6 @@
 
 #include "data/changes/changes.h"
 #include "sql/continuous/dataflow_internal.h"
-#include "sql/storage/cached_table.h"
 #include "sql/storage/row.h"
 
 struct output_operator {
@@ -24,7 +23,6 @@ struct output_operator {
     struct buf key, next_key, value;
     struct entry_scratch entries;
     uint64_t numbered; /* rows, in this task */
-    bool has_begun;
 };
 
 static bool remove_entry(void *rows, const struct index_entry *entry) { return state_delete(rows, entry->key); }
@@ -187,13 +185,9 @@ static bool write_contents(struct output_operator *output)
 
 /* ---- the operator ---- */
 
-static bool begin_writing(struct output_operator *output)
+static void begin_writing(const struct flow_operator *output)
 {
-    const struct relation *view = output->base.flow->view;
-    if (output->has_begun) return true;
-    output->has_begun = true;
-    if (view->followed) txn_feed_changes(output->rows.txn->data);
-    return cached_table_mark(output->rows.txn, view, output->rows.err);
+    if (output->flow->view->followed) txn_feed_changes(((const struct output_operator *)output)->rows.txn->data);
 }
 
 void flow_begin_row_key(const struct flow_operator *output, struct buf *key)
@@ -204,14 +198,14 @@ void flow_begin_row_key(const struct flow_operator *output, struct buf *key)
 bool flow_drop_row(struct flow_operator *output, struct bytes key, const struct value *row)
 {
     output->stamp = stamp_of(flow_time(output->flow), identity_of(key));
-    return begin_writing((struct output_operator *)output) &&
-           remove_row((struct output_operator *)output, key, row, false);
+    begin_writing(output);
+    return remove_row((struct output_operator *)output, key, row, false);
 }
 
 static bool push_output(struct flow_operator *op, size_t side, const struct delta *delta)
 {
     struct output_operator *output = (struct output_operator *)op;
-    if (!begin_writing(output)) return false;
+    begin_writing(op);
     for (size_t r = 0; r < delta->rows.count; r++) {
         struct value *row = ARENA_ARRAY(&op->scratch, struct value, op->row_columns.count);
         flow_read_row(delta, op->row_columns, r, row);

@@ -1,7 +1,7 @@
 /* rest.c - see rest.h.
  * SPDX-License-Identifier: Apache-2.0
  *
- * A marker is the wall time in ms (u64) at which a reader asked for a checkpoint, or 0. It came with FEATURE_WOKEN_READERS. */
+ * A marker is the wall time in ms (u64) at which a reader asked for a checkpoint, or 0. */
 #include "sql/continuous/rest.h"
 
 #include "base/mutation.h"

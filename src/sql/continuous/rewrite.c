@@ -122,7 +122,6 @@ static bool lift(struct rewriting *r, struct plan *outer, struct plan *plan, con
                  struct lifted *out)
 {
     if (subquery_lift(r->builder, plan, total, out)) return true;
-    r->needs_wider_views = true;
     *out = subquery_over_domain(r->builder, outer, plan, total);
     return !r->builder->failed;
 }
@@ -320,7 +319,6 @@ static struct expr *join_subquery(void *context, struct expr *expr)
     if (plan == NULL) return expr;
     if (subquery->kind == SUBQUERY_SCALAR && joining->condition != NULL)
         value = clock_value_of(builder, plan, subquery->results.ids[0]);
-    joining->rewriting->needs_wider_views |= value != NULL;
     if (value != NULL) return value;
     while (subquery->kind == SUBQUERY_EXISTS && plan->kind == PLAN_MAP) plan = plan->inputs[0];
     if (subquery->kind == SUBQUERY_SCALAR)
@@ -462,7 +460,6 @@ static struct plan *rewrite_lateral(struct rewriting *r, const struct plan *join
 {
     struct builder *builder = r->builder;
     struct plan *left = join->inputs[0], *right = join->inputs[1];
-    r->needs_wider_views = true;
     if (joins_by_clock(builder, join))
         return lateral_join(builder, JOIN_LEFT, left, plan_filter(builder, right, join->filter), NULL);
     if (join->join != JOIN_INNER || join->filter == NULL)
@@ -479,11 +476,9 @@ struct plan *flow_rewrite(struct rewriting *r, struct plan *plan)
     if (live_rows != NULL) {
         r->cql_scans = arena_grow(builder->arena, (void *)r->cql_scans, r->cql_scan_count, sizeof(void *));
         r->cql_scans[r->cql_scan_count++] = plan->inputs[0]->scan;
-        r->changed = true;
         return live_rows;
     }
     plan_each_expr(plan, note_subquery, &has_subquery);
-    r->changed |= has_subquery || is_first_of_each || plan->kind == PLAN_LIMIT;
     if (plan->kind == PLAN_LIMIT) return rewrite_limit(r, plan);
     if (is_first_of_each) return rewrite_first_of_each(r, plan);
     if (plan->kind == PLAN_CTE_SCAN && plan->cte->finished == NULL && !plan->cte->modifies) {

@@ -12,8 +12,6 @@
 
 struct rewriting {
     struct builder *builder;
-    bool changed;                  /* results */
-    bool needs_wider_views;        /* FEATURE_WIDER_VIEWS */
     const struct scan **cql_scans; /* those that need cql_row_at */
     size_t cql_scan_count;
     bool drops_order; /* a subquery's rows had an order, which those above it might have relied on */

@@ -9,7 +9,7 @@
  *   progress   format u8 | the numbers of struct progress, as varints
  *   a queue    key: batch (8) | 0 for rows that went, 1 for those that came | a rising number (4);  value: encoded rows
  *   rejected   key: a number (8);  value: the queue's space, the weight, the batch (varints) | the reason (lp) | the row (lp)
- *              The number 0 has their count (varint). They came with FEATURE_WIDER_VIEWS. */
+ *              The number 0 has their count (varint). */
 #include "data/changes/wakeup.h"
 #include "document/spool.h"
 #include "scalar/func/json_build.h"

@@ -3,7 +3,7 @@
  *
  * The stamp of a row is stored under its identity, for as long as the row exists. That of a removal is stored under the number
  * of the current period (8 bytes, big-endian) and the identity, and is deleted when the next period has ended. A value is the
- * stamp without its trailing zeros (lp). Stamps came with FEATURE_WIDER_VIEWS, so a row may have none. */
+ * stamp without its trailing zeros (lp). A row from before cluster version 4 has none. */
 #include "sql/continuous/stamp.h"
 
 #include "sql/catalog/txn.h"

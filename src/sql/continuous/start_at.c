@@ -2,7 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/continuous/start_at.h"
 
-#include "router/gate/gate.h"
 #include "scalar/value/datetime.h"
 #include "scalar/value/jsonb.h"
 #include "scalar/value/scalar.h"
@@ -181,8 +180,7 @@ static struct bytes key_of_losses(const struct flow_operator *source, const stru
 bool start_at_store_losses(const struct flow_operator *source, struct bytes losses)
 {
     const struct state *state = &source->flow->state;
-    return !gate_has_feature(data_gate(data_of(state->txn->data)), FEATURE_VIEW_CHANGES) ||
-           state_put(state, key_of_losses(source, state), losses);
+    return state_put(state, key_of_losses(source, state), losses);
 }
 
 bool start_at_load_losses(const struct flow_operator *source, const struct state *state, struct bytes *out)

@@ -6,7 +6,6 @@
 
 #include <stdio.h>
 
-#include "router/gate/gate.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/txn.h"
 #include "sql/continuous/dataflow_internal.h"
@@ -20,7 +19,6 @@ bool stopped_view_note(struct sql_txn *txn, uint32_t oid, uint64_t job, const st
 {
     const struct relation *view = schema_object(&txn->names, oid);
     if (view == NULL || view->continuous.job != job) return true;
-    if (gate_cluster_version(data_gate(data_of(txn->data))) < CLUSTER_VERSION_3) return true;
     uint8_t prefix[4];
     struct state state = continuous_view_state(txn, view, prefix, err);
     struct checkpoint checkpoint;

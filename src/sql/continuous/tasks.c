@@ -36,7 +36,7 @@ static void encode_order(const struct dataflow *flow, struct buf *out)
     buf_clear(&part);
     checkpoint_encode(&flow->checkpoint, &part);
     buf_put_lp(out, buf_view(&part));
-    if (flow->has_stamps) buf_put_u8(out, 1); /* only with FEATURE_WIDER_VIEWS */
+    if (flow->has_stamps) buf_put_u8(out, 1);
     buf_deinit(&part);
 }
 

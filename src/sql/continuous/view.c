@@ -6,7 +6,6 @@
 #include "data/changes/changes.h"
 #include "data/changes/wakeup.h"
 #include "data/txn/handover.h"
-#include "router/gate/gate.h"
 #include "sql/catalog/object.h"
 #include "sql/catalog/txn.h"
 #include "sql/continuous/input_times.h"
@@ -214,8 +213,7 @@ static uint64_t next_pace(const struct epoch *epoch, uint64_t taken_ns)
 /* Rows that pass from streams or topics straight to the view are numbered in their order, so they need no stamps. */
 static bool needs_stamps(const struct dataflow *flow)
 {
-    if (!flow->view->followed || !gate_has_feature(data_gate(data_of(flow->state.txn->data)), FEATURE_WIDER_VIEWS))
-        return false;
+    if (!flow->view->followed) return false;
     for (size_t i = 0; i < flow->operator_count; i++)
         if (flow->operators[i]->class->push != NULL && flow->operators[i]->place != FLOW_ANYWHERE) return true;
     return false;
@@ -227,9 +225,8 @@ static bool attempt_epoch(struct epoch *epoch)
     struct dataflow *flow = &epoch->flow;
     struct checkpoint *checkpoint = &flow->checkpoint;
     struct view_work work = {0};
-    bool keeps_work = gate_cluster_version(data_gate(data_of(txn->data))) >= CLUSTER_VERSION_3;
     if (!open_flow(flow, txn, epoch->view, sql_txn_clock_us(txn), epoch->err) || !load_checkpoint(flow) ||
-        (keeps_work && !view_work_read(&flow->state, &work)))
+        !view_work_read(&flow->state, &work))
         return false;
     input_times_plan_default(flow);
     uint64_t input_before = checkpoint->input_rows, skipped_before = checkpoint->skipped_rows;
@@ -258,7 +255,7 @@ static bool attempt_epoch(struct epoch *epoch)
     work.pace_rows = next_pace(epoch, sql_txn_clock_ns(txn) - began_ns);
     checkpoint->number++;
     checkpoint->written_ms = env_wall_ms(txn->engine->env);
-    if (keeps_work && work_has_changed && !view_work_write(&flow->state, &work)) return false;
+    if (work_has_changed && !view_work_write(&flow->state, &work)) return false;
     return (MUTATION("view_position_committed_apart") && !flow->is_first) || checkpoint_write(&flow->state, checkpoint);
 }
 

@@ -8,7 +8,7 @@
 enum { IDLE_TIMEOUT_DEFAULT_US = 60 * 1000 * 1000 };
 
 /* Further bits of view_options: the user has chosen 'warn'. The fields refuses_loss and stop_fails_readers say that the user has chosen
- * 'fail'. A view with neither fails too. A node of an earlier release sets only the fields, so they come first. */
+ * 'fail'. A view with neither fails too. Earlier releases stored only the fields, so they come first. */
 enum { VIEW_WARNS_OF_LOSS = 1 << 8, VIEW_WARNS_WHEN_STOPPED = 1 << 9 };
 
 static inline bool view_warns_of_loss(const struct relation *view)

@@ -1,7 +1,7 @@
 /* work.h - the row that says how much of a view's work each node has done, and how fast the view goes.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   from cluster version 3, an epoch that had input writes it beside the checkpoint. No result depends on it.
+ * Purpose:   an epoch that had input writes it beside the checkpoint. No result depends on it.
  * Threading: the session's fiber. */
 #ifndef CAIRN_SQL_CONTINUOUS_WORK_H
 #define CAIRN_SQL_CONTINUOUS_WORK_H

@@ -19,7 +19,6 @@
 #include "sql/ddl/routine.h"
 #include "sql/ddl/tuning.h"
 #include "sql/ddl/types.h"
-#include "sql/storage/cached_table.h"
 
 #define COMMAND(kind) PG_QUERY__ALTER_TABLE_TYPE__AT_##kind
 
@@ -223,7 +222,6 @@ static bool alter_constraint(struct ddl *ddl, struct relation *table, const PgQu
     return ddl_store(ddl, table);
 }
 
-/* Each time that caching is turned on, the table gets new marks: the old ones have missed writes. */
 bool table_apply_cache_option(struct ddl *ddl, uint32_t oid, PgQuery__Node *const *options, size_t count, bool resets)
 {
     bool was_cached = ddl_object(ddl, oid)->cache_id != 0, cached = was_cached;
@@ -236,8 +234,7 @@ bool table_apply_cache_option(struct ddl *ddl, uint32_t oid, PgQuery__Node *cons
     struct relation *table = ddl_edit(ddl, oid);
     if (table == NULL) return false;
     table->cache_id = 0;
-    return (!cached || catalog_new_oid(ddl->txn, &table->cache_id, ddl->err)) && ddl_store(ddl, table) &&
-           cached_table_mark(ddl->txn, table, ddl->err);
+    return (!cached || catalog_new_oid(ddl->txn, &table->cache_id, ddl->err)) && ddl_store(ddl, table);
 }
 
 static bool keep_options(struct ddl *ddl, uint32_t oid, const PgQuery__List *options, bool resets)
@@ -301,7 +298,6 @@ static bool run_command(struct ddl *ddl, const struct relation *found, const PgQ
         return object != NULL && tuning_alter(ddl, object, command);
     }
     bool sets_view_default = command->subtype == COMMAND(ColumnDefault) && found->kind == OBJECT_VIEW;
-    if (sets_view_default && !ddl_require_version_3(ddl, "a default of a view")) return false;
     if (!sets_view_default && (sets_options ? found->kind : relation_shown_kind(found)) != OBJECT_TABLE)
         return fail_kind(ddl, found);
     if (sets_options) return set_options(ddl, found->oid, command, is_only);
@@ -339,16 +335,14 @@ static bool run_command(struct ddl *ddl, const struct relation *found, const PgQ
     case COMMAND(NoForceRowSecurity):
         table->forces_row_security = command->subtype == COMMAND(ForceRowSecurity);
         warn_exempt_from_policies(ddl->txn, table);
-        return ddl_require_version_3(ddl, "row-level security") && ddl_store(ddl, table) &&
-               policy_touch_table(ddl, table->oid);
+        return ddl_store(ddl, table) && policy_touch_table(ddl, table->oid);
     case COMMAND(EnableRowSecurity):
     case COMMAND(DisableRowSecurity):
         table->row_security = command->subtype == COMMAND(EnableRowSecurity);
         if (table->row_security && relation_holds_cql_rows(ddl->txn, table))
             return sql_unsupported(ddl->err, "row-level security on a CQL table");
         warn_exempt_from_policies(ddl->txn, table);
-        return ddl_require_version_3(ddl, "row-level security") && ddl_store(ddl, table) &&
-               policy_touch_table(ddl, table->oid);
+        return ddl_store(ddl, table) && policy_touch_table(ddl, table->oid);
     case COMMAND(ReplicaIdentity): return set_replica_identity(ddl, table, command->def->replica_identity_stmt);
     case COMMAND(AddInherit):
     case COMMAND(DropInherit): return change_parents(ddl, table->oid, command);

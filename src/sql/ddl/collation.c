@@ -33,17 +33,11 @@ bool ddl_find_collation(struct ddl *ddl, const PgQuery__List *names, bool missin
     return sql_fail(ddl->err, "2BP01", "collation \"%s\" is required by the database system", name);
 }
 
-/* Below version 3 every database has the locale C, so a collation that does the same need not be stored. */
 static bool use_collation(struct ddl *ddl, uint32_t *oid)
 {
     if (*oid == 0 || *oid == COLLATION_DEFAULT) return true;
-    if (ddl_cluster_version(ddl) < CLUSTER_VERSION_3 && !collation_rules(ddl->txn, ddl->arena, *oid).unicode) {
-        *oid = 0;
-        return true;
-    }
     const struct relation *object = ddl_object(ddl, *oid);
-    return ddl_require_version_3(ddl, "a collation") &&
-           (object == NULL || catalog_lock(ddl->txn, object, DATA_SHARE, ddl->err));
+    return object == NULL || catalog_lock(ddl->txn, object, DATA_SHARE, ddl->err);
 }
 
 bool ddl_collation_named(struct ddl *ddl, PgQuery__Node *const *names, size_t count, uint32_t type, uint32_t *out)
@@ -74,8 +68,6 @@ bool collation_find_recipe(struct ddl *ddl, uint32_t type, uint32_t collation, e
     return collation_recipe(&context, type, collation, use, out);
 }
 
-bool ddl_has_collated_keys(const struct ddl *ddl) { return ddl_cluster_version(ddl) >= FEATURE_COLLATED_KEYS; }
-
 /* Rows are routed by the bytes of such a column. An earlier release may have taken one whose fields have collations. */
 static bool is_partition_key(const struct relation *table, const struct index_key *key)
 {
@@ -95,10 +87,9 @@ static bool choose_sort_key(struct ddl *ddl, struct relation *table, const struc
         !collation_sort_locale(&context, key->type, collation, &locale))
         return false;
     bool of_fields = !type_is_collatable(key->type);
-    if (of_fields && (index->inverted || !ddl_has_collated_keys(ddl) || is_partition_key(table, key))) locale = NULL;
-    if (locale != NULL && (index->inverted || (type_is_array(key->type) && !ddl_has_collated_keys(ddl))))
+    if (of_fields && (index->inverted || is_partition_key(table, key))) locale = NULL;
+    if (locale != NULL && index->inverted)
         return sql_unsupported(ddl->err, "a nondeterministic collation in this kind of index");
-    if (locale != NULL && !ddl_has_collated_keys(ddl)) locale = collation_rules(ddl->txn, ddl->arena, collation).order;
     key->sort_locale = object_text(table, locale);
     key->sort_key_version = locale != NULL ? collator_version() : 0;
     return true;
@@ -111,7 +102,7 @@ bool index_choose_sort_keys(struct ddl *ddl, struct relation *table, struct inde
         computes |= key->column < 0;
         if (!choose_sort_key(ddl, table, index, key)) return false;
     }
-    index->uses_recipes = computes && ddl_has_collated_keys(ddl);
+    index->uses_recipes = computes;
     return true;
 }
 
@@ -225,7 +216,7 @@ bool create_collation(struct ddl *ddl, const PgQuery__DefineStmt *node)
     PgQuery__RangeVar name = ddl_name_of(node->defnames, node->n_defnames);
     struct collation_definition definition;
     uint32_t namespace_oid;
-    if (!ddl_require_version_3(ddl, "CREATE COLLATION") || !ddl_creation_namespace(ddl, &name, &namespace_oid) ||
+    if (!ddl_creation_namespace(ddl, &name, &namespace_oid) ||
         !read_definition(ddl, node->definition, node->n_definition, &definition) ||
         !collation_check(&definition, ddl->err))
         return false;
@@ -250,7 +241,7 @@ bool is_locale_option(const char *name)
 bool read_database_locale(struct ddl *ddl, const PgQuery__CreatedbStmt *node, struct collation_definition *out)
 {
     const char *locale = find_option(ddl, node->options, node->n_options, "locale");
-    bool icu, stored = ddl_cluster_version(ddl) >= CLUSTER_VERSION_3;
+    bool icu;
     *out = (struct collation_definition){
         either(find_option(ddl, node->options, node->n_options, "lc_collate"), either(locale, usual_locale.collate)),
         either(find_option(ddl, node->options, node->n_options, "lc_ctype"), either(locale, usual_locale.ctype)),
@@ -267,10 +258,5 @@ bool read_database_locale(struct ddl *ddl, const PgQuery__CreatedbStmt *node, st
         return sql_fail(ddl->err, icu ? "22023" : "42P17",
                         icu ? "ICU locale must be specified"
                             : "ICU locale cannot be specified unless locale provider is ICU");
-    if (!collation_check(out, ddl->err)) return false;
-    if (stored) return true;
-    if (icu || strchr(out->collate, '_') != NULL || strchr(out->ctype, '_') != NULL)
-        return ddl_require_version_3(ddl, "the locale of a language");
-    *out = (struct collation_definition){0};
-    return true;
+    return collation_check(out, ddl->err);
 }

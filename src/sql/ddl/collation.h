@@ -14,7 +14,6 @@ bool ddl_collation_named(struct ddl *ddl, PgQuery__Node *const *names, size_t co
 /* Gives a column the collation of a query's result. */
 bool column_take_collation(struct ddl *ddl, struct column *column, uint32_t collation);
 bool collation_find_recipe(struct ddl *ddl, uint32_t type, uint32_t collation, enum key_use use, const char **out);
-bool ddl_has_collated_keys(const struct ddl *ddl); /* FEATURE_COLLATED_KEYS */
 /* Notes in each key of an index that is about to be filled whether its entries hold sort keys. */
 bool index_choose_sort_keys(struct ddl *ddl, struct relation *table, struct index *index);
 /* The same, but a partition's index stays keyed as its parent's is, since scans of the parent give one key to all partitions. */

@@ -1,6 +1,5 @@
 /* composite.c - CREATE TYPE … AS, its attributes, and the types that columns may have.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "base/cluster_version.h"
 #include "scalar/value/added_types.h"
 #include "scalar/value/type_io.h"
 #include "scalar/value/vector.h"
@@ -26,18 +25,6 @@ bool ddl_use_type(struct ddl *ddl, const struct relation *owner, const char *col
         sql_error_set(ddl->err, "0A000", "a column of the row type of \"%s\" is not supported", base->name);
         return sql_hint(ddl->err, "Use a type that was made by CREATE TYPE ... AS.");
     }
-    if (element == TYPE_XID8 && !sql_txn_ok(ddl->txn,
-                                            cluster_version_require(ddl_cluster_version(ddl), FEATURE_ORDERED_EVENTS,
-                                                                    "a column of type xid8", &ddl->txn->data_error),
-                                            ddl->err))
-        return false;
-    if (type_is_addition(element) && ddl_cluster_version(ddl) < FEATURE_CATALOG_FUNCTIONS)
-        return sql_fail(ddl->err, "0A000", "%s: not until all nodes are upgraded", type_info(element)->name);
-    if (type_is_added_vector(element) && ddl_cluster_version(ddl) < FEATURE_VECTOR_INDEXES)
-        return sql_fail(ddl->err, "0A000", "%s: not until all nodes are upgraded", type_info(element)->name);
-    if ((type_io_of(element) != NULL || type_is_composite(element)) &&
-        !ddl_require_version_3(ddl, "a column of this type"))
-        return false;
     return (base == NULL || base->cache == NULL || catalog_lock(ddl->txn, base, DATA_SHARE, ddl->err)) &&
            (domain == NULL || catalog_lock(ddl->txn, domain, DATA_SHARE, ddl->err)) &&
            ddl_lock_extension(ddl, type_extension(use.type));
@@ -46,8 +33,7 @@ bool ddl_use_type(struct ddl *ddl, const struct relation *owner, const char *col
 bool create_composite(struct ddl *ddl, const PgQuery__CompositeTypeStmt *node)
 {
     uint32_t namespace_oid;
-    if (!ddl_require_version_3(ddl, "a composite type") || !ddl_creation_namespace(ddl, node->typevar, &namespace_oid))
-        return false;
+    if (!ddl_creation_namespace(ddl, node->typevar, &namespace_oid)) return false;
     struct relation *type = ddl_new(ddl, OBJECT_COMPOSITE, namespace_oid, node->typevar->relname);
     for (size_t i = 0; type != NULL && i < node->n_coldeflist; i++)
         if (!column_add(ddl, type, node->coldeflist[i]->column_def)) return false;

@@ -40,7 +40,7 @@ static bool add_check(struct ddl *ddl, struct relation *table, struct constraint
     const struct row_expression_description *description;
     struct row_expression_options options = {table, "check constraints", TYPE_BOOL, -1, NULL};
     constraint->kind = CONSTRAINT_CHECK;
-    constraint->no_inherit = node->is_no_inherit && ddl_cluster_version(ddl) >= FEATURE_INHERITANCE;
+    constraint->no_inherit = node->is_no_inherit;
     constraint->edition = (uint8_t)ddl->txn->context.edition;
     if (!expression_store(ddl, table, node->raw_expr, options, &constraint->check_sql, &description)) return false;
     for (size_t i = 0; i < table->column_count; i++)
@@ -117,11 +117,8 @@ static bool add_key(struct ddl *ddl, struct relation *table, struct constraint *
     bool primary = node->contype == PG_QUERY__CONSTR_TYPE__CONSTR_PRIMARY;
     constraint->kind = primary ? CONSTRAINT_PRIMARY : CONSTRAINT_UNIQUE;
     if (node->deferrable && *node->indexname != 0) return sql_unsupported(ddl->err, "DEFERRABLE with USING INDEX");
-    if (node->deferrable && node->nulls_not_distinct && ddl_cluster_version(ddl) < FEATURE_MORE_SQL_OBJECTS)
-        return sql_fail(ddl->err, "0A000", "DEFERRABLE with NULLS NOT DISTINCT: not until all nodes are upgraded");
     if (primary && relation_primary_constraint(table) != constraint)
         return sql_fail(ddl->err, "42P16", "multiple primary keys for table \"%s\" are not allowed", table->name);
-    if (node->deferrable && !ddl_require_version_3(ddl, "a deferrable unique constraint")) return false;
     constraint->deferrable = node->deferrable;
     constraint->initially_deferred = node->initdeferred;
     if (*node->indexname != 0) return adopt_index(ddl, table, constraint, node->indexname);
@@ -170,9 +167,7 @@ static bool check_collations(struct ddl *ddl, const struct column *from, const s
     if (of_child != NULL && (of_parent == NULL || strcmp(of_child, of_parent) != 0))
         return sql_unsupported(ddl->err,
                                "a foreign key with a nondeterministic collation that the referenced column lacks");
-    return of_parent == NULL || ddl_has_collated_keys(ddl) ||
-           sql_fail(ddl->err, "0A000",
-                    "a nondeterministic collation in a foreign key: not until all nodes are upgraded");
+    return true;
 }
 
 bool foreign_check_types(struct ddl *ddl, const struct relation *table, const struct constraint *foreign)
@@ -247,11 +242,10 @@ static bool find_parent_key(struct ddl *ddl, struct relation *table, struct cons
 /* The parent is stored again even if it lists the child already, so that its writers' guards notice the new key. */
 void foreign_add_child(struct ddl *ddl, struct relation *parent, uint32_t child_oid)
 {
-    bool full = parent->child_count >= CHILDREN_LISTED_MAX; /* nodes below version 3 still read a full list */
-    if (full && ddl_cluster_version(ddl) >= CLUSTER_VERSION_3) return;
+    if (parent->child_count >= CHILDREN_LISTED_MAX) return;
     size_t kept = 0;
     for (size_t i = 0; i < parent->child_count; i++)
-        if (parent->children[i] != child_oid && (full || ddl_object(ddl, parent->children[i]) != NULL))
+        if (parent->children[i] != child_oid && ddl_object(ddl, parent->children[i]) != NULL)
             parent->children[kept++] = parent->children[i];
     parent->child_count = kept;
     uint32_t *added = OBJECT_APPEND(parent, parent->children, parent->child_count);
@@ -276,7 +270,7 @@ static bool read_set_columns(struct ddl *ddl, const struct relation *table, stru
             return sql_fail(ddl->err, "42P10", "column \"%s\" in ON DELETE SET must be part of the foreign key", name);
         constraint->set_columns |= UINT32_C(1) << at;
     }
-    return constraint->set_columns == 0 || ddl_require_version_3(ddl, "a column list in ON DELETE SET");
+    return true;
 }
 
 static bool add_foreign(struct ddl *ddl, struct relation *table, struct constraint *constraint,

@@ -2,7 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stddef.h>
 
-#include "router/gate/gate.h"
 #include "scalar/value/datetime.h"
 #include "sql/continuous/sink.h"
 #include "sql/continuous/start_at.h"
@@ -18,17 +17,6 @@
 #define WATERMARK_MAX_US    (3650 * DAY_US)
 
 static const struct continuous_options default_options = {.interval_us = INTERVAL_DEFAULT_US, .watermark_us = -1};
-
-bool continuous_require(struct ddl *ddl, enum cluster_feature feature, const char *what)
-{
-    return gate_has_feature(data_gate(data_of(ddl->txn->data)), feature) ||
-           sql_fail(ddl->err, "0A000", "%s: not until all nodes are upgraded", what);
-}
-
-static bool require_for(struct ddl *ddl, enum cluster_feature feature, const PgQuery__DefElem *option)
-{
-    return continuous_require(ddl, feature, arena_printf(ddl->arena, "the option %s", option->defname));
-}
 
 static bool read_duration(struct ddl *ddl, const PgQuery__DefElem *option, int64_t min_us, int64_t max_us,
                           const char *range, int64_t *out_us)
@@ -48,8 +36,7 @@ static bool read_duration(struct ddl *ddl, const PgQuery__DefElem *option, int64
 static bool read_text(struct ddl *ddl, const PgQuery__DefElem *option, const char **out)
 {
     *out = option->arg != NULL ? option_text(option, ddl->arena) : NULL;
-    return (*out != NULL || sql_fail(ddl->err, "42601", "%s requires a value", option->defname)) &&
-           ddl_require_version_3(ddl, arena_printf(ddl->arena, "the option %s", option->defname));
+    return *out != NULL || sql_fail(ddl->err, "42601", "%s requires a value", option->defname);
 }
 
 /* Sets *out if the value is the second of the two words. */
@@ -82,8 +69,6 @@ static bool read_on_sink_error(struct ddl *ddl, const PgQuery__DefElem *option, 
 {
     const char *text;
     if (!read_text(ddl, option, &text)) return false;
-    if (!gate_has_feature(data_gate(data_of(ddl->txn->data)), FEATURE_WIDER_VIEWS))
-        return sql_fail(ddl->err, "0A000", "the option on_sink_error: not until all nodes are upgraded");
     if (sinks->topic == NULL && sinks->files == NULL)
         return sql_fail(ddl->err, "22023", "the option on_sink_error needs the option topic or files");
     sinks->skips_rejected = strcmp(text, "skip") == 0;
@@ -95,8 +80,6 @@ static bool read_sinks_switch(struct ddl *ddl, const PgQuery__DefElem *option, s
 {
     bool are_on;
     if (!option_bool(option, ddl->arena, &are_on, ddl->err)) return false;
-    if (!gate_has_feature(data_gate(data_of(ddl->txn->data)), FEATURE_BRANCHES))
-        return sql_fail(ddl->err, "0A000", "the option sinks: not until all nodes are upgraded");
     sinks->are_off = !are_on;
     return sinks->topic != NULL || sinks->files != NULL ||
            sql_fail(ddl->err, "22023", "the option sinks needs the option topic or files");
@@ -117,20 +100,16 @@ bool continuous_read_options(struct ddl *ddl, PgQuery__Node *const *options, siz
             ok = option_bool(option, ddl->arena, &out->is_continuous, ddl->err);
             is_own = false;
         } else if (strcmp(name, "paused") == 0) {
-            ok = require_for(ddl, FEATURE_VIEW_CHANGES, option) &&
-                 option_bool(option, ddl->arena, &reading->is_paused, ddl->err);
+            ok = option_bool(option, ddl->arena, &reading->is_paused, ddl->err);
         } else if (strcmp(name, "on_error") == 0) {
-            ok = require_for(ddl, FEATURE_VIEW_CHANGES, option) &&
-                 read_choice(ddl, option, "fail", "skip", &reading->skips_errors);
+            ok = read_choice(ddl, option, "fail", "skip", &reading->skips_errors);
             reading->has_skipped_errors = reading->has_skipped_errors || reading->skips_errors;
         } else if (strcmp(name, "on_lost_input") == 0) {
-            ok = require_for(ddl, FEATURE_VIEW_CHANGES, option) &&
-                 read_choice(ddl, option, "warn", "fail", &reading->refuses_loss);
+            ok = read_choice(ddl, option, "warn", "fail", &reading->refuses_loss);
         } else if (strcmp(name, "start_at") == 0) {
-            ok = require_for(ddl, FEATURE_VIEW_CHANGES, option) && read_start_at(ddl, option, reading);
+            ok = read_start_at(ddl, option, reading);
         } else if (strcmp(name, "idle_timeout") == 0) {
-            ok = require_for(ddl, FEATURE_VIEW_WATERMARKS, option) &&
-                 read_duration(ddl, option, INTERVAL_MIN_US, WATERMARK_MAX_US, "10 ms to 3650 days",
+            ok = read_duration(ddl, option, INTERVAL_MIN_US, WATERMARK_MAX_US, "10 ms to 3650 days",
                                &reading->idle_timeout_us);
         } else if (strcmp(name, "checkpoint_interval") == 0) {
             ok = read_duration(ddl, option, INTERVAL_MIN_US, HOUR_US, "10 ms to 1 hour", &out->options.interval_us);
@@ -207,20 +186,19 @@ bool continuous_check_query(struct ddl *ddl, struct relation *view)
 static const struct changeable_option {
     const char *name;
     size_t offset, size;
-    bool needs_feature;  /* FEATURE_VIEW_CHANGES */
     bool concerns_query; /* its new value is checked against the query */
 } changeable_options[] = {
-    {"paused", FIELD(reading.is_paused), true},
-    {"on_error", FIELD(reading.skips_errors), true},
-    {"on_lost_input", FIELD(reading.refuses_loss), true},
-    {"start_at", FIELD(reading.start_at), true, true},
-    {"idle_timeout", FIELD(reading.idle_timeout_us), true, true},
-    {"watermark", FIELD(watermark_us), true},
-    {"retention", FIELD(rules.retention_us), true},
-    {"checkpoint_interval", FIELD(interval_us), true},
-    {"spread_rows", FIELD(spread_rows), true},
-    {"when_stopped", FIELD(stop_fails_readers), true},
-    {"files_interval", FIELD(sinks.files_interval_us), true},
+    {"paused", FIELD(reading.is_paused)},
+    {"on_error", FIELD(reading.skips_errors)},
+    {"on_lost_input", FIELD(reading.refuses_loss)},
+    {"start_at", FIELD(reading.start_at), true},
+    {"idle_timeout", FIELD(reading.idle_timeout_us), true},
+    {"watermark", FIELD(watermark_us)},
+    {"retention", FIELD(rules.retention_us)},
+    {"checkpoint_interval", FIELD(interval_us)},
+    {"spread_rows", FIELD(spread_rows)},
+    {"when_stopped", FIELD(stop_fails_readers)},
+    {"files_interval", FIELD(sinks.files_interval_us)},
     {"on_sink_error", FIELD(sinks.skips_rejected)},
     {"sinks", FIELD(sinks.are_off)},
 };
@@ -248,10 +226,6 @@ static bool change_options(struct ddl *ddl, struct relation *view, const PgQuery
     for (size_t i = 0; i < own->n_items; i++) {
         const PgQuery__DefElem *option = own->items[i]->def_elem;
         const struct changeable_option *found = find_changeable(option);
-        if (found->needs_feature &&
-            !continuous_require(ddl, FEATURE_VIEW_CHANGES,
-                                arena_printf(ddl->arena, "changing the option %s", found->name)))
-            return false;
         if (strcmp(found->name, "watermark") == 0 && (resets || options->watermark_us < 0))
             return refuse_change(ddl, "adding or removing the option watermark");
         if (strcmp(found->name, "retention") == 0 && (resets || options->rules.retention_us == 0))

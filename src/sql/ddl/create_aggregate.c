@@ -2,7 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <strings.h>
 
-#include "base/cluster_version.h"
 #include "scalar/func/registry.h"
 #include "scalar/value/range.h"
 #include "sql/catalog/privileges.h"
@@ -103,8 +102,6 @@ static bool set_function(struct ddl *ddl, struct relation *object, const PgQuery
     if (written == NULL) return false;
     PgQuery__RangeVar name = ddl_name_of(written->names, written->n_names);
     if (!aggregate_find_function(&ddl->txn->context, 0, name.schemaname, name.relname, types, count, out)) return false;
-    if (function_is_addition(out->function) && ddl_cluster_version(ddl) < FEATURE_CATALOG_FUNCTIONS)
-        return sql_fail(ddl->err, "0A000", "%s: not until all nodes are upgraded", out->function->name);
     bool built_in = (out->function->flags & FUNCTION_ROUTINE) == 0;
     *out_oid = built_in ? OID_BUILT_IN : (uint32_t)out->function->variant;
     *out_name = built_in ? object_text(object, name.relname) : NULL;

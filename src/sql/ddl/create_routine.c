@@ -337,8 +337,7 @@ struct relation *routine_new(struct ddl *ddl, PgQuery__Node *const *names, size_
 {
     PgQuery__RangeVar name = ddl_name_of(names, count);
     uint32_t namespace_oid;
-    if (!ddl_require_version_3(ddl, "functions and procedures") || !ddl_creation_namespace(ddl, &name, &namespace_oid))
-        return NULL;
+    if (!ddl_creation_namespace(ddl, &name, &namespace_oid)) return NULL;
     struct relation *object = ddl_new(ddl, OBJECT_ROUTINE, namespace_oid, name.relname);
     if (object == NULL) return NULL;
     object->routine = ARENA_NEW(object_arena(object), struct routine);

@@ -81,8 +81,7 @@ static bool read_options(struct ddl *ddl, PgQuery__Node *const *options, size_t 
 /* A node may have joined a moment ago. */
 static bool begin(struct ddl *ddl)
 {
-    return ddl_require_version_3(ddl, "a home region or survival goal") &&
-           is_met(ddl, data_catch_up_settings(ddl->txn->side, &ddl->txn->data_error));
+    return is_met(ddl, data_catch_up_settings(ddl->txn->side, &ddl->txn->data_error));
 }
 
 bool database_home_read(struct ddl *ddl, const PgQuery__CreatedbStmt *node, struct database_home *out)

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <strings.h>
 
-#include "router/gate/gate.h"
 #include "sql/catalog/effective_role.h"
 #include "sql/catalog/grant_changes.h"
 #include "sql/catalog/partitions.h"
@@ -46,17 +45,6 @@ static void ddl_end(struct ddl *ddl)
     buf_deinit(&ddl->copies);
     buf_deinit(&ddl->dropping);
     prove_forget(ddl);
-}
-
-uint32_t ddl_cluster_version(const struct ddl *ddl)
-{
-    return gate_cluster_version(data_gate(ddl->txn->engine->options.data));
-}
-
-bool ddl_require_version_3(struct ddl *ddl, const char *feature)
-{
-    return ddl_cluster_version(ddl) >= CLUSTER_VERSION_3 ||
-           sql_fail(ddl->err, "0A000", "%s: not until all nodes are upgraded", feature);
 }
 
 static struct relation *hold(struct ddl *ddl, struct relation *object)

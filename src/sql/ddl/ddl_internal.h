@@ -7,7 +7,6 @@
 #ifndef CAIRN_SQL_DDL_DDL_INTERNAL_H
 #define CAIRN_SQL_DDL_DDL_INTERNAL_H
 
-#include "base/cluster_version.h"
 #include "sql/bind/bind.h"
 #include "sql/catalog/txn.h"
 #include "sql/ddl/ddl.h"
@@ -48,8 +47,6 @@ static inline const struct relation *ddl_object(struct ddl *ddl, uint32_t oid)
 
 /* ---- ddl.c ---- */
 
-uint32_t ddl_cluster_version(const struct ddl *ddl);
-bool ddl_require_version_3(struct ddl *ddl, const char *feature);
 struct relation *ddl_new(struct ddl *ddl, enum object_kind kind, uint32_t namespace_oid,
                          const char *name);               /* NULL: failed */
 struct relation *ddl_edit(struct ddl *ddl, uint32_t oid); /* NULL: failed */
@@ -190,7 +187,6 @@ bool continuous_renew_state(struct ddl *ddl, struct relation *view);
 bool continuous_renew_job(struct ddl *ddl, struct relation *view);
 /* Checks the options that depend on the query, and completes them. */
 bool continuous_check_query(struct ddl *ddl, struct relation *view);
-bool continuous_require(struct ddl *ddl, enum cluster_feature feature, const char *what);
 
 /* ---- replace_view.c ---- */
 

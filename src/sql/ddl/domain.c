@@ -70,8 +70,7 @@ bool create_domain(struct ddl *ddl, const PgQuery__CreateDomainStmt *node)
 {
     PgQuery__RangeVar name = ddl_name_of(node->domainname, node->n_domainname);
     uint32_t namespace_oid;
-    if (!ddl_require_version_3(ddl, "CREATE DOMAIN") || !ddl_creation_namespace(ddl, &name, &namespace_oid))
-        return false;
+    if (!ddl_creation_namespace(ddl, &name, &namespace_oid)) return false;
     struct relation *domain = ddl_new(ddl, OBJECT_DOMAIN, namespace_oid, name.relname);
     if (domain == NULL || !add_base(ddl, domain, node)) return false;
     struct column *base = &domain->columns[0];

@@ -598,7 +598,7 @@ bool truncate_tables(struct ddl *ddl, const PgQuery__TruncateStmt *node)
     for (size_t i = 0; i < BUF_COUNT(ddl->dropping, uint32_t); i++) {
         struct relation *table = ddl_edit(ddl, BUF_ITEMS(ddl->dropping, uint32_t)[i]);
         if (table == NULL) return false;
-        table->truncations += ddl_cluster_version(ddl) >= CLUSTER_VERSION_3;
+        table->truncations++;
         if (!table_renew_storage(ddl, table) || !ddl_store(ddl, table)) return false;
         for (size_t k = 0; node->restart_seqs && k < table->column_count; k++) {
             const struct relation *sequence = owned_sequence(ddl, table->oid, table->columns[k].number);

@@ -4,7 +4,6 @@
 
 #include <ctype.h>
 
-#include "base/cluster_version.h"
 #include "scalar/value/added_types.h"
 #include "sql/catalog/event_trigger.h"
 #include "sql/ddl/owners.h"
@@ -108,8 +107,6 @@ static bool set_function(struct ddl *ddl, struct relation *object, PgQuery__Rang
 static bool create(struct ddl *ddl, const PgQuery__CreateEventTrigStmt *node)
 {
     enum ddl_event event = 0;
-    if (ddl_cluster_version(ddl) < FEATURE_EVENT_TRIGGERS)
-        return sql_fail(ddl->err, "0A000", "CREATE EVENT TRIGGER: not until all nodes are upgraded");
     if (!check_superuser(ddl)) return false;
     if (strcmp(node->eventname, "table_rewrite") == 0 || strcmp(node->eventname, "login") == 0)
         return sql_fail(ddl->err, "0A000", "the event %s is not supported", node->eventname);

@@ -4,7 +4,6 @@
 
 #include "sql/catalog/exclusions.h"
 #include "sql/catalog/key_forms.h"
-#include "sql/catalog/newer_sql.h"
 #include "sql/catalog/partitions.h"
 #include "sql/ddl/index_method.h"
 
@@ -101,12 +100,9 @@ bool exclusions_alike(const struct constraint *a, const struct constraint *b)
 bool exclusion_add(struct ddl *ddl, struct relation *table, struct constraint *constraint,
                    const PgQuery__Constraint *node)
 {
-    if (relation_is_partitioned(table) &&
-        !newer_sql_require(ddl->txn, "an exclusion constraint on a table with PARTITION BY", ddl->err))
-        return false;
     if (table->continuous.state_id != 0)
         return sql_unsupported(ddl->err, "an exclusion constraint on a continuous view");
-    struct index *index = ddl_require_version_3(ddl, "an exclusion constraint") ? index_append(ddl, table) : NULL;
+    struct index *index = index_append(ddl, table);
     if (index == NULL) return false;
     constraint->kind = CONSTRAINT_EXCLUSION;
     constraint->index_oid = index->oid;

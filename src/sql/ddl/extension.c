@@ -69,11 +69,7 @@ bool install_extension(struct ddl *ddl, const struct extension_request *request)
 {
     const struct extension *extension = extension_named(request->name);
     if (extension == NULL) return install_sql_extension(ddl, request);
-    if (!check_version(ddl, extension, request->version) || !ddl_require_version_3(ddl, "CREATE EXTENSION") ||
-        !ddl_check_in_database(ddl, MAY_CREATE))
-        return false;
-    if (ddl_cluster_version(ddl) < extension->cluster_version)
-        return sql_fail(ddl->err, "0A000", "extension \"%s\": not until all nodes are upgraded", extension->name);
+    if (!check_version(ddl, extension, request->version) || !ddl_check_in_database(ddl, MAY_CREATE)) return false;
     if (extension->script != NULL) return install_with_script(ddl, request, extension);
     struct relation *object = ddl_new(ddl, OBJECT_EXTENSION, OID_NAMESPACE_EXTENSIONS, request->name);
     if (object != NULL) object->comment = object_text(object, extension->comment);

@@ -216,8 +216,6 @@ bool install_sql_extension(struct ddl *ddl, const struct extension_request *requ
     const char *schema;
     if (!find_path(&in, "")) return false;
     ASSERT(in.path.count > 0);
-    if (ddl_cluster_version(ddl) < FEATURE_SQL_EXTENSIONS)
-        return sql_fail(ddl->err, "0A000", "an extension of SQL files: not until all nodes are upgraded");
     if (!ddl_check_in_database(ddl, MAY_CREATE) || !prepare_version(&in, in.path.items[0].to) ||
         !choose_schema(&in, &schema))
         return false;

@@ -212,9 +212,7 @@ static void remove_grants_of_dropped_roles(struct sql_txn *txn, struct relation 
 static bool store_change(struct sql_txn *txn, const struct relation *object, struct stored_grant grant,
                          struct grant_change change, struct sql_error *err)
 {
-    if (!ddl_require_version_3(&(struct ddl){.txn = txn, .err = err}, "this kind of grant") ||
-        !sql_txn_check_writable(txn, "GRANT", err) || !catalog_lock_grants(txn, object, err))
-        return false;
+    if (!sql_txn_check_writable(txn, "GRANT", err) || !catalog_lock_grants(txn, object, err)) return false;
     struct relation *copy = object_copy(object);
     remove_grants_of_dropped_roles(txn, copy);
     bool ok = grants_apply(txn, copy, grant, change, err) && catalog_store_grants(txn, copy, err);

@@ -50,7 +50,7 @@ bool index_add_column_key(struct ddl *ddl, struct relation *table, struct index 
 void index_choose_included(struct ddl *ddl, struct index *index)
 {
     index->stores_included = index->included_count != 0 && !index->primary && !index->inverted &&
-                             !index_is_of_elements(index) && ddl_cluster_version(ddl) >= CLUSTER_VERSION_3;
+                             !index_is_of_elements(index);
 }
 
 bool index_add_included(struct ddl *ddl, struct relation *table, struct index *index, const char *column_name)

@@ -35,8 +35,7 @@ bool index_set_method(struct ddl *ddl, struct index *index, const PgQuery__Index
         if (node->index_params[i]->index_elem->ordering != PG_QUERY__SORT_BY_DIR__SORTBY_DEFAULT ||
             node->index_params[i]->index_elem->nulls_ordering != PG_QUERY__SORT_BY_NULLS__SORTBY_NULLS_DEFAULT)
             lacking = "ASC/DESC or NULLS FIRST/LAST options";
-    if (lacking != NULL) return sql_fail(ddl->err, "0A000", "access method \"%s\" does not support %s", name, lacking);
-    return ddl_require_version_3(ddl, "an index method other than btree");
+    return lacking == NULL || sql_fail(ddl->err, "0A000", "access method \"%s\" does not support %s", name, lacking);
 }
 
 static bool class_exists(struct ddl *ddl, enum index_method method, const char *name)
@@ -90,8 +89,6 @@ bool index_set_class(struct ddl *ddl, struct relation *table, const struct index
     struct index_class class;
     if (index_class_find(ddl->arena, index->method, key->type, name, &class) &&
         (class.extension == NULL || extension_schema(&ddl->txn->names, class.extension) != NULL)) {
-        if (index_is_of_vectors(index) && key->type != TYPE_VECTOR && ddl_cluster_version(ddl) < FEATURE_VECTOR_INDEXES)
-            return sql_fail(ddl->err, "0A000", "%s: not until all nodes are upgraded", class.name);
         key->operator_class = class.is_default ? NULL : object_text(table, name);
         return ddl_lock_extension(ddl, class.extension);
     }
@@ -115,14 +112,13 @@ static bool is_short(uint32_t type)
            type == TYPE_INET || type == TYPE_CIDR;
 }
 
-static bool may_have_extents(const struct ddl *ddl, const struct index *index)
+static bool may_have_extents(const struct index *index)
 {
-    return (index->method == INDEX_GIST || index->method == INDEX_SPGIST || index->method == INDEX_BRIN) &&
-           ddl_cluster_version(ddl) >= FEATURE_RANGE_INDEXES;
+    return index->method == INDEX_GIST || index->method == INDEX_SPGIST || index->method == INDEX_BRIN;
 }
 
 /* A B-tree also serves ranges, order and joins, but the size of its keys is bounded, and that of these methods' is not. */
-static void choose_plain_layout(const struct ddl *ddl, struct index *index)
+static void choose_plain_layout(struct index *index)
 {
     bool has_extent = false, has_terms = false;
     index->inverted = index->method == INDEX_GIN || index->method == INDEX_BLOOM;
@@ -133,18 +129,18 @@ static void choose_plain_layout(const struct ddl *ddl, struct index *index)
         has_extent |= type_has_extent(key->type);
         has_terms |= !is_scalar && !type_has_extent(key->type);
     }
-    if (!has_extent || has_terms || !may_have_extents(ddl, index)) return;
+    if (!has_extent || has_terms || !may_have_extents(index)) return;
     index->inverted = false;
     for (struct index_key *key = index->keys; key < index->keys + index->key_count; key++)
         key->form = type_has_extent(key->type) ? FORM_EXTENT : is_short(key->type) ? FORM_PLAIN : FORM_HASH;
 }
 
-static void choose_exclusion_layout(const struct ddl *ddl, struct index *index, const struct constraint *exclusion)
+static void choose_exclusion_layout(struct index *index, const struct constraint *exclusion)
 {
     bool is_searched = false;
     for (size_t i = 0; i < index->key_count; i++) {
         struct index_key *key = &index->keys[exclusion_key_of(exclusion, i)];
-        bool is_extent = may_have_extents(ddl, index) && type_has_extent(key->type) &&
+        bool is_extent = may_have_extents(index) && type_has_extent(key->type) &&
                          strcmp(exclusion->operators[i], "<>") != 0;
         key->form = is_extent ? FORM_EXTENT : FORM_PLAIN;
         is_searched |= is_extent && !exclusion_is_equality(exclusion, i);
@@ -157,15 +153,15 @@ static void choose_exclusion_layout(const struct ddl *ddl, struct index *index, 
 
 void index_choose_layout(struct ddl *ddl, struct index *index, const struct constraint *exclusion)
 {
-    if (exclusion != NULL) choose_exclusion_layout(ddl, index, exclusion);
-    else if (index_is_of_vectors(index)) index->inverted = ddl_cluster_version(ddl) < FEATURE_VECTOR_INDEXES;
-    else if (index->method != INDEX_BTREE) choose_plain_layout(ddl, index);
+    if (exclusion != NULL) choose_exclusion_layout(index, exclusion);
+    else if (index_is_of_vectors(index)) index->inverted = false;
+    else if (index->method != INDEX_BTREE) choose_plain_layout(index);
     index_choose_included(ddl, index);
 }
 
 void index_renew_layout(struct ddl *ddl, struct index *index, const struct constraint *exclusion)
 {
-    if (may_have_extents(ddl, index) || index_is_of_vectors(index)) index_choose_layout(ddl, index, exclusion);
+    if (may_have_extents(index) || index_is_of_vectors(index)) index_choose_layout(ddl, index, exclusion);
     else index_choose_included(ddl, index);
 }
 

@@ -146,15 +146,10 @@ static bool check_not_followed(struct ddl *ddl, const struct relation *source)
 
 static bool add_parent(struct ddl *ddl, struct relation *table, const struct relation *parent)
 {
-    if (ddl_cluster_version(ddl) < FEATURE_INHERITANCE)
-        return sql_fail(ddl->err, "0A000", "table inheritance: not until all nodes are upgraded");
     if (parent->partitioning != NULL || table->partitioning != NULL)
         return sql_fail(ddl->err, "42809", "a partitioned table or a partition cannot take part in inheritance");
     if (parent->temporary && !table->temporary)
         return sql_fail(ddl->err, "42809", "cannot inherit from temporary relation \"%s\"", parent->name);
-    if (table->temporary && !parent->temporary && ddl_cluster_version(ddl) < FEATURE_TEMPORARY_HEIRS)
-        return sql_fail(ddl->err, "0A000",
-                        "a temporary table that inherits from a permanent one: not until all nodes are upgraded");
     if (relation_holds_cql_rows(ddl->txn, parent) || relation_holds_cql_rows(ddl->txn, table))
         return sql_unsupported(ddl->err, "inheritance with a CQL table");
     if (oid_list_has(table->inherits, parent->oid))

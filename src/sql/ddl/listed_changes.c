@@ -1,8 +1,5 @@
 /* listed_changes.c - see listed_changes.h.
- * SPDX-License-Identifier: Apache-2.0
- *
- * A node that has not yet heard of the feature may still change a relation's entries. It does so while it holds a lock on the relation
- * (session/grant_statement.c). A move takes that lock too, and only then reads the newest policy, so it misses no such change. */
+ * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/ddl/listed_changes.h"
 
 #include "data/access/draft.h"

@@ -1,8 +1,7 @@
 /* listed_changes.h - what GRANT and REVOKE do to listed grants (sql/catalog/listed_grants.h), and their move out of the policy.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   all of it is part of the caller's transaction, and needs FEATURE_CATALOG_GRANTS. The caller has checked that the user
- *            may make the change. */
+ * Purpose:   all of it is part of the caller's transaction. The caller has checked that the user may make the change. */
 #ifndef CAIRN_SQL_DDL_LISTED_CHANGES_H
 #define CAIRN_SQL_DDL_LISTED_CHANGES_H
 

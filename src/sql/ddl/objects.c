@@ -308,7 +308,7 @@ static bool make_database(struct ddl *ddl, const PgQuery__CreatedbStmt *node)
     }
     if (template != NULL && strcmp(template, "template0") != 0 && strcmp(template, "template1") != 0)
         return (!names_locale || sql_unsupported(ddl->err, "a locale together with a template")) &&
-               ddl_require_version_3(ddl, "a template") && sql_txn_check_alone(ddl->txn, "CREATE DATABASE", ddl->err) &&
+               sql_txn_check_alone(ddl->txn, "CREATE DATABASE", ddl->err) &&
                database_check_owner(ddl->txn, template, ddl->err) &&
                database_check_new_name(ddl->txn, template, node->dbname, ddl->err) &&
                database_create_like(ddl->txn, node->dbname, template, ddl->err);

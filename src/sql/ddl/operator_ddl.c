@@ -2,7 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/ddl/operator_ddl.h"
 
-#include "base/cluster_version.h"
 #include "scalar/derived/derived.h"
 #include "scalar/func/extension.h"
 #include "scalar/value/added_types.h"
@@ -307,8 +306,6 @@ const char *operator_statement_tag(struct ddl *ddl, const PgQuery__Node *node)
 bool operator_statement_run(struct ddl *ddl, const PgQuery__Node *node)
 {
     const struct relation *found;
-    if (!NODE_IS(node, DROP_STMT) && ddl_cluster_version(ddl) < FEATURE_USER_OPERATORS)
-        return sql_fail(ddl->err, "0A000", "%s: not until all nodes are upgraded", operator_statement_tag(ddl, node));
     switch (node->node_case) {
     case PG_QUERY__NODE__NODE_CREATE_CAST_STMT: return create_cast(ddl, node->create_cast_stmt);
     case PG_QUERY__NODE__NODE_ALTER_TSCONFIGURATION_STMT:

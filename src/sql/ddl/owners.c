@@ -115,7 +115,7 @@ void object_take_creator(struct ddl *ddl, struct relation *object)
 {
     const char *user = sql_txn_user(ddl->txn);
     uint64_t role_id = privileges_role_id(ddl->txn, user);
-    if (role_id != 0 && object->kind != OBJECT_POLICY && ddl_cluster_version(ddl) >= CLUSTER_VERSION_3)
+    if (role_id != 0 && object->kind != OBJECT_POLICY)
         set_owner(object, user, administers(ddl) ? 0 : role_id, role_id_to_record(ddl->txn, user));
 }
 
@@ -205,7 +205,6 @@ bool object_choose_owner(struct ddl *ddl, const struct relation *object, const P
         if (object->routine != NULL && object->routine->security_definer && object->routine->owner_role != 0)
             return sql_unsupported(ddl->err, "giving a SECURITY DEFINER routine to " ADMINISTRATORS_NAME);
     }
-    if (ddl_cluster_version(ddl) < CLUSTER_VERSION_3) return true;
     const struct relation *table = ddl_object(ddl, object->sequence.owner_oid);
     if (table != NULL && !object_is_owned_by(ddl->txn, table, name) &&
         (table->owner != NULL || privileges_role_id(ddl->txn, name) != 0))
@@ -307,8 +306,7 @@ bool drop_owned(struct ddl *ddl, const PgQuery__DropOwnedStmt *node)
     ddl->cascade = node->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;
     for (size_t r = 0; r < node->n_roles; r++) {
         const char *role = ddl_role_name(ddl->txn, node->roles[r]->role_spec);
-        if (!check_old_owner(ddl, role) || (ddl_cluster_version(ddl) >= CLUSTER_VERSION_3 && !drop_owned_by(ddl, role)))
-            return false;
+        if (!check_old_owner(ddl, role) || !drop_owned_by(ddl, role)) return false;
     }
     return true;
 }

@@ -21,7 +21,7 @@ bool ddl_check_definer(struct ddl *ddl, const struct relation *routine);
 
 void object_take_creator(struct ddl *ddl, struct relation *object); /* of a new object */
 void object_take_owner_of(struct relation *object, const struct relation *from);
-/* OWNER TO. It does nothing below cluster version 3. */
+/* OWNER TO. */
 bool object_change_owner(struct ddl *ddl, uint32_t oid, const PgQuery__RoleSpec *role);
 /* Its two steps, for an object that is in no view. *out is NULL if the owner stays. */
 bool object_choose_owner(struct ddl *ddl, const struct relation *object, const PgQuery__RoleSpec *role,

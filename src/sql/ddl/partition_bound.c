@@ -65,7 +65,6 @@ static bool read_expression_key(struct ddl *ddl, struct relation *table, size_t 
 bool partition_read_key(struct ddl *ddl, struct relation *table, const PgQuery__PartitionSpec *spec)
 {
     struct partitioning *partitioning = partitioning_of(table);
-    if (!ddl_require_version_3(ddl, "PARTITION BY")) return false;
     const char *strategy = grammar_partition_strategy(spec);
     partitioning->strategy = strcasecmp(strategy, "hash") == 0    ? BY_HASH
                              : strcasecmp(strategy, "list") == 0  ? BY_LIST

@@ -241,9 +241,7 @@ static bool check_can_reorder(struct ddl *ddl, const struct relation *parent, co
     if (relation_is_partitioned(table) || parent->partitioning->by_region)
         return sql_unsupported(ddl->err,
                                "a partition that has PARTITION BY or a region, and its columns in another order,");
-    return ddl_cluster_version(ddl) >= FEATURE_REORDERED_PARTITIONS ||
-           sql_fail(ddl->err, "0A000",
-                    "a partition whose columns are in another order: not until all nodes are upgraded");
+    return true;
 }
 
 static bool check_can_attach(struct ddl *ddl, const struct relation *parent, const struct relation *table)

@@ -2,7 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
-#include "router/gate/gate.h"
 #include "scalar/value/array.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/regional.h"
@@ -215,11 +214,6 @@ static bool read_options(struct ddl *ddl, struct relation *table, const char **t
     bool group = strcmp(kind, "group") == 0, hash = group || strcmp(kind, "hash") == 0;
     if (!hash && strcmp(kind, "range") != 0)
         return sql_fail(ddl->err, "22023", "partitioning must be hash, group or range");
-    if (group && !sql_txn_ok(ddl->txn,
-                             gate_require_version(data_gate(data_of(ddl->txn->data)), FEATURE_TABLE_GROUPS,
-                                                  "a table group", &ddl->txn->data_error),
-                             ddl->err))
-        return false;
     if (hash && texts[SPLIT_AT] != NULL) return sql_fail(ddl->err, "22023", "split_at is for range partitioning");
     if (had.kind != (hash ? PLACED_BY_HASH : PLACED_BY_RANGE))
         *placement = (struct placement){.kind = hash ? PLACED_BY_HASH : PLACED_BY_RANGE,
@@ -358,5 +352,5 @@ bool index_apply_options(struct ddl *ddl, struct relation *table, struct index *
         return sql_hint(ddl->err,
                         "The rows are stored by their primary key. Give the table the option partitioning = 'hash'.");
     }
-    return ddl_require_version_3(ddl, "a hashed or local index");
+    return true;
 }

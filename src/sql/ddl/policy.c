@@ -155,8 +155,8 @@ static bool set_conditions(struct ddl *ddl, struct relation *object, PgQuery__No
 static bool create_policy(struct ddl *ddl, const PgQuery__CreatePolicyStmt *node)
 {
     const struct relation *table;
-    if (!ddl_require_version_3(ddl, "row-level security") || !ddl_find(ddl, node->table, OBJECT_TABLE, false, &table) ||
-        !policy_touch_table(ddl, table->oid) || !check_name_free(ddl, table, node->policy_name))
+    if (!ddl_find(ddl, node->table, OBJECT_TABLE, false, &table) || !policy_touch_table(ddl, table->oid) ||
+        !check_name_free(ddl, table, node->policy_name))
         return false;
     size_t count = 0;
     for (uint32_t at = 0; policy_next(&ddl->txn->names, table, &at) != NULL;) count++;
@@ -269,5 +269,5 @@ bool view_apply_options(struct ddl *ddl, struct relation *view, PgQuery__Node *c
     struct sql_context context = sql_txn_local_context(ddl->txn, ddl->arena, ddl->err);
     if (view->view_options & (VIEW_CHECK_LOCAL | VIEW_CHECK_CASCADED) && !view_takes_check_option(&context, view))
         return sql_fail(ddl->err, "0A000", "WITH CHECK OPTION is supported only on automatically updatable views");
-    return view->view_options == 0 || ddl_require_version_3(ddl, "an option of a view");
+    return true;
 }

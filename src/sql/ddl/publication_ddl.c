@@ -4,7 +4,6 @@
 
 #include <strings.h>
 
-#include "base/cluster_version.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/publication.h"
 #include "sql/ddl/inheritance_ddl.h"
@@ -86,9 +85,7 @@ static bool set_filter(struct ddl *ddl, struct relation *object, const struct re
 static bool set_limits(struct ddl *ddl, struct relation *object, const PgQuery__PublicationTable *node,
                        struct published_member *member)
 {
-    enum status st = cluster_version_require(ddl_cluster_version(ddl), FEATURE_ORDERED_EVENTS,
-                                             "a row filter or column list", &ddl->txn->data_error);
-    if (!sql_txn_ok(ddl->txn, st, ddl->err) || !ddl_touch(ddl, member->target_oid)) return false;
+    if (!ddl_touch(ddl, member->target_oid)) return false;
     const struct relation *table = ddl_object(ddl, member->target_oid);
     bool *listed = ARENA_ARRAY(ddl->arena, bool, table->column_count + 1);
     for (size_t i = 0; i < node->n_columns; i++) {
@@ -272,7 +269,7 @@ static struct relation *edit_publication(struct ddl *ddl, const char *name)
 
 static bool create_publication(struct ddl *ddl, const PgQuery__CreatePublicationStmt *node)
 {
-    if (!ddl_require_version_3(ddl, "CREATE PUBLICATION") || !check_name_is_free(ddl, node->pubname)) return false;
+    if (!check_name_is_free(ddl, node->pubname)) return false;
     struct relation *object = ddl_new(ddl, OBJECT_PUBLICATION, OID_NAMESPACE_PUBLICATIONS, node->pubname);
     if (object == NULL) return false;
     object->published = ARENA_NEW(object_arena(object), struct published);
@@ -372,7 +369,6 @@ static bool check_identity_index(struct ddl *ddl, const struct relation *table, 
 bool set_replica_identity(struct ddl *ddl, struct relation *table, const PgQuery__ReplicaIdentityStmt *node)
 {
     char letter = node->identity_type[0];
-    if (letter != 'd' && !ddl_require_version_3(ddl, "REPLICA IDENTITY")) return false;
     table->replica_identity = (char)(letter != 'd' ? letter : 0);
     table->identity_index_oid = 0;
     for (size_t i = 0; letter == 'i' && i < table->index_count; i++) {

@@ -116,8 +116,6 @@ bool create_range_type(struct ddl *ddl, const PgQuery__CreateRangeStmt *node)
     PgQuery__RangeVar name = ddl_name_of(node->type_name, node->n_type_name);
     struct definition definition = {.multirange = name};
     definition.multirange.relname = multirange_name(ddl, name.relname);
-    if (ddl_cluster_version(ddl) < FEATURE_MORE_SQL_OBJECTS)
-        return sql_fail(ddl->err, "0A000", "a range type: not until all nodes are upgraded");
     for (size_t i = 0; i < node->n_params; i++)
         if (!read_option(ddl, node->params[i]->def_elem, &definition)) return false;
     if (definition.element == TYPE_NONE) return sql_fail(ddl->err, "42601", "type attribute \"subtype\" is required");

@@ -78,8 +78,7 @@ bool home_read_options(struct ddl *ddl, struct relation *table, PgQuery__Node *c
     struct sql_txn *txn = ddl->txn;
     struct home home = table->placement.home;
     if (regions_are_asked(options, count)) return sql_unsupported(ddl->err, "REGIONAL BY ROW in this statement");
-    if (!ddl_require_version_3(ddl, "LOCALITY") || !read_home(ddl, (struct options){options, count}, &home))
-        return false;
+    if (!read_home(ddl, (struct options){options, count}, &home)) return false;
     if (!home_is_set(&home)) {
         if (table_has_home(table)) table->placement = (struct placement){0};
         return true;

@@ -41,9 +41,6 @@ static bool serves_another_protocol(struct ddl *ddl, const struct relation *tabl
 bool repartition_check_movable(struct ddl *ddl, const struct relation *table)
 {
     if (table->view_sql != NULL) return sql_unsupported(ddl->err, "changing the partitioning of a materialized view");
-    if (table->followed &&
-        !continuous_require(ddl, FEATURE_VIEW_CHANGES, "partitioning a table whose changes a job has followed"))
-        return false;
     if (serves_another_protocol(ddl, table))
         return sql_unsupported(ddl->err, "changing the partitioning of a CQL or DynamoDB table");
     for (size_t i = 0; i < table->index_count; i++) {
@@ -52,7 +49,7 @@ bool repartition_check_movable(struct ddl *ddl, const struct relation *table)
                       table->name, table->indexes[i].name);
         return sql_hint(ddl->err, "Wait for its build, rebuild it with REINDEX, or drop it.");
     }
-    return ddl_require_version_3(ddl, "changing a table's partitioning");
+    return true;
 }
 
 bool repartition_check_unfollowed(struct ddl *ddl, const struct relation *table)

@@ -202,9 +202,7 @@ bool replace_view_run(struct ddl *ddl, const PgQuery__FuncCall *call)
         return sql_fail(ddl->err, "42883",
                         "cairn.%s takes constants: the name of a view, %sand perhaps accept_loss => true", procedure,
                         has_query ? "a query, " : "");
-    if (!continuous_require(ddl, FEATURE_VIEW_CHANGES, arena_printf(ddl->arena, "cairn.%s", procedure)) ||
-        !value_from_text(&context, TYPE_REGCLASS, -1, bytes_str(request.name), &oid))
-        return false;
+    if (!value_from_text(&context, TYPE_REGCLASS, -1, bytes_str(request.name), &oid)) return false;
     const struct relation *old = ddl_object(ddl, (uint32_t)oid.i);
     if (old == NULL || old->continuous.state_id == 0)
         return sql_fail(ddl->err, "42809", "\"%.130s\" is not a continuous view", request.name);

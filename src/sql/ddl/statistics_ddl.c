@@ -133,8 +133,6 @@ static bool create(struct ddl *ddl, const PgQuery__CreateStatsStmt *node)
     PgQuery__RangeVar name = ddl_name_of(node->defnames, node->n_defnames);
     const struct relation *found;
     uint32_t namespace_oid;
-    if (ddl_cluster_version(ddl) < FEATURE_MORE_SQL_OBJECTS)
-        return sql_fail(ddl->err, "0A000", "CREATE STATISTICS: not until all nodes are upgraded");
     if (node->n_relations != 1 || !NODE_IS(node->relations[0], RANGE_VAR))
         return sql_fail(ddl->err, "0A000", "only a single relation is allowed in CREATE STATISTICS");
     if (!ddl_find(ddl, node->relations[0]->range_var, 0, false, &found)) return false;

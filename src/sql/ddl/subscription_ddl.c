@@ -329,8 +329,7 @@ static bool create_subscription(struct edit *e, const PgQuery__CreateSubscriptio
     const unsigned needs_slot = BIT(ENABLED) | BIT(CREATE_SLOT);
     e->it.synchronous_commit = "off";
     e->it.publications = ARENA_ARRAY(ddl->arena, const char *, SUBSCRIPTION_PUBLICATIONS_MAX);
-    if (!ddl_require_version_3(ddl, "CREATE SUBSCRIPTION") ||
-        !read_options(e, node->options, node->n_options, ~(BIT(REFRESH) | BIT(LSN))) ||
+    if (!read_options(e, node->options, node->n_options, ~(BIT(REFRESH) | BIT(LSN))) ||
         (e->it.slot == NULL && !set_slot(e, node->subname)) ||
         (!(e->on & BIT(CONNECT)) && !exclude(e, needs_slot | BIT(COPY_DATA), "connect = false")))
         return false;

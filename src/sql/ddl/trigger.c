@@ -164,7 +164,6 @@ bool set_trigger_state(struct ddl *ddl, struct relation *table, const PgQuery__A
     if (*command->name != 0 && trigger_named(table, command->name) == NULL)
         return sql_fail(ddl->err, "42704", "trigger \"%s\" for table \"%s\" does not exist", command->name,
                         table->name);
-    if (command->subtype == COMMAND(DisableTrigAll) && !ddl_require_version_3(ddl, "DISABLE TRIGGER ALL")) return false;
     if (command->subtype == COMMAND(DisableTrigAll) && has_foreign_keys(ddl, table) && !ddl_check_administrator(ddl))
         return false;
     if (command->subtype == COMMAND(DisableTrigAll) || command->subtype == COMMAND(EnableTrigAll))
@@ -294,9 +293,7 @@ static bool enable_copies(struct ddl *ddl, const struct relation *parent, uint32
 bool create_trigger(struct ddl *ddl, const PgQuery__CreateTrigStmt *node)
 {
     const struct relation *found;
-    if (!ddl_require_version_3(ddl, "triggers") || !ddl_find_granted(ddl, node->relation, 0, MAY_TRIGGER, &found) ||
-        !check_kind(ddl, found, node))
-        return false;
+    if (!ddl_find_granted(ddl, node->relation, 0, MAY_TRIGGER, &found) || !check_kind(ddl, found, node)) return false;
     struct relation *table = ddl_edit(ddl, found->oid);
     if (table == NULL) return false;
     struct trigger made = {.name = object_text(table, node->trigname),

@@ -9,15 +9,12 @@
 
 enum { OPTIONS_BYTES_MAX = 4096 };
 
-static bool is_kept(const struct ddl *ddl) { return ddl_cluster_version(ddl) >= CLUSTER_VERSION_3; }
-
 bool tuning_keep_option(struct ddl *ddl, struct relation *owner, const char **list, const PgQuery__DefElem *option,
                         bool resets)
 {
     const char *name = option->defname, *kept = "";
     const char *value = option->arg != NULL ? option_text(option, ddl->arena) : "true";
     uint64_t percent;
-    if (!is_kept(ddl)) return true;
     if (resets && option->arg != NULL)
         return sql_fail(ddl->err, "42601", "RESET must not include values for parameters");
     if (value == NULL || *value == '\0' || strlen(value) > NAME_BYTES_MAX || strpbrk(value, ",='\\") != NULL ||
@@ -58,7 +55,7 @@ bool tuning_set_options(struct ddl *ddl, struct relation *table, PgQuery__Node *
 
 void tuning_set_persistence(struct ddl *ddl, struct relation *object, const PgQuery__RangeVar *name)
 {
-    object->unlogged = name->relpersistence[0] == 'u' && is_kept(ddl);
+    object->unlogged = name->relpersistence[0] == 'u';
 }
 
 static struct index *find_index(struct ddl *ddl, const struct relation *table, const char *name)
@@ -101,7 +98,7 @@ bool tuning_alter(struct ddl *ddl, struct relation *table, const PgQuery__AlterT
         return sql_fail(ddl->err, "42P16", "cannot change logged status of \"%s\" because it is temporary",
                         table->name);
     else table->unlogged = command->subtype == COMMAND(SetUnLogged);
-    if (!ok || !is_kept(ddl)) return ok;
+    if (!ok) return false;
     bool sets_logging = command->subtype == COMMAND(SetLogged) || command->subtype == COMMAND(SetUnLogged);
     for (size_t i = 0; sets_logging && i < table->column_count; i++) {
         const struct relation *owned = owned_sequence(ddl, table->oid, table->columns[i].number);
@@ -126,5 +123,5 @@ bool tuning_cluster(struct ddl *ddl, const PgQuery__ClusterStmt *node)
         return sql_fail(ddl->err, "42704", "there is no previously clustered index for table \"%s\"", found->name);
     if (relation_is_partitioned(found)) return find_index(ddl, found, node->indexname) != NULL;
     struct relation *table = ddl_edit(ddl, found->oid);
-    return table != NULL && mark_clustered(ddl, table, node->indexname) && (!is_kept(ddl) || ddl_store(ddl, table));
+    return table != NULL && mark_clustered(ddl, table, node->indexname) && ddl_store(ddl, table);
 }

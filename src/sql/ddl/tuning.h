@@ -1,5 +1,5 @@
 /* tuning.h - what tunes PostgreSQL's storage. Cairn checks it and shows it in the catalogs, so that tools
- * which compare schemas find what they have set. It changes no result, and is not stored below cluster version 3.
+ * which compare schemas find what they have set. It changes no result.
  * SPDX-License-Identifier: Apache-2.0 */
 #ifndef CAIRN_SQL_DDL_TUNING_H
 #define CAIRN_SQL_DDL_TUNING_H

@@ -21,7 +21,6 @@
 #include "sql/ddl/partition_ddl.h"
 #include "sql/ddl/prove.h"
 #include "sql/ddl/undo_internal.h"
-#include "sql/storage/cached_table.h"
 #include "sql/storage/journaling.h"
 #include "sql/storage/past.h"
 
@@ -389,8 +388,7 @@ static bool cache_again(struct undo *undo, const struct relation *then)
     struct ddl *ddl = undo->ddl;
     if (then->cache_id == 0) return true;
     struct relation *table = ddl_edit(ddl, then->oid);
-    return table != NULL && catalog_new_oid(ddl->txn, &table->cache_id, ddl->err) && ddl_store(ddl, table) &&
-           cached_table_mark(ddl->txn, table, ddl->err);
+    return table != NULL && catalog_new_oid(ddl->txn, &table->cache_id, ddl->err) && ddl_store(ddl, table);
 }
 
 static bool inherit_again(struct undo *undo, const struct relation *then)
@@ -516,8 +514,7 @@ bool undo_run(struct ddl *ddl, const PgQuery__FuncCall *call)
     if (name == NULL || name->val_case != PG_QUERY__A__CONST__VAL_SVAL)
         return sql_fail(ddl->err, "42883", "cairn.undo takes one constant: the name of a table");
     struct undo undo = {.ddl = ddl, .name = name->sval->sval};
-    if (!ddl_require_version_3(ddl, "cairn.undo") || !past_each_loss(ddl->txn, find_loss, &undo, ddl->err))
-        return false;
+    if (!past_each_loss(ddl->txn, find_loss, &undo, ddl->err)) return false;
     if (undo.oid == 0) {
         sql_error_set(ddl->err, "42P01", "no table \"%.130s\" was dropped or truncated within the retention",
                       undo.name);

@@ -2,7 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/ddl/view_rules_ddl.h"
 
-#include "router/gate/gate.h"
 #include "scalar/value/scalar.h"
 #include "sql/continuous/view_defaults.h"
 
@@ -68,16 +67,6 @@ bool view_rules_check(struct ddl *ddl, const struct view_request *request)
 {
     const struct view_rules *rules = &request->options.rules;
     const struct view_sinks *sinks = &request->options.sinks;
-    const struct gate *gate = data_gate(data_of(ddl->txn->data));
-    const char *bounding = rules->retention_us != 0 ? "retention"
-                           : rules->emits_final     ? "emit"
-                           : rules->discards_rows   ? "store_rows"
-                           : request->has_upserts   ? "topic_format"
-                                                    : NULL;
-    if (rules->lookup_count != 0 && !gate_has_feature(gate, FEATURE_LOOKUP_JOINS))
-        return sql_fail(ddl->err, "0A000", "the option lookup: not until all nodes are upgraded");
-    if (bounding != NULL && !gate_has_feature(gate, FEATURE_BOUNDED_VIEWS))
-        return sql_fail(ddl->err, "0A000", "the option %s: not until all nodes are upgraded", bounding);
     if (rules->discards_rows && sinks->topic == NULL && sinks->files == NULL)
         return sql_fail(ddl->err, "22023", "store_rows = off needs the option topic or files");
     return !request->has_upserts || request->key_column != NULL ||

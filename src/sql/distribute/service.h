@@ -42,7 +42,7 @@ struct session_setup {
     enum edition edition;
     uint64_t spill_bytes_max; /* for each worker; UINT64_MAX: no limit */
 };
-/* The flags of MESSAGE_START. With the second, which needs FEATURE_PROJECT_LIMITS, the setup ends with spill_bytes_max. */
+/* The flags of MESSAGE_START. With the second, the setup ends with spill_bytes_max. */
 enum { START_WANTS_COUNTS = 1, START_LIMITS_SPILL = 2 };
 
 struct query_service *sql_txn_service(struct sql_txn *txn);

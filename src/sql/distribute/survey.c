@@ -124,8 +124,7 @@ static uint64_t gather(struct query_service *service, struct sql_txn *txn, const
     struct gate_map map;
     gate_map(gate, table != NULL ? *table : TABLE_DEFAULT, &map);
     for (size_t i = 0; i < map.node_count; i++)
-        if (map.nodes[i].self ||
-            (table != NULL ? has_replica(&map, map.nodes[i].node_id) : gate_cluster_version(gate) >= CLUSTER_VERSION_3))
+        if (map.nodes[i].self || table == NULL || has_replica(&map, map.nodes[i].node_id))
             add_shard(&survey, map.nodes[i].node_id, 0);
     size_t node_count = map.node_count;
     service_listen(service, &survey.listener);
@@ -189,11 +188,8 @@ void survey_tell(struct sql_engine *engine, uint64_t node_id, struct bytes quest
 void survey_warn(struct sql_txn *txn, size_t missed)
 {
     if (missed == 0) return;
-    if (gate_cluster_version(data_gate(sql_txn_service(txn)->data)) < CLUSTER_VERSION_3)
-        sql_txn_notice(txn, "WARNING", "01000", "this covers only this node until all nodes are upgraded");
-    else
-        sql_txn_notice(txn, "WARNING", "01000", "this leaves out %zu %s down", missed,
-                       missed == 1 ? "node that is" : "nodes that are");
+    sql_txn_notice(txn, "WARNING", "01000", "this leaves out %zu %s down", missed,
+                   missed == 1 ? "node that is" : "nodes that are");
 }
 
 bool survey_ask(struct sql_txn *txn, struct bytes question, struct buf *out, struct sql_error *err)

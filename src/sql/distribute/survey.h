@@ -9,7 +9,7 @@
 
 void survey_set_responder(struct query_service *service,
                           void (*respond)(struct sql_engine *engine, struct bytes question, struct buf *answer));
-/* Appends the answers to `out`, in no order. Below cluster version 3 it asks this node alone. It warns the
+/* Appends the answers to `out`, in no order. It warns the
  * client if nodes were left out. */
 bool survey_ask(struct sql_txn *txn, struct bytes question, struct buf *out, struct sql_error *err);
 /* The two halves of survey_ask. *out_missed counts the nodes that were left out. */

@@ -281,9 +281,7 @@ static bool invite(struct team *team, struct sql_error *err)
 
 bool team_is_possible(struct sql_txn *txn)
 {
-    const struct query_service *service = sql_txn_service(txn);
-    return gate_cluster_version(data_gate(service->data)) >= CLUSTER_VERSION_3 &&
-           (service->shard_count > 1 || sql_txn_node_count(txn) > 1);
+    return sql_txn_service(txn)->shard_count > 1 || sql_txn_node_count(txn) > 1;
 }
 
 bool team_start(struct sql_txn *txn, enum team_work work, struct bytes order, struct team **out, struct sql_error *err)

@@ -1,10 +1,8 @@
 /* worker.c - the contexts in which nodes run parts of a statement, and what the client's transaction gives them.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "data/shares.h"
 #include "data/spill_file.h"
-#include "router/gate/gate.h"
 #include "sql/catalog/grant_changes.h"
 #include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/placement.h"
@@ -36,9 +34,6 @@ bool sql_txn_share(struct sql_txn *txn, const struct relation *const *tables, si
                    bool *out_shared, struct sql_error *err)
 {
     *out_shared = txn_active(txn->data) && txn->settings->level.kind == LEVEL_STRONG && txn->catalog.past == NULL;
-    uint64_t spill_bytes_max = sql_settings_spill_limit(txn->settings);
-    if (spill_bytes_max != UINT64_MAX && !gate_has_feature(data_gate(data_of(txn->data)), FEATURE_PROJECT_LIMITS))
-        *out_shared = false; /* an older worker would ignore it */
     if (!*out_shared) return true;
     if (!storage_snapshot(txn, tables, count, err) || (count != 0 && !catalog_refresh(txn, err))) return false;
     for (size_t i = 0; i < count && *out_shared; i++)
@@ -54,7 +49,7 @@ bool sql_txn_share(struct sql_txn *txn, const struct relation *const *tables, si
                                   txn->context.style,
                                   share_current_role(),
                                   txn->context.edition,
-                                  spill_bytes_max};
+                                  sql_settings_spill_limit(txn->settings)};
     return true;
 }
 

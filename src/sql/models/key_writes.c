@@ -319,10 +319,7 @@ bool model_get_key_bytes(struct model_call *call)
     struct sql_txn *txn = call->txn;
     struct bytes key;
     uint32_t table = 0;
-    if (!model_ok(call, gate_require_version(data_gate(data_of(txn->data)), FEATURE_ONE_SNAPSHOT, "cairn.get_key",
-                                             &txn->data_error)) ||
-        !model_bytes(call, KEY, &key) || !open_table(call, MAY_READ, &table))
-        return false;
+    if (!model_bytes(call, KEY, &key) || !open_table(call, MAY_READ, &table)) return false;
     if (key.n > DATA_KEY_MAX) return sql_fail(call->err, "54000", "a key is longer than %u bytes", DATA_KEY_MAX);
     struct buf target = {0};
     buf_put_be32(&target, table);

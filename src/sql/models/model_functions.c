@@ -3,7 +3,6 @@
  *
  * scalar/func/registry.c has the names of their parameters. */
 #include "data/shares.h"
-#include "router/gate/gate.h"
 #include "scalar/expr/heavy.h"
 #include "scalar/func/writers.h"
 #include "scalar/value/jsonb.h"
@@ -131,10 +130,8 @@ static bool check_may_write(struct model_call *call, const struct function *func
     if (routine_is_read_only(txn))
         return sql_fail(call->err, "0A000", "%s is not allowed in a non-volatile function, or in one that it calls",
                         function->name);
-    enum status st = gate_require_version(data_gate(data), FEATURE_ONE_COMMIT, function->name, &txn->data_error);
-    if (st == ST_OK && !variants[function->variant].frees_space)
-        st = share_check_own_storage(data, 0, &txn->data_error);
-    return model_ok(call, st);
+    return variants[function->variant].frees_space ||
+           model_ok(call, share_check_own_storage(data, 0, &txn->data_error));
 }
 
 static bool resolve_name(struct model_call *call, const struct function *function)

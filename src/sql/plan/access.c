@@ -571,8 +571,7 @@ static bool will_be_cached(const struct planner *planner, const struct relation 
     double row_bytes = 32 + 8 * (double)relation->column_count;
     double cluster_bytes = (double)engine->column_cache_bytes * engine->shard_count *
                            (double)sql_txn_node_count(planner->builder->txn);
-    return planner->statement != NULL && !planner->statement->is_volatile && data_lists_written(engine->data) &&
-           2 * rows * row_bytes <= cluster_bytes;
+    return planner->statement != NULL && !planner->statement->is_volatile && 2 * rows * row_bytes <= cluster_bytes;
 }
 
 /* If all values of the keys are equally common. */

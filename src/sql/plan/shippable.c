@@ -90,11 +90,11 @@ bool operator_is_shippable(struct builder *builder, struct plan *plan)
          relation_is_partitioned(plan->scan->relation) || plan->scan->relation->placement.kind == PLACED_AT_HOME ||
          snapshot_predates_table(builder->txn, plan->scan->relation)))
         return false;
-    /* A node of an earlier version has no stamps to give, and only the session can compute xmin from them. */
+    /* Only the session can compute xmin from the stamps. */
     if (plan_scans_stamps(plan)) return false;
     /* A worker has no schema in which to bind an index's expression. */
     if (scan_is_nearest(plan->scan) && plan->scan->nearest.column < 0) return false;
-    /* The message that carries a plan has no room for these, or a node of an earlier version would misread them. */
+    /* The message that carries a plan has no form for these. */
     if (plan->presorted.count != 0 ||
         (plan->kind == PLAN_SCAN && (plan->scan->not_null || plan->scan->by_row_key ||
                                      scan_bounds_row_key(plan->scan) || count_lists(plan->scan) > 1)))

@@ -7,7 +7,6 @@
 #include "scalar/expr/stack.h"
 #include "scalar/func/registry.h"
 #include "sql/catalog/effective_role.h"
-#include "sql/catalog/newer_sql.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/procedure/frame_internal.h"
@@ -100,7 +99,6 @@ static struct compiled *compile(struct sql_txn *txn, const struct relation *obje
     struct program *program = &compiled->program;
     arena_init(&compiled->arena, txn->settings->query.memory_bytes_max);
     if (!program_parse(routine, object != NULL ? object->name : "inline_code_block", &compiled->arena, program, err) ||
-        (program->has_newer_syntax && !newer_sql_require(txn, "the syntax of PL/pgSQL 16 and 17", err)) ||
         (routine->language == LANGUAGE_SQL && !nested_parse(txn, bytes_str(routine->body), &compiled->arena,
                                                             &compiled->statements, &compiled->statement_count, err))) {
         if (nested_blame_in_statement(txn, err, routine->body, 0)) err->context[0] = 0;

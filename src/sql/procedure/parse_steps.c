@@ -370,7 +370,6 @@ static void parse_diagnostics(struct body_parser *parser, struct step *step)
         struct target *target = body_target(parser);
         body_expect(parser, "= :=");
         add_option(parser, &step->options, parser->token->text)->target = target;
-        parser->program->has_newer_syntax |= token_among(parser->token, "pg_routine_oid");
         if (body_accept(parser, step->stacked ? "pg_context" : "pg_context pg_routine_oid")) continue;
         body_expect(parser,
                     !step->stacked

@@ -238,7 +238,6 @@ static void parse_type(struct body_parser *parser, struct declaration *out, cons
         body_expect(parser, "]");
         out->is_array = true;
     }
-    parser->program->has_newer_syntax |= out->is_array;
 }
 
 static void parse_cursor_declaration(struct body_parser *parser, const char *name)

@@ -140,8 +140,7 @@ struct program {
     struct sql_text *texts;
     size_t text_count;
     enum variable_conflict conflict;
-    bool names_conflict;   /* by #variable_conflict */
-    bool has_newer_syntax; /* of PL/pgSQL 16 or 17; the SQL in it is checked when that is parsed */
+    bool names_conflict; /* by #variable_conflict */
 };
 
 enum special_variable {

@@ -2,10 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/schedule/job_functions.h"
 
-#include "base/cluster_version.h"
 #include "data/access/project.h"
 #include "data/projects.h"
-#include "router/gate/gate.h"
 #include "scalar/func/support.h"
 #include "scalar/func/writers.h"
 #include "scalar/value/datetime.h"
@@ -61,11 +59,7 @@ static bool check_may_start(const struct call *call)
     struct sql_error *err = call->context->error;
     if (hooks == NULL || txn->session == NULL || !txn_active(txn->data))
         return sql_fail(err, "0A000", "%s can only be called in a session's transaction", call->function->name);
-    return sql_txn_check_writable(txn, call->function->name, err) &&
-           sql_txn_ok(
-               txn,
-               gate_require_version(data_gate(data_of(txn->data)), FEATURE_SCHEDULES, "schedules", &txn->data_error),
-               err);
+    return sql_txn_check_writable(txn, call->function->name, err);
 }
 
 static bool is_in_project_branch(struct data *data)
@@ -108,7 +102,6 @@ static bool run_job(struct call *call, const struct value *args, struct value *o
 
 enum { WRITER = FUNCTION_VOLATILE | FUNCTION_SESSION | FUNCTION_WRITES };
 
-/* All count as functions of the session, so that no plan takes them to a node of an earlier release. */
 const struct function job_functions[] = {
     SQL_FUNCTION("cairn.next_run", next_run, TYPE_TIMESTAMPTZ, (TYPE_TEXT, TYPE_TIMESTAMPTZ),
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),

@@ -5,10 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/cluster_version.h"
 #include "data/disk_use.h"
 #include "data/txn/waits.h"
-#include "router/gate/gate.h"
 #include "scalar/func/support.h"
 #include "scalar/value/datetime.h"
 #include "sql/bind/tokens.h"
@@ -320,21 +318,10 @@ bool activity_has_session(struct sql_txn *txn, uint32_t process_id, bool *out, s
 
 /* ---- the functions: the first call makes all rows ---- */
 
-/* Nodes of earlier versions give shorter rows, which are filled up here. */
 static bool keep_sessions(struct call *call, struct set_state *state)
 {
-    struct sql_txn *txn = call->context->txn;
-    bool whole = gate_has_feature(data_gate(data_of(txn->data)), FEATURE_CATALOG_FUNCTIONS);
-    struct buf rows = {0}, short_rows = {0};
-    bool ok = answers_ask(txn, ASK_SESSIONS, whole ? WITH_STATE_CHANGE : 0, whole ? &rows : &short_rows,
-                          call->context->error);
-    for (struct reader in = reader_of(buf_view(&short_rows)); reader_left(&in) != 0 && !in.failed;) {
-        size_t left = reader_left(&in);
-        for (size_t i = 0; i < SESSION_STATE_CHANGE; i++) answer_get(&in);
-        buf_put(&rows, short_rows.p + (short_rows.n - left), left - reader_left(&in));
-        for (size_t i = SESSION_STATE_CHANGE; i <= SESSION_XID; i++) answer_put_null(&rows);
-    }
-    buf_deinit(&short_rows);
+    struct buf rows = {0};
+    bool ok = answers_ask(call->context->txn, ASK_SESSIONS, WITH_STATE_CHANGE, &rows, call->context->error);
     return answers_keep(call, state, &rows) && ok;
 }
 

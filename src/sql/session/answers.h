@@ -27,10 +27,10 @@ enum question {
     ASK_SHARES,           /* with an answer of its own form: see share_view.c */
     ASK_IDLE,             /* with a question and an answer of its own form: see idle_segments.c */
     ASK_TO_CANCEL_BY_KEY, /* with a question of its own form: see cancel_request.h */
-    ASK_TO_RECALL,        /* with FEATURE_RELATION_LOCKS, and forms of its own: see catalog/locks/recall.c */
-    ASK_DISK_USE,         /* with FEATURE_MEASURED_SIZES, and forms of its own: see data/disk_use.h */
-    ASK_ALL_PROJECTS,     /* with FEATURE_PROJECT_OVERSIGHT, and forms of its own: see oversight.c */
-    ASK_TO_LEAVE_NAME,    /* with FEATURE_DATABASE_RENAMES, and a question of its own form: see database_rename.c */
+    ASK_TO_RECALL,        /* with forms of its own: see catalog/locks/recall.c */
+    ASK_DISK_USE,         /* with forms of its own: see data/disk_use.h */
+    ASK_ALL_PROJECTS,     /* with forms of its own: see oversight.c */
+    ASK_TO_LEAVE_NAME,    /* with a question of its own form: see database_rename.c */
 };
 enum { ANSWER_BYTES_MAX = 8 << 20 }; /* of one shard; further rows are left out */
 

@@ -2,7 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/session/cancel_request.h"
 
-#include "base/cluster_version.h"
 #include "base/mutation.h"
 #include "data/projects.h"
 #include "model/catalog/catalog.h"
@@ -22,7 +21,7 @@ void cancel_request_send(struct sql_engine *engine, uint32_t process_id, uint32_
     put_u32(question + 5, secret);
     for (uint64_t node_id = process_id >> NODE_SHIFT; node_id <= CATALOG_NODES_MAX; node_id += NODE_MODULUS) {
         if (node_id == gate_self(gate)) cancel_request_respond(engine, bytes_of(question, sizeof question));
-        else if (gate_has_feature(gate, FEATURE_REMOTE_CANCEL) && catalog_node(gate_catalog(gate), node_id) != NULL)
+        else if (gate_catalog(gate) != NULL && catalog_node(gate_catalog(gate), node_id) != NULL)
             survey_tell(engine, node_id, bytes_of(question, sizeof question));
     }
 }

@@ -5,11 +5,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/cluster_version.h"
 #include "base/diag.h"
 #include "data/access/implied_connect.h"
 #include "data/sweeper.h"
-#include "router/gate/gate.h"
 #include "sql/catalog/role_drafts.h"
 #include "sql/ddl/listed_changes.h"
 #include "sql/session/background_reader.h"
@@ -128,9 +126,7 @@ static bool move_all(void *ctx, uint64_t now_ms)
 
 static void run_pass(struct sweep *sweep, void *ctx)
 {
-    struct data *data = data_of(sweep->session);
-    if (data_access(data) != NULL && gate_has_feature(data_gate(data), FEATURE_CATALOG_GRANTS))
-        sweep_range(sweep, BYTES_LIT(""), move_all, ctx);
+    if (data_access(data_of(sweep->session)) != NULL) sweep_range(sweep, BYTES_LIT(""), move_all, ctx);
 }
 
 void catalog_grants_start_moving(struct sql_engine *engine)

@@ -2,7 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/session/connection_limits.h"
 
-#include "router/gate/gate.h"
 #include "sql/catalog/database_owner.h"
 #include "sql/session/answers.h"
 
@@ -12,10 +11,7 @@ bool connection_limit_read(struct sql_txn *txn, const PgQuery__DefElem *option, 
     if (number != NULL && number->node_case != PG_QUERY__NODE__NODE_INTEGER)
         return sql_fail(err, "42601", "%s requires an integer value", option->defname);
     *out = number != NULL ? number->integer->ival : NO_CONNECTION_LIMIT;
-    if (*out < NO_CONNECTION_LIMIT) return sql_fail(err, "22023", "invalid connection limit: %d", *out);
-    return *out == NO_CONNECTION_LIMIT ||
-           gate_cluster_version(data_gate(txn->engine->options.data)) >= CLUSTER_VERSION_3 ||
-           sql_fail(err, "0A000", "connection limits: not until all nodes are upgraded");
+    return *out >= NO_CONNECTION_LIMIT || sql_fail(err, "22023", "invalid connection limit: %d", *out);
 }
 
 /* Whoever may not set a limit may still say that there is none, where there is none. The caller checks the owner of a database. */

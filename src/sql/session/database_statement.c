@@ -52,14 +52,10 @@ bool database_statement_grant(struct role_statement *statement, const PgQuery__G
     if (listed.privileges != 0 && grantee_is_predefined(statement->session->txn, role))
         return sql_unsupported(statement->err, "CONNECT or ALL on a database for a predefined role");
     if (*role != 0 && listed.privileges != 0 && !role_statement_add(statement, listed)) return false;
-    if (statement->is_transactional && !node->is_grant && (privileges & MAY_CONNECT) != 0 &&
+    if (!node->is_grant && (privileges & MAY_CONNECT) != 0 &&
         !listed_end_connect(statement->session->txn, role, name, statement->err))
         return false;
     if (stored == 0) return true;
-    if (!role_statement_can_store(statement)) {
-        if (node->is_grant) role_statement_warn_not_stored(statement, role);
-        return true;
-    }
     if (node->is_grant)
         return store_on_database(statement, name, role, stored, 0) &&
                (*role == 0 || role_let_connect(statement, role, name));
@@ -199,8 +195,7 @@ bool database_statement_set_owner(struct role_statement *statement, const char *
     if (role == NULL || !database_check_owner(statement->session->txn, name, statement->err) ||
         !check_new_owner(statement, role))
         return false;
-    return !role_statement_administers(statement) || !role_statement_can_store(statement) ||
-           store_database_owner(statement, name, role);
+    return !role_statement_administers(statement) || store_database_owner(statement, name, role);
 }
 
 bool database_statement_create(struct role_statement *statement, PgQuery__Node *node)
@@ -239,11 +234,9 @@ bool database_statement_rename(struct role_statement *statement, const char *fro
     struct sql_error *err = statement->err;
     bool is_shared;
     statement->tag = "ALTER DATABASE";
-    enum status st = gate_require_version(data_gate(data_of(txn->data)), FEATURE_DATABASE_RENAMES,
-                                          "ALTER DATABASE RENAME", &txn->data_error);
-    if (!sql_txn_ok(txn, st, err) || !sql_txn_check_alone(txn, "ALTER DATABASE RENAME", err) ||
-        !sql_txn_check_writable(txn, statement->tag, err) || !role_statement_catch_up(statement) ||
-        !database_check_owner(txn, from, err) || !database_check_new_name(txn, from, to, err))
+    if (!sql_txn_check_alone(txn, "ALTER DATABASE RENAME", err) || !sql_txn_check_writable(txn, statement->tag, err) ||
+        !role_statement_catch_up(statement) || !database_check_owner(txn, from, err) ||
+        !database_check_new_name(txn, from, to, err))
         return false;
     struct sql_error refusal;
     bool takes_name = !privileges_check(txn, (struct access_object){ON_DATABASE, to}, MAY_ADMINISTER, &refusal);

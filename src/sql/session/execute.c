@@ -235,7 +235,7 @@ static bool run_and_release(struct sql_session *session, struct portal *portal, 
     source_unref(source);
     portal->in_use = false;
     copy_lines_end(session->txn);
-    /* Programs expect this code from a snapshot that lacks a placed table, at every cluster version. */
+    /* Programs expect this code from a snapshot that lacks a placed table. */
     if (!ok && session->settings.isolation != SQL_READ_COMMITTED && strcmp(err->sqlstate, "57P03") == 0 &&
         storage_uses_table_that_is_down(session->txn))
         memcpy(err->sqlstate, "40001", sizeof "40001");

@@ -1,8 +1,6 @@
 /* grant_statement.c - GRANT and REVOKE on objects, and ALTER DEFAULT PRIVILEGES.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "base/cluster_version.h"
 #include "data/access/draft.h"
-#include "router/gate/gate.h"
 #include "sql/catalog/announced_version.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/past_grants.h"
@@ -67,9 +65,6 @@ static bool read_privileges(struct role_statement *statement, const PgQuery__Gra
     if (node->objtype == OBJECT_TYPE(TABLE) && node->n_privileges == 0 &&
         (!node->is_grant || announced_version(&statement->session->settings) >= POSTGRESQL_17))
         *out |= MAY_MAINTAIN;
-    if (node->objtype == OBJECT_TYPE(TABLE) && node->is_grant && (*out & MAY_MAINTAIN) != 0 &&
-        !gate_has_feature(data_gate(statement->session->engine->options.data), FEATURE_MORE_SQL_OBJECTS))
-        return sql_fail(statement->err, "0A000", "MAINTAIN: not until all nodes are upgraded");
     /* GRANT ALL gives no level on a database, but REVOKE ALL takes one too. */
     if (node->objtype == OBJECT_TYPE(DATABASE) && node->is_grant)
         *out &= MAY_CONNECT | MAY_CREATE | MAY_CREATE_TEMPORARY;
@@ -87,37 +82,6 @@ static bool is_held_by_all(const PgQuery__GrantStmt *node)
 {
     PgQuery__ObjectType type = node->objtype;
     return type == OBJECT_TYPE(TYPE) || type == OBJECT_TYPE(DOMAIN) || type == OBJECT_TYPE(LANGUAGE);
-}
-
-/* Below FEATURE_CATALOG_GRANTS, a listed grant is an entry of the policy. The lock is for a node that has the feature already: see
- * listed_changes.c. */
-static bool list_in_policy(struct role_statement *statement, const struct relation *object, struct policy_change listed)
-{
-    return catalog_lock(statement->session->txn, object, DATA_UPDATE, statement->err) &&
-           role_statement_add(statement, listed);
-}
-
-static bool grant_below_feature(struct role_statement *statement, const PgQuery__GrantStmt *node,
-                                const struct relation *object, struct policy_change listed, struct grant_change change)
-{
-    struct sql_txn *txn = statement->session->txn;
-    bool administers = role_statement_administers(statement), is_listed = change.is_listed;
-    change.is_listed = false;
-    if (!change.add) {
-        is_listed = change.column == 0 && !change.option && change.grantor == NULL &&
-                    (role_holds_in_policy(statement, listed.role, listed.object) & listed.privileges) != 0;
-        if (is_listed && !administers)
-            return sql_unsupported(statement->err, "revoking what an administrator of the cluster has granted");
-        return (!is_listed || list_in_policy(statement, object, listed)) &&
-               grants_change_stored(txn, object->oid, listed.role, change, statement->err);
-    }
-    if (is_listed && !list_in_policy(statement, object, listed)) return false;
-    if (is_listed && !change.option) change.privileges &= ~(unsigned)MAY_WRITE;
-    if (role_statement_can_store(statement) || change.option || change.column != 0 || !administers)
-        return grants_change_stored(txn, object->oid, listed.role, change, statement->err);
-    if ((change.privileges & ~(unsigned)MAY_USE_SCHEMA) != 0 && node->n_privileges != 0)
-        role_statement_warn_not_stored(statement, listed.role);
-    return true;
 }
 
 static bool has_listed_grant(const struct relation *object, uint64_t role_id, unsigned privileges)
@@ -165,8 +129,7 @@ static bool grant_to(struct role_statement *statement, const PgQuery__GrantStmt 
     change.is_listed = gives_connect && change.column == 0 && listed.privileges != 0 &&
                        privileges_owner_grant(object) == NULL;
     if (gives_connect && !change.is_listed && !role_let_connect(statement, role, sql_txn_database(txn))) return false;
-    return statement->is_transactional ? grant_in_catalog(statement, object, listed, change)
-                                       : grant_below_feature(statement, node, object, listed, change);
+    return grant_in_catalog(statement, object, listed, change);
 }
 
 static bool grant_to_public(struct role_statement *statement, uint32_t oid, struct grant_change change)
@@ -185,15 +148,14 @@ static bool grant_to_all(struct role_statement *statement, const PgQuery__GrantS
     struct sql_txn *txn = statement->session->txn;
     const struct relation *object = schema_object(&txn->names, oid);
     struct grant_change change;
-    bool of_schema = object->kind == OBJECT_NAMESPACE;
     bool ok = grants_begin_change(txn, object, node, privileges, column, &change, statement->err);
     for (size_t i = 0; ok && i < node->n_grantees; i++) {
         const PgQuery__RoleSpec *grantee = node->grantees[i]->role_spec;
         if (!role_spec_is_public(grantee))
             ok = grant_to(statement, node, oid, role_spec_name(statement, grantee), change);
-        else if (!of_schema || role_statement_can_store(statement)) ok = grant_to_public(statement, oid, change);
+        else ok = grant_to_public(statement, oid, change);
     }
-    if (ok && statement->is_transactional) warn_kept_on_object(txn, node, oid, change);
+    if (ok) warn_kept_on_object(txn, node, oid, change);
     return ok;
 }
 
@@ -241,8 +203,8 @@ static bool grant_on(struct role_statement *statement, const PgQuery__GrantStmt 
             return sql_fail(statement->err, "0LP01", "invalid privilege type USAGE for table");
         privileges |= MAY_INSERT;
     }
-    bool ok = !statement->is_transactional || move_if_owner(statement, object);
-    ok = ok && (privileges == 0 || grant_to_all(statement, node, oid, privileges, 0));
+    bool ok = move_if_owner(statement, object) &&
+              (privileges == 0 || grant_to_all(statement, node, oid, privileges, 0));
     for (size_t i = 0; ok && i < node->n_privileges; i++)
         ok = grant_on_columns(statement, node, oid, node->privileges[i]->access_priv);
     return ok;

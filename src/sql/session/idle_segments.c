@@ -434,8 +434,7 @@ void idle_segments_tick(struct sql_engine *engine, const struct idle_segments_no
     const struct catalog *catalog = gate_catalog(data_gate(idle->data));
     idle->disk = node->disk;
     measure_clients(idle);
-    if (catalog == NULL || catalog->cluster_version < FEATURE_IDLE_SEGMENTS || engine->options.column_files_bytes == 0)
-        return;
+    if (catalog == NULL || engine->options.column_files_bytes == 0) return;
     for (size_t i = 0; i < MIN(catalog->table_count, (size_t)TABLES_PER_TICK); i++) {
         const struct catalog_table *table = &catalog->tables[idle->next_table++ % catalog->table_count];
         if (!is_of_original_database(table)) continue;

@@ -181,9 +181,6 @@ bool job_session_find_table(struct sql_session *session, const char *name, const
     const struct relation *table = schema_object(&session->txn->names, (uint32_t)oid.i);
     if (table == NULL || table->kind != OBJECT_TABLE || table->temporary)
         return sql_fail(err, "42809", "\"%s\" is not a table", name);
-    if ((table->placement.kind != PLACED_IN_DATABASE || relation_is_partitioned(table)) &&
-        !data_snapshots_cover_all_tables(data_of(session->txn->data)))
-        return sql_fail(err, "0A000", "reading the changes of a partitioned table: not until all nodes are upgraded");
     *out = object_ref(table);
     return true;
 }

@@ -10,7 +10,6 @@
 #include "sql/session/listen.h"
 
 #include "base/mem.h"
-#include "router/gate/gate.h"
 #include "scalar/func/support.h"
 #include "sql/catalog/notification_log.h"
 #include "sql/session/session_internal.h"
@@ -273,8 +272,6 @@ bool listen_request(struct sql_session *session, enum listen_verb verb, struct b
 {
     struct buf *requests = &session->listen_requests;
     if (verb != VERB_UNLISTEN) {
-        if (gate_cluster_version(data_gate(session->engine->options.data)) < CLUSTER_VERSION_3)
-            return sql_fail(err, "0A000", "LISTEN and NOTIFY: not until all nodes are upgraded");
         if (session->txn->historic) return sql_unsupported(err, "LISTEN or NOTIFY with cairn.as_of");
         if (channel.n == 0) return sql_fail(err, "22023", "channel name cannot be empty");
     }

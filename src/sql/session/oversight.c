@@ -11,11 +11,9 @@
 #include <stdlib.h>
 
 #include "base/audit.h"
-#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "data/access/project.h"
 #include "data/projects.h"
-#include "router/gate/gate.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/project_scope.h"
 #include "sql/session/activity.h"
@@ -110,11 +108,7 @@ bool oversight_ask(struct sql_txn *txn, enum question kind, uint32_t argument, s
 
 bool oversight_check(struct sql_txn *txn, const char *function, struct sql_error *err)
 {
-    return project_refuse(txn, function, err) && privileges_check_cluster(txn, MAY_ADMINISTER, err) &&
-           sql_txn_ok(txn,
-                      gate_require_version(data_gate(data_of(txn->data)), FEATURE_PROJECT_OVERSIGHT, function,
-                                           &txn->data_error),
-                      err);
+    return project_refuse(txn, function, err) && privileges_check_cluster(txn, MAY_ADMINISTER, err);
 }
 
 void oversight_audit(struct sql_txn *txn, enum status outcome, const char *event, const char *project,
@@ -134,8 +128,7 @@ static bool reaches_projects(struct sql_txn *txn)
 {
     struct data *data = data_of(txn->data);
     return !sql_txn_is_in_project(txn) && data_access(data) != NULL &&
-           access_cluster_policy(data_access(data))->project_count != 0 &&
-           gate_has_feature(data_gate(data), FEATURE_PROJECT_OVERSIGHT);
+           access_cluster_policy(data_access(data))->project_count != 0;
 }
 
 bool oversight_signal(struct sql_txn *txn, uint32_t process_id, bool terminate, enum signal_outcome *out,

@@ -36,7 +36,7 @@ bool oversight_ask(struct sql_txn *txn, enum question kind, uint32_t argument, s
                    struct sql_error *err);
 void oversight_respond(struct sql_engine *engine, struct bytes question, struct buf *answer); /* ASK_ALL_PROJECTS */
 
-/* 42501 for all but the cluster's administrators, and 0A000 until all nodes are upgraded. */
+/* 42501 for all but the cluster's administrators. */
 bool oversight_check(struct sql_txn *txn, const char *function, struct sql_error *err);
 void oversight_audit(struct sql_txn *txn, enum status outcome, const char *event, const char *project,
                      const char *field, const char *value);

@@ -95,10 +95,7 @@ static bool compute_advice(struct sql_txn *txn, struct buf *rows, struct sql_err
     struct buf sample = {0};
     struct advised_group *groups;
     struct gate_map map;
-    bool ok = privileges_check_database(txn, MAY_ADMINISTER, err) &&
-              sql_txn_ok(txn, gate_require_version(gate, FEATURE_TABLE_GROUPS, "advice on placement", &txn->data_error),
-                         err) &&
-              usage_gather_writes(txn, &sample, err);
+    bool ok = privileges_check_database(txn, MAY_ADMINISTER, err) && usage_gather_writes(txn, &sample, err);
     gate_map(gate, txn->database->table, &map);
     size_t count = ok ? group_advice(buf_view(&sample), (unsigned)map.node_count, &txn->arena, &groups) : 0;
     for (size_t i = 0; i < count; i++) put_group(txn, &groups[i], rows);

@@ -2,10 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/session/role_statement.h"
 
-#include "base/cluster_version.h"
 #include "data/access/draft.h"
 #include "data/access/role_options.h"
-#include "router/gate/gate.h"
 #include "sql/catalog/predefined_roles.h"
 #include "sql/ddl/ddl.h"
 #include "sql/ddl/listed_changes.h"
@@ -61,22 +59,9 @@ bool role_statement_catch_up(struct role_statement *statement)
     struct sql_txn *txn = statement->session->txn;
     struct error cause;
     if (!catalog_refresh(txn, statement->err)) return false;
-    bool has_roles = gate_cluster_version(data_gate(data_of(txn->data))) >= CLUSTER_VERSION_2;
-    statement->has_caught_up = has_roles && role_statement_administers(statement);
+    statement->has_caught_up = role_statement_administers(statement);
     enum status st = statement->has_caught_up ? access_catch_up(statement->access, &cause) : ST_OK;
-    statement->is_transactional = grants_are_in_catalog(txn);
     return st == ST_OK || role_statement_fail(statement, st, &cause);
-}
-
-bool role_statement_can_store(struct role_statement *statement)
-{
-    return gate_cluster_version(data_gate(statement->session->engine->options.data)) >= CLUSTER_VERSION_3;
-}
-
-void role_statement_warn_not_stored(struct role_statement *statement, const char *role)
-{
-    sql_txn_notice(statement->session->txn, "WARNING", "01007",
-                   "not all privileges were granted to \"%s\": not until all nodes are upgraded", role);
 }
 
 bool role_is_unlisted_user(struct role_statement *statement, const char *role)

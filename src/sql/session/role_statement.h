@@ -17,9 +17,8 @@ struct role_statement {
     struct access *access;
     struct buf changes; /* of struct policy_change */
     const char *tag;
-    bool is_authorized;    /* the changes follow from CREATEDB, which access_change does not know of */
-    bool has_caught_up;    /* with the policy */
-    bool is_transactional; /* FEATURE_CATALOG_GRANTS, for the whole statement */
+    bool is_authorized; /* the changes follow from CREATEDB, which access_change does not know of */
+    bool has_caught_up; /* with the policy */
     struct sql_error *err;
     const char *limited_role; /* not NULL: it gets this connection limit, once it exists */
     int32_t connection_limit;
@@ -34,11 +33,8 @@ bool role_spec_is_public(const PgQuery__RoleSpec *role);
 const char *role_spec_name(struct role_statement *statement, const PgQuery__RoleSpec *role);
 bool user_has_role_option(struct sql_txn *txn, const char *option);
 bool role_statement_administers(struct role_statement *statement);
-/* A user that was just made through another node must be known. The definitions are read first: if one of them shows that its listed
- * grants have moved, the catalog that is read next has the feature. */
+/* A user that was just made through another node must be known. */
 bool role_statement_catch_up(struct role_statement *statement);
-bool role_statement_can_store(struct role_statement *statement);
-void role_statement_warn_not_stored(struct role_statement *statement, const char *role);
 /* In a cluster without users, the session's user may do everything, and is no role that could be given more. */
 bool role_is_unlisted_user(struct role_statement *statement, const char *role);
 bool role_statement_check_exists(struct role_statement *statement, const char *role); /* or is that user: 42704 */

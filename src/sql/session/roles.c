@@ -2,10 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
-#include "base/cluster_version.h"
 #include "data/access/draft.h"
 #include "data/access/role_options.h"
-#include "router/gate/gate.h"
 #include "scalar/value/datetime.h"
 #include "sql/bind/grammar.h"
 #include "sql/bind/lower_commands.h"
@@ -217,7 +215,7 @@ static bool drop_owned(struct role_statement *statement, PgQuery__Node *node)
     char tag[COMMAND_TAG_BYTES];
     statement->tag = "DROP OWNED";
     if (!role_statement_catch_up(statement)) return false;
-    for (size_t r = 0; statement->is_transactional && r < node->drop_owned_stmt->n_roles; r++)
+    for (size_t r = 0; r < node->drop_owned_stmt->n_roles; r++)
         if (!prepare_drop_owned(statement, role_spec_name(statement, node->drop_owned_stmt->roles[r]->role_spec)))
             return false;
     if (!ddl_run(txn, node, tag, statement->err)) return false;
@@ -309,21 +307,16 @@ static bool read_statement(struct role_statement *statement, PgQuery__Node *node
     }
 }
 
-static bool drafts_roles(const struct sql_txn *txn)
-{
-    return gate_has_feature(data_gate(data_of(txn->data)), FEATURE_ROLE_DRAFTS);
-}
-
 /* CREATE and DROP DATABASE take effect at once, with the grants that are part of them. So does a change of a role that is all of its
- * transaction and sets no connection limit, and below FEATURE_ROLE_DRAFTS any. */
+ * transaction and sets no connection limit. */
 static bool waits_for_commit(const struct role_statement *statement, const PgQuery__Node *node)
 {
     const struct policy_change *changes = BUF_ITEMS(statement->changes, struct policy_change);
-    bool waits = statement->is_transactional && node->node_case != PG_QUERY__NODE__NODE_CREATEDB_STMT &&
+    bool waits = node->node_case != PG_QUERY__NODE__NODE_CREATEDB_STMT &&
                  node->node_case != PG_QUERY__NODE__NODE_DROPDB_STMT;
     const struct sql_txn *txn = statement->session->txn;
     bool is_whole = txn->run->alone && txn->run->depth == 0 && statement->limited_role == NULL;
-    if (!is_whole && drafts_roles(txn)) return waits;
+    if (!is_whole) return waits;
     for (size_t i = 0; waits && i < BUF_COUNT(statement->changes, struct policy_change); i++)
         waits = (changes[i].verb == POLICY_GRANT || changes[i].verb == POLICY_REVOKE) &&
                 (node->node_case != PG_QUERY__NODE__NODE_ALTER_ROLE_STMT || changes[i].object.type == ON_ROLE);
@@ -340,8 +333,7 @@ static bool change_policy(struct role_statement *statement, const PgQuery__Node 
     enum status st;
     if (count == 0) return true;
     bool waits = waits_for_commit(statement, node);
-    if (changes[0].verb == POLICY_CREATE_ROLE && drafts_roles(txn) &&
-        !role_drafts_lock_name(txn, changes[0].role, statement->err))
+    if (changes[0].verb == POLICY_CREATE_ROLE && !role_drafts_lock_name(txn, changes[0].role, statement->err))
         return false;
     if (waits) {
         st = statement->has_caught_up ? ST_OK : access_catch_up(statement->access, &cause);
@@ -385,7 +377,6 @@ bool roles_run(struct sql_session *session, struct portal *portal, struct sql_er
     struct role_statement statement = {session, data_access(session->engine->options.data), .err = err};
     if (statement.access == NULL && is_about_database(node)) return ddl_run(txn, node, portal->tag, err);
     if (statement.access == NULL) return sql_unsupported(err, "a change of roles without a cluster");
-    statement.is_transactional = grants_are_in_catalog(txn);
     bool ok = privileges_check_current_role(txn, err) && read_statement(&statement, node) &&
               sql_txn_check_writable(txn, statement.tag, err) && change_policy(&statement, node);
     if (ok && statement.limited_role != NULL)

@@ -5,8 +5,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/cluster_version.h"
-#include "router/gate/gate.h"
 #include "scalar/func/func.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/distribute/survey.h"
@@ -114,9 +112,6 @@ void snapshots_respond(struct sql_engine *engine, struct bytes question, struct 
 
 static bool is_exported(struct sql_txn *txn, hlc_t time, bool *out, struct sql_error *err)
 {
-    /* A node of an earlier release does not tell what its sessions have exported. */
-    *out = !gate_has_feature(data_gate(txn->engine->options.data), FEATURE_EXPORTED_SNAPSHOTS) && is_recent(txn, time);
-    if (*out) return true;
     uint8_t question[13] = {ASK_EXPORTER};
     put_u32(question + 1, txn->database->oid);
     put_u64(question + 5, time);

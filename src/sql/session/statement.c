@@ -12,7 +12,6 @@
 #include "sql/bind/tokens.h"
 #include "sql/bind/variables.h"
 #include "sql/catalog/effective_role.h"
-#include "sql/catalog/newer_sql.h"
 #include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/row_security.h"
 #include "sql/catalog/schema_lease.h"
@@ -66,9 +65,7 @@ static bool parse(struct sql_session *session, struct source *source, struct sql
     enum status st = ST_OK;
     if (source->text.n <= LOOP_PARSE_BYTES_MAX) run_parser(&job);
     else st = offload_parser(session->txn, &job);
-    return sql_txn_ok(session->txn, st, err) && job.ok &&
-           (!sql_has_newer_syntax(source->tree) ||
-            newer_sql_require(session->txn, "the syntax of PostgreSQL 16 and 17", err));
+    return sql_txn_ok(session->txn, st, err) && job.ok;
 }
 
 enum { SEARCHED_BYTES_MAX = 8192 }; /* of a text; far less of it is ever shown */

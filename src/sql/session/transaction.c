@@ -83,9 +83,7 @@ bool transaction_enter(struct sql_session *session, struct sql_error *err)
     else begin_data(session, options);
     session->transaction.awaits_snapshot = false;
     if (options.isolation == TXN_READ_COMMITTED || options.as_of != 0) return true;
-    /* A snapshot that asks partitions must ask those of every placed table, also of one that this node has not heard of yet. */
-    bool covers_all = data_snapshots_cover_all_tables(data_of(session->txn->data));
-    if (!(covers_all ? catalog_begin_statement : catalog_refresh)(session->txn, err)) return false;
+    if (!catalog_begin_statement(session->txn, err)) return false;
     const struct schema_view *view = session->txn->names.view;
     snapshot_schema_guess(session->txn);
     /* If that fails, a placed table may have been dropped since. */

@@ -11,9 +11,7 @@
  * says that the answer was cut short. That to LIST_WRITES is a sample of transactions (catalog/group_advice.h). */
 #include "sql/session/usage_views.h"
 
-#include "base/cluster_version.h"
 #include "base/mem.h"
-#include "router/gate/gate.h"
 #include "sql/distribute/survey.h"
 #include "sql/session/answers.h"
 #include "sql/session/session_internal.h"
@@ -71,12 +69,6 @@ void usage_respond(struct sql_engine *engine, struct bytes question, struct buf 
 }
 
 /* ---- asking ---- */
-
-/* Earlier versions neither count nor answer, and a part of the sum would make a used index look unused. */
-static bool all_nodes_count(struct sql_txn *txn)
-{
-    return gate_cluster_version(data_gate(data_of(txn->data))) >= CLUSTER_VERSION_3;
-}
 
 static bool ask(struct sql_txn *txn, enum usage_request request, uint32_t oid, struct buf *out, struct sql_error *err)
 {
@@ -148,7 +140,7 @@ bool usage_of_object(struct call *call, const struct value *arguments, struct va
     const struct relation *table = schema_object(&txn->names, oid);
     /* A continuous view's job writes its rows without telling an update from a deletion and an insertion. */
     bool of_job = table != NULL && table->continuous.state_id != 0 && call->function->variant >= USAGE_INSERTED;
-    *out = oid < OID_FIRST_USER || of_job || !all_nodes_count(txn) ? value_null() : value_int(0);
+    *out = oid < OID_FIRST_USER || of_job ? value_null() : value_int(0);
     return out->null || add_count(call, LIST_OBJECTS, oid, out);
 }
 
@@ -157,7 +149,7 @@ bool usage_through_indexes(struct call *call, const struct value *arguments, str
     struct sql_txn *txn = call->context->txn;
     const struct relation *table = schema_object(&txn->names, (uint32_t)arguments[0].i);
     *out = value_null();
-    if (table == NULL || table->kind != OBJECT_TABLE || table->index_count == 0 || !all_nodes_count(txn)) return true;
+    if (table == NULL || table->kind != OBJECT_TABLE || table->index_count == 0) return true;
     *out = value_int(0);
     bool ok = call->function->variant != USAGE_FETCHED || add_count(call, LIST_OBJECTS, table->oid, out);
     for (size_t i = 0; ok && i < table->index_count; i++)
@@ -167,15 +159,13 @@ bool usage_through_indexes(struct call *call, const struct value *arguments, str
 
 bool usage_of_database(struct call *call, const struct value *arguments, struct value *out)
 {
-    *out = all_nodes_count(call->context->txn) ? value_int(0) : value_null();
-    return out->null || add_count(call, LIST_DATABASES, (uint32_t)arguments[0].i, out);
+    *out = value_int(0);
+    return add_count(call, LIST_DATABASES, (uint32_t)arguments[0].i, out);
 }
 
 bool usage_of_sessions(struct call *call, const struct value *arguments, struct value *out)
 {
-    *out = gate_has_feature(data_gate(data_of(call->context->txn->data)), FEATURE_CATALOG_FUNCTIONS) ? value_int(0)
-                                                                                                     : value_null();
-    if (out->null) return true;
+    *out = value_int(0);
     if (!add_count(call, LIST_SESSIONS, (uint32_t)arguments[0].i, out)) return false;
     if (call->result_type == TYPE_FLOAT8) *out = value_float((double)out->i);
     return true;
@@ -193,7 +183,6 @@ bool usage_reset(struct call *call, const struct value *arguments, struct value 
     struct sql_txn *txn = call->context->txn;
     struct sql_error *err = call->context->error;
     if (!privileges_check_database(txn, MAY_ADMINISTER, err)) return false;
-    if (!all_nodes_count(txn)) return sql_fail(err, "0A000", "resetting statistics needs cluster version 3");
     struct buf answer = {0};
     bool ok = call->argument_count == 0 ? ask(txn, RESET_DATABASE, 0, &answer, err)
                                         : ask(txn, RESET_OBJECT, (uint32_t)arguments[0].i, &answer, err);

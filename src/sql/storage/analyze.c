@@ -13,9 +13,7 @@
 
 #include <math.h>
 
-#include "base/cluster_version.h"
 #include "base/mem.h"
-#include "router/gate/gate.h"
 #include "rowset/sample.h"
 #include "scalar/value/distribution.h"
 #include "sql/catalog/leading_key.h"
@@ -137,8 +135,6 @@ static void put_pieces(const struct relation *table, const struct sample *sample
     buf_put_lp(out, buf_view(&keys));
     buf_deinit(&keys);
 }
-
-bool statistics_are_shared(struct data *data) { return gate_cluster_version(data_gate(data)) >= CLUSTER_VERSION_3; }
 
 /* ---- reading ---- */
 
@@ -338,9 +334,8 @@ enum status analyze_table(struct data_session *data, const struct sql_database *
                         MIN(rows_max, SAMPLE_BLOCK_KEYS), BLOCK_BYTES_MAX, &rows, err);
         weigh_block(&analysis, block->rows / (double)MAX(rows, 1));
     }
-    bool is_shared = statistics_are_shared(data_of(data));
-    if (st == ST_OK) st = summarise(&analysis, sample.rows, is_shared, out, err);
-    if (st == ST_OK && is_shared && is_divided(table, round(sample.rows))) put_pieces(table, &sample, out);
+    if (st == ST_OK) st = summarise(&analysis, sample.rows, true, out, err);
+    if (st == ST_OK && is_divided(table, round(sample.rows))) put_pieces(table, &sample, out);
     analysis_deinit(&analysis);
     return st;
 }

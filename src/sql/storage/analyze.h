@@ -7,7 +7,7 @@
 
 #include "sql/catalog/txn.h"
 
-/* Below cluster version 3 only `rows` and the columns' counts are stored. */
+/* Those from before cluster version 3 have only `rows` and the columns' counts. */
 struct stored_statistics {
     bool has_distributions;
     uint64_t rows;         /* when the table was sampled */
@@ -31,9 +31,6 @@ bool statistics_next_column(const struct stored_statistics *statistics, struct r
 struct bytes statistics_piece_keys(const struct stored_statistics *statistics);
 bool statistics_lack_pieces(const struct stored_statistics *statistics,
                             const struct relation *table); /* an earlier release made them */
-
-/* Whether the cluster may store distributions and reported changes. */
-bool statistics_are_shared(struct data *data);
 
 /* Both append the stored form. analyze_table rests for pause_ns before each read. */
 enum status analyze_table(struct data_session *data, const struct sql_database *database, const struct relation *table,

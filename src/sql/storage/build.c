@@ -1,7 +1,6 @@
 /* build.c - the passes over a whole table that DDL needs: rewrite it, and build an index.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/txn/retake.h"
-#include "router/gate/gate.h"
 #include "sql/catalog/regional.h"
 #include "sql/storage/online.h"
 #include "sql/storage/storage_internal.h"
@@ -33,14 +32,13 @@ const bool *index_columns_read(struct sql_txn *txn, const struct relation *table
     return index->predicate_sql == NULL ? read : NULL;
 }
 
-/* From cluster version 3 the commit confirms the table's lock, so it need not go through the rows again. */
+/* The commit confirms the table's lock, so it need not go through the rows again. */
 static bool scan_locked(struct sql_txn *txn, const struct relation *table, const bool *wanted, struct table_scan **out,
                         struct sql_error *err)
 {
-    bool confirmed = gate_cluster_version(data_gate(data_of(txn->data))) >= CLUSTER_VERSION_3;
-    if (confirmed && !lock_rows_surely(txn, table, err)) return false;
+    if (!lock_rows_surely(txn, table, err)) return false;
     *out = scan_open(txn, &(struct table_scan_options){.relation = table, .wanted = wanted},
-                     confirmed ? DATA_LATEST | DATA_BACKGROUND : DATA_LATEST | DATA_VALIDATE);
+                     DATA_LATEST | DATA_BACKGROUND);
     return true;
 }
 

@@ -16,7 +16,6 @@
 
 #include "base/hash.h"
 #include "base/mutation.h"
-#include "router/gate/gate.h"
 #include "scalar/func/func.h"
 #include "scalar/value/range.h"
 #include "sql/catalog/exclusions.h"
@@ -447,11 +446,6 @@ bool exclusion_check_types(struct sql_txn *txn, const struct relation *table, co
 {
     struct check check;
     bool ok = check_init(&check, txn, table, exclusion, err);
-    for (size_t k = 0; ok && k < check.index->key_count; k++)
-        ok = check.index->keys[k].sort_locale == NULL ||
-             gate_has_feature(data_gate(txn->engine->options.data), FEATURE_COLLATED_KEYS) ||
-             sql_fail(err, "0A000",
-                      "a nondeterministic collation in an exclusion constraint: not until all nodes are upgraded");
     arena_deinit(&check.arena);
     return ok;
 }

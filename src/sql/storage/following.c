@@ -9,7 +9,7 @@
  *   lp      from    the row's old key; empty for a new row
  *   lp      to      its new key; empty if that is in another partition
  *
- * An empty value says that the changes are not known: there were too many, or the cluster was below version 4.
+ * An empty value says that the changes are not known: there were too many.
  *
  * A plain delete writes no marker, or all deleters of a table would compete for one key. Only the versions of the row's own key
  * show that it was absent for a while. */
@@ -17,7 +17,6 @@
 
 #include "base/mutation.h"
 #include "data/txn/writers.h"
-#include "router/gate/gate.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/regional.h"
 #include "sql/storage/storage_internal.h"
@@ -55,7 +54,6 @@ bool following_note(struct sql_txn *txn, const struct relation *table, uint64_t 
 {
     struct buf *noted = &txn->storage->key_changes, change = {0};
     struct marker marker;
-    if (gate_cluster_version(data_gate(data_of(txn->data))) < CLUSTER_VERSION_3) return true;
     if (*group != 0 && noted->n > NOTED_BYTES_MAX) return true;
     if (!marker_of(txn, table, &marker, err) || (*group == 0 && !write_marker(txn, marker, BYTES_LIT(""), err)))
         return false;
@@ -73,9 +71,7 @@ bool following_note(struct sql_txn *txn, const struct relation *table, uint64_t 
 bool following_write_records(struct sql_txn *txn, struct sql_error *err)
 {
     const struct buf *noted = &txn->storage->key_changes;
-    if (noted->n == 0 || noted->n > NOTED_BYTES_MAX ||
-        !gate_has_feature(data_gate(data_of(txn->data)), FEATURE_KEY_CHANGES))
-        return true;
+    if (noted->n == 0 || noted->n > NOTED_BYTES_MAX) return true;
     struct record {
         struct marker marker;
         struct buf changes;
@@ -269,8 +265,7 @@ size_t following_mark(const struct sql_txn *txn) { return txn->storage->key_chan
 bool following_own_changes(const struct sql_txn *txn, size_t mark, struct bytes *key)
 {
     const struct buf *noted = &txn->storage->key_changes;
-    if (noted->n > NOTED_BYTES_MAX || gate_cluster_version(data_gate(data_of(txn->data))) < CLUSTER_VERSION_3)
-        return false;
+    if (noted->n > NOTED_BYTES_MAX) return false;
     /* A loop that changes the key of each of its rows would otherwise parse all notes for each. */
     if (noted->n <= mark || memmem(noted->p + mark, noted->n - mark, key->p, key->n) == NULL) return true;
     enum fate fate = fate_in(&(struct commit){.changes = bytes_of(noted->p + mark, noted->n - mark), .is_own = true},

@@ -417,7 +417,7 @@ static bool require_in_snapshot(struct batch *batch, const struct relation *pare
     struct sql_txn *txn = batch->txn;
     hlc_t snapshot = txn_snapshot_time(txn->data);
     if (batch->kind != NOTE_CHILD_ADDED || batch->validates || txn->settings->isolation == SQL_READ_COMMITTED ||
-        snapshot == 0 || !data_snapshots_cover_all_tables(data_of(txn->data)))
+        snapshot == 0)
         return true;
     struct bytes *changed = ARENA_ARRAY(&batch->arena, struct bytes, count);
     struct data_value **now = ARENA_ARRAY(&batch->arena, struct data_value *, count);

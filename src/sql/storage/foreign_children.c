@@ -1,7 +1,6 @@
 /* foreign_children.c - finds the children of a batch of keys, and deletes or changes them, or reports one as a violation.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mutation.h"
-#include "router/gate/gate.h"
 #include "scalar/func/collator.h"
 #include "sql/catalog/effective_role.h"
 #include "sql/catalog/key_forms.h"
@@ -296,8 +295,7 @@ static bool search_table(struct batch *batch, const struct relation *table, stru
     struct sql_txn *txn = batch->txn;
     struct child_search search;
     if (!choose_search(batch, table, &search, err)) return false;
-    bool can_tell = gate_cluster_version(data_gate(data_of(txn->data))) >= CLUSTER_VERSION_3 &&
-                    txn->settings->isolation != SQL_SERIALIZABLE && moves_only_by_key(&search);
+    bool can_tell = txn->settings->isolation != SQL_SERIALIZABLE && moves_only_by_key(&search);
     hlc_t before = 0, after = 0;
     if (can_tell && !following_last_change(txn, table, &after, err)) return false;
     for (unsigned searches = 1;; searches++) {

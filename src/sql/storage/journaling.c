@@ -4,7 +4,6 @@
 
 #include "base/hash.h"
 #include "data/changes/journal.h"
-#include "router/gate/gate.h"
 #include "sql/catalog/publication.h"
 #include "sql/storage/writer_internal.h"
 
@@ -83,10 +82,7 @@ static bool add_row_entry(struct table_writer *writer, struct journal_entry entr
     return sql_txn_ok(txn, journal_add(txn->data, txn->database->table, &entry, &txn->data_error), err);
 }
 
-void journaling_mark_expiry(struct table_writer *writer)
-{
-    writer->marks_expiry = gate_has_feature(data_gate(data_of(writer->txn->data)), FEATURE_MARKED_EXPIRY);
-}
+void journaling_mark_expiry(struct table_writer *writer) { writer->marks_expiry = true; }
 
 bool journaling_note_row(struct table_writer *writer, const struct row_change *change, uint64_t taken_at,
                          struct sql_error *err)

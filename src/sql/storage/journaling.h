@@ -19,7 +19,7 @@ enum row_flags {
     ROW_GETS_OTHER_KEY = 1,
     ROW_MAKES_WAY = 2,    /* a deletion that did not happen, ahead of the change that takes the value */
     ROW_HAS_MADE_WAY = 4, /* the row's real change. To a reader that has applied the deletion, there is no old row */
-    ROW_HAS_EXPIRED = 8,  /* a deletion by a time to live; from cluster version 6 */
+    ROW_HAS_EXPIRED = 8,  /* a deletion by a time to live */
 };
 
 enum truncation_options { TRUNCATION_CASCADES = 1, TRUNCATION_RESTARTS_IDENTITY = 2 }; /* as in pgoutput */
@@ -33,7 +33,7 @@ enum { LOGICAL_MESSAGE_BYTES_MAX = 64 << 20 };
 struct row_change;
 struct table_writer;
 
-/* The writer's deletions get ROW_HAS_EXPIRED, once the cluster's version allows it. */
+/* The writer's deletions get ROW_HAS_EXPIRED. */
 void journaling_mark_expiry(struct table_writer *writer);
 /* After the writer has stored the change. `taken_at` is as index_keep leaves it. */
 bool journaling_note_row(struct table_writer *writer, const struct row_change *change, uint64_t taken_at,

@@ -12,7 +12,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "router/gate/gate.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/storage/storage_internal.h"
 
@@ -29,11 +28,6 @@ static struct bytes key_of(struct large_key *key, enum large_part part, uint32_t
     put_be32(key->bytes + 8, part == LARGE_PAGES ? (uint32_t)page : oid);
     key->bytes[KEY_BYTES] = 0;
     return bytes_of(key->bytes, KEY_BYTES);
-}
-
-bool large_objects_exist_in_cluster(const struct sql_txn *txn)
-{
-    return gate_has_feature(data_gate(data_of(txn->data)), FEATURE_LARGE_OBJECTS);
 }
 
 static bool fail_damaged(uint32_t oid, struct sql_error *err)
@@ -140,8 +134,6 @@ bool large_object_create(struct large_object *object)
 {
     struct sql_txn *txn = object->txn;
     bool is_given = object->oid != 0;
-    if (!large_objects_exist_in_cluster(txn))
-        return sql_fail(object->err, "0A000", "large objects: not until all nodes are upgraded");
     if (txn->database->oid == OID_TEMPLATE_DATABASE)
         return sql_unsupported(object->err, "changing the database template1");
     if (!is_given && !catalog_new_oid(txn, &object->oid, object->err)) return false;
@@ -232,8 +224,7 @@ static bool scan_parts(struct large_object *object, struct part_scan scan)
 bool large_objects_each(struct sql_txn *txn, enum large_part part, uint32_t oid,
                         bool (*visit)(void *ctx, const struct large_item *item), void *ctx, struct sql_error *err)
 {
-    return !large_objects_exist_in_cluster(txn) ||
-           scan_parts(&(struct large_object){txn, err, oid}, (struct part_scan){part, 0, INT32_MAX, 0, visit, ctx});
+    return scan_parts(&(struct large_object){txn, err, oid}, (struct part_scan){part, 0, INT32_MAX, 0, visit, ctx});
 }
 
 /* ---- pages ---- */

@@ -28,8 +28,6 @@ struct large_object {
     struct data_session *past;
 };
 
-bool large_objects_exist_in_cluster(const struct sql_txn *txn); /* false until all nodes are upgraded */
-
 /* Error 42704 if there is none. */
 bool large_object_open(struct large_object *object, bool to_change);
 bool large_object_open_at(struct large_object *object, hlc_t time);

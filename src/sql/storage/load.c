@@ -125,7 +125,7 @@ static bool may_load(struct sql_txn *txn, const struct load_offer *offer)
 {
     const struct relation *table = offer->table;
     if (offer->target == LOAD_INTO_EMPTY ? !can_get_storage(txn, table) : table_is_by_region(table)) return false;
-    if (!data_has_bulk(data_of(txn->data)) || txn->settings->bulk_threshold_bytes < 0) return false;
+    if (txn->settings->bulk_threshold_bytes < 0) return false;
     if (table->followed && offer->index == NULL) return false; /* continuous views need the change feed */
     if (offer->target == LOAD_INTO_EMPTY &&
         (triggers_watch_inserts(txn, table) || relation_has_deferrable_key(table) || relation_has_exclusion(table)))

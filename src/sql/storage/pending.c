@@ -405,7 +405,6 @@ void storage_end_transaction(struct sql_txn *txn, bool committed)
     buf_deinit(&txn->storage->drawn_keys);
     buf_deinit(&txn->storage->placed);
     buf_deinit(&txn->storage->crossings);
-    buf_deinit(&txn->storage->left_out);
     if (txn->storage->has_loaded) database_collect_garbage(txn->database);
     txn->storage->has_loaded = false;
     txn->storage->stamp = 0;
@@ -434,6 +433,5 @@ void storage_session_free(struct storage_session *storage)
     load_forget_renewed(storage);
     buf_deinit(&storage->placed);
     buf_deinit(&storage->crossings);
-    buf_deinit(&storage->left_out);
     mem_free(storage);
 }

@@ -4,7 +4,6 @@
  * The rest of storage knows a row's key as its storage id, then a head if the table is hashed, then the primary key. As it
  * is stored, the storage id comes last, so that partition boundaries outlast a TRUNCATE and agree between tables. A table
  * with a home keeps its keys as the database's table would. */
-#include "data/txn/snapshot.h"
 #include "sql/catalog/locks/relation_locks.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/regional.h"
@@ -36,9 +35,6 @@ static bool attach(struct sql_txn *txn, const struct relation *relation, bool on
     (only_reads ? catalog_guard_read : catalog_guard)(txn, relation);
     if (!placement_table(txn, relation, out_table, err)) return false;
     if (relation->placement.kind == PLACED_IN_DATABASE) return true;
-    for (size_t i = 0; i < BUF_COUNT(txn->storage->left_out, uint32_t); i++)
-        if (BUF_ITEMS(txn->storage->left_out, uint32_t)[i] == relation->oid)
-            return sql_fail(err, "40001", "table \"%s\" was unavailable when this transaction began", relation->name);
     note_storage(&txn->runtime, relation, *out_table);
     return (only_reads ? placement_guard_read : placement_guard)(txn, relation, err);
 }
@@ -101,18 +97,9 @@ bool storage_snapshot(struct sql_txn *txn, const struct relation *const *objects
 bool storage_snapshot_all(struct sql_txn *txn, struct sql_error *err)
 {
     typedef const struct relation *relation_pointer;
-    size_t placed_count, count = 0;
+    size_t placed_count;
     const relation_pointer *placed = schema_linked(&txn->names, &txn->arena, link_of_id(LINK_PLACED, 0), &placed_count);
-    relation_pointer *available = ARENA_ARRAY(&txn->arena, relation_pointer, placed_count);
-    bool needs_every_partition = !data_snapshots_cover_all_tables(data_of(txn->data));
-    buf_clear(&txn->storage->left_out);
-    for (size_t i = 0; i < placed_count; i++) {
-        const struct relation *object = placed[i];
-        if (needs_every_partition && placement_is_down(txn, object))
-            buf_put(&txn->storage->left_out, &object->oid, sizeof object->oid);
-        else available[count++] = object;
-    }
-    return storage_snapshot(txn, available, count, err);
+    return storage_snapshot(txn, placed, placed_count, err);
 }
 
 bool storage_uses_table_that_is_down(const struct sql_txn *txn)

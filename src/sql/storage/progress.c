@@ -84,8 +84,7 @@ void progress_count_rows(struct sql_txn *txn, uint64_t rows)
     bool was_watched = storage->progress.rows_read >= ROWS_WATCHED;
     if (storage->progress.table_oid == 0) return;
     storage->progress.rows_read += rows;
-    if (was_watched || storage->progress.rows_read < ROWS_WATCHED || !data_has_bulk(data) || data_stopping(data))
-        return;
+    if (was_watched || storage->progress.rows_read < ROWS_WATCHED || data_stopping(data)) return;
     data_set_patient(txn->data, true);
     data_set_patient(txn->side, true);
     storage->reporter = mem_zalloc(sizeof *storage->reporter);

@@ -336,11 +336,8 @@ bool row_check_item(struct sql_txn *txn, const struct relation *table, const str
 bool row_check(struct sql_txn *txn, const struct relation *table, const struct value *values, bool existing,
                struct arena *scratch, struct sql_error *err)
 {
-    bool is_upgraded = newer_sql_is_allowed(txn);
     for (size_t i = 0; i < table->column_count; i++)
         if (!row_check_not_null(txn, table, i, values, existing, scratch, err)) return false;
-    for (size_t i = 0; !is_upgraded && i < table->column_count; i++)
-        if (!newer_sql_check_value(txn, table->columns[i].type, values[i], scratch, err)) return false;
     for (size_t i = 0; i < table->constraint_count; i++)
         if (table->constraints[i].check_sql != NULL && (!existing || table->constraints[i].validated) &&
             !row_check_constraint(txn, table, i, values, existing, scratch, err))

@@ -3,7 +3,7 @@
  *
  * Purpose:   a transaction draws a stamp at random, and another at each savepoint, where PostgreSQL's would get another id. That takes
  *            no message, and RETURNING knows it before the commit. Stamps have no order.
- * Format:    from FEATURE_ROW_STAMPS, a zero byte and the stamp u32 stand before the row. A row without a stamp begins with a zero byte
+ * Format:    a zero byte and the stamp u32 stand before the row. A row from before 0.5.0 has no stamp. It begins with a zero byte
  *            only if it has no columns, and then that is all of it.
  * Threading: the session's shard. */
 #ifndef CAIRN_SQL_STORAGE_ROW_STAMP_H
@@ -16,7 +16,7 @@ enum { NO_STAMP = 0, ROW_STAMP_BYTES = 5 };
 
 struct table_writer;
 
-uint32_t row_stamp_current(struct sql_txn *txn);                /* NO_STAMP below the feature */
+uint32_t row_stamp_current(struct sql_txn *txn);
 uint32_t table_writer_stamp(const struct table_writer *writer); /* of all rows that it writes */
 
 static inline struct value row_stamp_value(uint32_t stamp)

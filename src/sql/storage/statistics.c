@@ -4,7 +4,7 @@
  * A table's statistics are one row that all nodes share (analyze.h). Each shard counts the rows that its transactions change,
  * and adds them to that row once they are 1/256 of the table. The shard whose report takes the sum past a fifth of the table
  * samples it again, slowly. A busy table may change by a fifth every second. So under a stream of changes that keep its size, it is
- * sampled only every minute or two. Below cluster version 3 nothing is reported, and a shard goes by its own changes.
+ * sampled only every minute or two.
  *
  * A small table has no such row; whoever plans a query on it reads its first rows. */
 #include "sql/storage/statistics.h"
@@ -166,9 +166,9 @@ struct refresh {
     uint32_t home; /* the Cairn table that has the shared row */
 };
 
-static bool must_report(struct data *data, const struct estimate *estimate)
+static bool must_report(const struct estimate *estimate)
 {
-    double one_in = estimate->small || !statistics_are_shared(data) ? SAMPLE_ONE_IN : REPORT_ONE_IN;
+    double one_in = estimate->small ? SAMPLE_ONE_IN : REPORT_ONE_IN;
     return (double)estimate->unreported.rows > estimate->rows / one_in + CHANGES_IGNORED;
 }
 
@@ -218,8 +218,7 @@ static enum status report_changes(struct data_session *data, void *ctx, struct e
     }
     bool has_changed = shared.changed_rows > shared.rows / SAMPLE_ONE_IN + CHANGES_IGNORED;
     job->put_off_until_ms = has_changed ? time_of_next_sample(job, &shared) : 0;
-    job->stale = (has_changed && job->put_off_until_ms == 0) ||
-                 (!shared.has_distributions && statistics_are_shared(data_of(data))) ||
+    job->stale = (has_changed && job->put_off_until_ms == 0) || !shared.has_distributions ||
                  statistics_lack_pieces(&shared, job->table);
     job->sampled_net_rows = shared.net_rows;
     if (job->stale) shared.changed_rows = 0;
@@ -289,7 +288,7 @@ static void refresh_in_background(void *ctx)
     while (data_sleep(data, REPORT_DELAY_NS, &err) == ST_OK) {
         object_unref(job->table);
         job->table = object_ref(job->newest);
-        job->has_news = must_report(data_of(data), estimate_of(job->database, job->table->storage_id));
+        job->has_news = must_report(estimate_of(job->database, job->table->storage_id));
         job->reports += job->has_news;
         bool is_due = job->has_news || job->unsampled;
         if (!is_due && job->put_off_until_ms == 0) break;
@@ -470,7 +469,7 @@ void statistics_end_transaction(struct sql_txn *txn, bool committed)
         estimate->unreported.net_rows += count->net_rows;
         estimate->unreported.last_at = MAX(estimate->unreported.last_at, data_token(txn->data));
         set_rows(txn->database, estimate, estimate->rows + (double)count->net_rows);
-        if (!must_report(data_of(txn->data), estimate)) continue;
+        if (!must_report(estimate)) continue;
         bool small = estimate->rows < SMALL_ROWS && (estimate->small || estimate->stored.n == 0);
         if (small) estimate->loaded_ns = 0; /* the next plan reads it */
         if (!small || !estimate->small) start_refresh(txn->database, table, false);

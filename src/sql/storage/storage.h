@@ -61,7 +61,6 @@ struct storage_session {
     struct buf counts;    /* rows changed in each table, for the statistics */
     struct buf placed;    /* of struct placed_storage: the placed tables that the transaction has used */
     struct buf crossings; /* across.c's */
-    struct buf left_out;  /* of oids: the placed tables that its snapshot does not cover */
     struct write_sampling sampling;
     struct kept_scans *kept_scans; /* see past.c; NULL: there were none */
     uint32_t stamp;                /* row_stamp.h; 0: the next writer draws one */

@@ -57,8 +57,7 @@ static struct column_cache *cache_of(const struct term_reader *reader) { return 
 bool term_lists_suit(const struct sql_txn *txn, const struct relation *table, unsigned flags)
 {
     return (flags & ~(unsigned)DATA_NEARBY) == 0 && txn->settings->query.cache_tables != CACHE_NEVER &&
-           !txn->historic && !txn->storage->has_loaded && !table_is_global(table) &&
-           data_lists_written(data_of(txn->data));
+           !txn->historic && !txn->storage->has_loaded && !table_is_global(table);
 }
 
 /* ---- lists in the cache ---- */

@@ -3,7 +3,6 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "data/changes/changes.h"
-#include "router/gate/gate.h"
 #include "scalar/value/scalar.h"
 #include "sql/catalog/compatible_changes.h"
 #include "sql/catalog/exclusions.h"
@@ -14,7 +13,6 @@
 #include "sql/catalog/snapshot_schema.h"
 #include "sql/catalog/usage.h"
 #include "sql/storage/across.h"
-#include "sql/storage/cached_table.h"
 #include "sql/storage/following.h"
 #include "sql/storage/journaling.h"
 #include "sql/storage/key_share.h"
@@ -59,7 +57,7 @@ bool table_writer_open_authorized(struct sql_txn *txn, const struct relation *re
     if (relation->kind != OBJECT_TABLE) return sql_fail(err, "42809", "\"%s\" is not a table", relation->name);
     if (!txn->identity.rules.maintains && !relation_lock(txn, relation, TABLE_ROW_EXCLUSIVE, RELATION_CURRENT, err))
         return false;
-    if (!table_expressions(txn, relation, &expressions, err) || !cached_table_mark(txn, relation, err)) return false;
+    if (!table_expressions(txn, relation, &expressions, err)) return false;
     uint32_t rows_table;
     if (!table_attach(txn, relation, &rows_table, err)) return false;
     if (relation->followed) txn_feed_changes(txn->data);
@@ -186,7 +184,7 @@ static uint64_t next_row_id(struct sql_engine *engine)
 
 uint32_t row_stamp_current(struct sql_txn *txn)
 {
-    if (txn->storage->stamp == NO_STAMP && gate_has_feature(data_gate(data_of(txn->data)), FEATURE_ROW_STAMPS)) {
+    if (txn->storage->stamp == NO_STAMP) {
         uint64_t hash = hash_u64(hash_u64(next_row_id(txn->engine)) + txn->engine->row_id_suffix);
         txn->storage->stamp = FIRST_STAMP | (uint32_t)hash;
     }

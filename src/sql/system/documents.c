@@ -1,8 +1,7 @@
 /* documents.c - cairn.documents(database, collection, filter, format): the documents of a collection as rows.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Documents are read in pages, at the snapshot of the SQL transaction. Below cluster version 3 that snapshot can miss the newest
- * commits of a table that it was not taken for, so there each page has a snapshot of its own. */
+ * Documents are read in pages, at the snapshot of the SQL transaction. */
 #include "sql/system/documents.h"
 
 #include "data/access/access.h"
@@ -102,8 +101,7 @@ static bool read_page(struct call *call, const struct value *args, struct readin
     struct data *data = data_of(txn->data);
     struct bytes database = value_view(args[0]);
     if (!branch_resolve(&txn->runtime, BRANCH_DOCUMENTS, BRANCH_READS, &database, error)) return false;
-    bool shares_snapshot = data_snapshots_cover_all_tables(data);
-    struct page_read read = {.context = {.session = shares_snapshot ? txn->data : data_session_fork(txn->data),
+    struct page_read read = {.context = {.session = txn->data,
                                          .caller = txn->data,
                                          .budget = sql_txn_budget(txn),
                                          .now_ms = data_wall_ms(data)},
@@ -129,7 +127,6 @@ static bool read_page(struct call *call, const struct value *args, struct readin
                                     .has_more = read.documents.n >= PAGE_BYTES,
                                     .collection_id = read.collection_id};
     }
-    if (!shares_snapshot) data_session_close(read.context.session);
     arena_deinit(&read.context.arena);
     buf_deinit(&read.documents);
     if (!has_filter) return false;

@@ -644,7 +644,7 @@ const struct function system_functions[] = {
     {0},
 };
 
-/* Those that came with FEATURE_CATALOG_FUNCTIONS. */
+/* The additions (scalar/func/registry.h). */
 const struct function added_system_functions[] = {
     SQL_FUNCTION("pg_sequence_last_value", sequence_last_value, TYPE_INT8, (TYPE_REGCLASS),
                  .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),

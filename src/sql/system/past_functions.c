@@ -6,7 +6,6 @@
 #include "blob/files/scope.h"
 #include "data/projects.h"
 #include "document/collection.h"
-#include "router/gate/gate.h"
 #include "scalar/value/composite.h"
 #include "scalar/value/datetime.h"
 #include "sql/catalog/branch_names.h"
@@ -83,9 +82,7 @@ bool set_bucket_retention(struct call *call, const struct value *args, struct va
         return false;
     blob_client_fork(&files, txn->engine->options.files, txn->data);
     const char *text = ms != 0 ? arena_printf(call->context->arena, "%llu", (unsigned long long)ms) : NULL;
-    enum status st = gate_require_version(data_gate(data_of(txn->data)), FEATURE_BRANCHES, "the retention of a bucket",
-                                          &files.err);
-    if (st == ST_OK) st = bucket_configure(&files, name, BUCKET_RETENTION, text);
+    enum status st = bucket_configure(&files, name, BUCKET_RETENTION, text);
     if (st == ST_OK) st = bucket_list_everywhere(&files, note_retention, &longest_ms);
     blob_client_close(&files);
     if (!files_ok(&files, st, err)) return false;

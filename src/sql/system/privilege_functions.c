@@ -413,7 +413,7 @@ const struct function privilege_functions[] = {
     {0},
 };
 
-/* Those that came with FEATURE_CATALOG_FUNCTIONS. */
+/* The additions (scalar/func/registry.h). */
 const struct function acl_functions[] = {
     SQL_FUNCTION("makeaclitem", make_item, TYPE_ACLITEM, (TYPE_OID, TYPE_OID, TYPE_TEXT, TYPE_BOOL), .flags = STABLE),
     SQL_OPERATOR("=", items_equal, TYPE_BOOL, (TYPE_ACLITEM, TYPE_ACLITEM)),

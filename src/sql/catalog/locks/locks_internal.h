@@ -19,7 +19,7 @@ static inline bool ddl_stops_readers(const struct sql_txn *txn)
 /* One step by which a transaction's lock on a relation has become stronger. */
 struct held_lock {
     uint32_t oid;
-    uint32_t place;       /* the Cairn table of the lock's keys; in older_locks.c, the storage id */
+    uint32_t place;       /* the Cairn table of the lock's keys; in range_locks.c, the storage id */
     enum lock_mode mode;  /* joined with the earlier steps */
     enum lock_mode asked; /* for this step */
     uint64_t savepoint;   /* the newest when it was taken */
@@ -124,9 +124,9 @@ bool permit_may_be_fenced(const struct sql_txn *txn, const struct permit *permit
 /* Drops the permits that a fence in the target's list has ended. */
 bool check_permits(struct sql_txn *txn, struct fence_target target, struct sql_error *err);
 
-/* ---- older_locks.c ---- */
+/* ---- range_locks.c ---- */
 
-bool older_lock(struct sql_txn *txn, const struct relation *relation, enum lock_mode mode, unsigned flags,
+bool range_lock(struct sql_txn *txn, const struct relation *relation, enum lock_mode mode, unsigned flags,
                 struct sql_error *err);
 
 #endif

@@ -15,12 +15,10 @@
  * A recall may miss a holder: its shard is silent, or it got its permit after the notice was lost. See fence.c for that. */
 #include "sql/catalog/locks/relation_locks.h"
 
-#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/txn/snapshot.h"
 #include "data/txn/writers.h"
-#include "router/gate/gate.h"
 #include "sql/catalog/locks/locks_internal.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/regional.h"
@@ -47,11 +45,6 @@ bool lock_was_taken(struct sql_txn *txn, const struct relation *relation, bool w
     if (st == ST_LOCKED && !waits)
         return sql_fail(err, "55P03", "could not obtain lock on relation \"%s\"", relation->name);
     return sql_txn_ok(txn, st, err);
-}
-
-static bool has_relation_locks(const struct sql_txn *txn)
-{
-    return gate_has_feature(data_gate(data_of(txn->data)), FEATURE_RELATION_LOCKS);
 }
 
 const struct relation *newest_definition(const struct sql_txn *txn, uint32_t oid)
@@ -325,8 +318,7 @@ bool relation_lock(struct sql_txn *txn, const struct relation *relation, enum lo
     ASSERT(lock_is_of_table(mode));
     if (!relation_has_lock(txn, relation)) return true;
     if (!sql_txn_check_attached(txn, err)) return false; /* the shard may have no definitions to compare with */
-    if (!has_relation_locks(txn) || table_is_by_region(relation) || txn->historic)
-        return older_lock(txn, relation, mode, flags, err);
+    if (table_is_by_region(relation) || txn->historic) return range_lock(txn, relation, mode, flags, err);
     struct request_for_lock request = {newest_definition(txn, relation->oid), {relation->oid, .asked = mode}, flags};
     bool is_new = true;
     if (request.relation != NULL) {
@@ -354,8 +346,8 @@ bool relation_lock_missed(struct sql_txn *txn, struct sql_error *err)
 static bool may_have_writers(const struct sql_txn *txn, const struct relation *table)
 {
     const struct held_lock *held = held_find(txn, table->oid);
-    return relation_has_lock(txn, table) && has_relation_locks(txn) && table->version != DATA_OWN_VERSION &&
-           !table_is_by_region(table) && (held == NULL || held->mode < TABLE_EXCLUSIVE);
+    return relation_has_lock(txn, table) && table->version != DATA_OWN_VERSION && !table_is_by_region(table) &&
+           (held == NULL || held->mode < TABLE_EXCLUSIVE);
 }
 
 bool relation_await_writers(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
