@@ -5,7 +5,6 @@
 #include <ctype.h>
 #include <strings.h>
 
-#include "sql/catalog/announced_version.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/project_scope.h"
 #include "sql/catalog/setting_sources.h"

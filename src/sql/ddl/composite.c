@@ -1,8 +1,6 @@
 /* composite.c - CREATE TYPE … AS, its attributes, and the types that columns may have.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "scalar/value/added_types.h"
 #include "scalar/value/type_io.h"
-#include "scalar/value/vector.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/routine.h"
 #include "sql/ddl/extension.h"

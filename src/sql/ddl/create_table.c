@@ -348,7 +348,7 @@ static bool begin_table(struct ddl *ddl, const PgQuery__RangeVar *name, bool if_
         return sql_fail(ddl->err, "42P16", "ON COMMIT can only be used on temporary tables");
     if (on_commit == PG_QUERY__ON_COMMIT_ACTION__ONCOMMIT_DELETE_ROWS) table->on_commit = 'd';
     if (on_commit == PG_QUERY__ON_COMMIT_ACTION__ONCOMMIT_DROP) table->on_commit = 'x';
-    tuning_set_persistence(ddl, table, name);
+    tuning_set_persistence(table, name);
     ddl->empty_table = table->oid;
     *out = table;
     return true;

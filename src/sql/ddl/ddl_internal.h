@@ -205,7 +205,7 @@ bool index_finish(struct ddl *ddl, struct relation *table);
 bool index_build(struct ddl *ddl, const struct relation *table, const struct index *index); /* its entries */
 struct index *index_append(struct ddl *ddl, struct relation *table);                        /* NULL: failed */
 bool index_add_column_key(struct ddl *ddl, struct relation *table, struct index *index, const char *column_name);
-void index_choose_included(struct ddl *ddl, struct index *index); /* before its entries are built */
+void index_choose_included(struct index *index); /* before its entries are built */
 bool index_add_included(struct ddl *ddl, struct relation *table, struct index *index, const char *column_name);
 const char *index_key_names(struct ddl *ddl, const struct relation *table, const struct index *index); /* "a_b" */
 

@@ -115,7 +115,7 @@ bool exclusion_add(struct ddl *ddl, struct relation *table, struct constraint *c
     constraint->initially_deferred = node->initdeferred;
     const struct index_key *written = arena_copy(ddl->arena, index->keys, index->key_count * sizeof *written);
     for (size_t i = 0; i < index->key_count; i++) index->keys[exclusion_key_of(constraint, i)] = written[i];
-    index_choose_layout(ddl, index, constraint);
+    index_choose_layout(index, constraint);
     report_limits(ddl, index, constraint);
     return exclusion_check_partitioning(ddl, table, index, constraint) && index_finish(ddl, table);
 }

@@ -47,7 +47,7 @@ bool index_add_column_key(struct ddl *ddl, struct relation *table, struct index 
     return append_key(ddl, table, index, column, table->columns[column].type) != NULL;
 }
 
-void index_choose_included(struct ddl *ddl, struct index *index)
+void index_choose_included(struct index *index)
 {
     index->stores_included = index->included_count != 0 && !index->primary && !index->inverted &&
                              !index_is_of_elements(index);
@@ -57,7 +57,7 @@ bool index_add_included(struct ddl *ddl, struct relation *table, struct index *i
 {
     int *column = OBJECT_APPEND(table, index->included, index->included_count);
     *column = relation_find_column(table, column_name);
-    index_choose_included(ddl, index);
+    index_choose_included(index);
     return *column >= 0 || sql_fail(ddl->err, "42703", "column \"%s\" does not exist", column_name);
 }
 
@@ -199,7 +199,7 @@ bool index_define(struct ddl *ddl, struct relation *table, struct index *index, 
                                                              index_key_names(ddl, table, index), "idx");
     index->name = object_text(table, name);
     if (!node->isconstraint) {
-        index_choose_layout(ddl, index, NULL);
+        index_choose_layout(index, NULL);
         index_report_limits(ddl, index);
     }
     return index_apply_options(ddl, table, index, node->options, node->n_options) && placement_check(ddl, table);

@@ -151,18 +151,18 @@ static void choose_exclusion_layout(struct index *index, const struct constraint
     }
 }
 
-void index_choose_layout(struct ddl *ddl, struct index *index, const struct constraint *exclusion)
+void index_choose_layout(struct index *index, const struct constraint *exclusion)
 {
     if (exclusion != NULL) choose_exclusion_layout(index, exclusion);
     else if (index_is_of_vectors(index)) index->inverted = false;
     else if (index->method != INDEX_BTREE) choose_plain_layout(index);
-    index_choose_included(ddl, index);
+    index_choose_included(index);
 }
 
-void index_renew_layout(struct ddl *ddl, struct index *index, const struct constraint *exclusion)
+void index_renew_layout(struct index *index, const struct constraint *exclusion)
 {
-    if (may_have_extents(index) || index_is_of_vectors(index)) index_choose_layout(ddl, index, exclusion);
-    else index_choose_included(ddl, index);
+    if (may_have_extents(index) || index_is_of_vectors(index)) index_choose_layout(index, exclusion);
+    else index_choose_included(index);
 }
 
 /* What a key speeds up, if that is less than PostgreSQL's operator class does; else NULL. */

@@ -11,9 +11,9 @@ bool index_set_method(struct ddl *ddl, struct index *index, const PgQuery__Index
 bool index_set_class(struct ddl *ddl, struct relation *table, const struct index *index, struct index_key *key,
                      const PgQuery__IndexElem *element);
 /* Decides from its keys whether the index is inverted, and their forms. `exclusion` is the constraint that it serves, or NULL. */
-void index_choose_layout(struct ddl *ddl, struct index *index, const struct constraint *exclusion);
+void index_choose_layout(struct index *index, const struct constraint *exclusion);
 /* The same for REINDEX, which gives extents to an index that was made without them. */
-void index_renew_layout(struct ddl *ddl, struct index *index, const struct constraint *exclusion);
+void index_renew_layout(struct index *index, const struct constraint *exclusion);
 /* Gives a notice for each key that serves fewer conditions than it does in PostgreSQL. */
 void index_report_limits(struct ddl *ddl, const struct index *index);
 bool index_needs_extension(struct ddl *ddl, const struct index *index, const char *extension);

@@ -58,7 +58,7 @@ static bool rebuild_locked(struct ddl *ddl, void *ctx)
         if (!catalog_new_oid(ddl->txn, &index->storage_id, ddl->err)) return false;
         if (relation_is_partitioned(table)) index_keep_sort_keys(table, index);
         else if (!index_prepare_sort_keys(ddl, table, index)) return false;
-        index_renew_layout(ddl, index, exclusion_of_index(table, index));
+        index_renew_layout(index, exclusion_of_index(table, index));
         index->valid = true;
     }
     if (!ddl_store(ddl, table)) return false;
@@ -132,7 +132,7 @@ static bool renew_parents(struct ddl *ddl, void *ctx)
             struct relation *edited = ddl_edit(ddl, table->oid);
             if (edited == NULL) return false;
             if (has_old_keys) index_keep_sort_keys(edited, &edited->indexes[i]);
-            if (has_old_layout) index_renew_layout(ddl, &edited->indexes[i], NULL);
+            if (has_old_layout) index_renew_layout(&edited->indexes[i], NULL);
             if (!ddl_store(ddl, edited)) return false;
         }
     }
@@ -174,7 +174,7 @@ static bool add_replacement(struct ddl *ddl, void *ctx)
     replacement->keys = arena_copy(object_arena(table), replacement->keys, index->key_count * sizeof *index->keys);
     index_keep_sort_keys(table, replacement);
     if (!index_choose_functions(ddl, table, replacement)) return false;
-    index_renew_layout(ddl, replacement, exclusion_of_index(current, index));
+    index_renew_layout(replacement, exclusion_of_index(current, index));
     return ddl_store(ddl, table);
 }
 

@@ -198,7 +198,7 @@ bool retype_columns(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCmd 
     if (!converts) return ddl_store(ddl, table);
     for (size_t i = 0; i < table->index_count; i++) {
         const struct constraint *exclusion = exclusion_of_index(table, &table->indexes[i]);
-        if (table->indexes[i].method != INDEX_BTREE) index_choose_layout(ddl, &table->indexes[i], exclusion);
+        if (table->indexes[i].method != INDEX_BTREE) index_choose_layout(&table->indexes[i], exclusion);
         if (exclusion == NULL) index_report_limits(ddl, &table->indexes[i]);
         if (!index_choose_sort_keys(ddl, table, &table->indexes[i])) return false;
     }

@@ -154,7 +154,7 @@ bool create_sequence(struct ddl *ddl, const PgQuery__CreateSeqStmt *node)
         return false;
     if (node->if_not_exists && ddl_already_there(ddl, namespace_oid, node->sequence->relname)) return true;
     struct relation *object = new_sequence(ddl, namespace_oid, node->sequence->relname, TYPE_INT8, &options);
-    if (object != NULL) tuning_set_persistence(ddl, object, node->sequence);
+    if (object != NULL) tuning_set_persistence(object, node->sequence);
     return object != NULL && apply_owner(ddl, object, options.owned_by) && ddl_store(ddl, object);
 }
 

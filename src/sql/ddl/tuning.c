@@ -53,7 +53,7 @@ bool tuning_set_options(struct ddl *ddl, struct relation *table, PgQuery__Node *
     return true;
 }
 
-void tuning_set_persistence(struct ddl *ddl, struct relation *object, const PgQuery__RangeVar *name)
+void tuning_set_persistence(struct relation *object, const PgQuery__RangeVar *name)
 {
     object->unlogged = name->relpersistence[0] == 'u';
 }

@@ -13,7 +13,7 @@ bool tuning_has_options(PgQuery__Node *const *options, size_t count); /* beside 
 /* These change a relation that is being edited. The first passes over Cairn's own options. */
 bool tuning_set_options(struct ddl *ddl, struct relation *table, PgQuery__Node *const *options, size_t count,
                         bool resets);
-void tuning_set_persistence(struct ddl *ddl, struct relation *object, const PgQuery__RangeVar *name);
+void tuning_set_persistence(struct relation *object, const PgQuery__RangeVar *name);
 bool tuning_alter(struct ddl *ddl, struct relation *table, const PgQuery__AlterTableCmd *command);
 bool tuning_handles(const PgQuery__AlterTableCmd *command);
 /* CLUSTER only notes the index: rows are always in the order of the primary key. */

@@ -4,7 +4,6 @@
  * The scan's filter keeps all conditions, also those that its keys stand for, so a key only has to be no narrower. */
 #include <math.h>
 
-#include "data/txn/written.h"
 #include "scalar/value/array.h"
 #include "scalar/value/row_types.h"
 #include "sql/catalog/key_forms.h"

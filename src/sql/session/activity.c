@@ -26,14 +26,7 @@
 #include "sql/session/stored_settings.h"
 #include "sql/session/usage_views.h"
 
-enum {
-    SESSION_PID = 2,
-    SESSION_USER,
-    SESSION_FIRST_PRIVATE = 5,
-    SESSION_QUERY = 14,
-    SESSION_STATE_CHANGE = 16,
-    SESSION_XID
-};
+enum { SESSION_PID = 2, SESSION_USER, SESSION_FIRST_PRIVATE = 5, SESSION_QUERY = 14, SESSION_STATE_CHANGE = 16 };
 const struct function_column activity_session_columns[] = {{"datid", TYPE_OID},
                                                            {"datname", TYPE_NAME},
                                                            {"pid", TYPE_INT4},

@@ -5,7 +5,7 @@
 #include "sql/catalog/database_owner.h"
 #include "sql/session/answers.h"
 
-bool connection_limit_read(struct sql_txn *txn, const PgQuery__DefElem *option, int32_t *out, struct sql_error *err)
+bool connection_limit_read(const PgQuery__DefElem *option, int32_t *out, struct sql_error *err)
 {
     const PgQuery__Node *number = option->arg;
     if (number != NULL && number->node_case != PG_QUERY__NODE__NODE_INTEGER)
@@ -50,7 +50,7 @@ bool connection_limit_alter_database(struct sql_txn *txn, const PgQuery__AlterDa
     struct sql_database *database;
     int32_t limit;
     return sql_txn_check_writable(txn, "ALTER DATABASE", err) && database_check_owner(txn, node->dbname, err) &&
-           connection_limit_read(txn, node->options[0]->def_elem, &limit, err) &&
+           connection_limit_read(node->options[0]->def_elem, &limit, err) &&
            database_open(txn, node->dbname, &database, err) &&
            store(txn, (struct default_entry){database->oid, {0, ""}}, limit, err);
 }

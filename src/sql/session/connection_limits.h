@@ -12,7 +12,7 @@
 #include "sql/session/session_internal.h"
 
 /* Reads the option's number, and checks that it can be stored. -1 is no limit. */
-bool connection_limit_read(struct sql_txn *txn, const PgQuery__DefElem *option, int32_t *out, struct sql_error *err);
+bool connection_limit_read(const PgQuery__DefElem *option, int32_t *out, struct sql_error *err);
 bool connection_limit_set_role(struct sql_txn *txn, const char *role, int32_t limit, struct sql_error *err);
 
 bool connection_limit_is_altered(const PgQuery__Node *node); /* ALTER DATABASE with this option alone */

@@ -2,9 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/session/job_session.h"
 
-#include "data/txn/snapshot.h"
 #include "sql/bind/print.h"
-#include "sql/catalog/partitions.h"
 #include "sql/catalog/role_references.h"
 #include "sql/continuous/record.h"
 #include "sql/continuous/sink.h"

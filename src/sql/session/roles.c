@@ -93,7 +93,7 @@ static bool add_option(struct role_statement *statement, const char *role, const
     struct sql_txn *txn = statement->session->txn;
     if (strcmp(name, "connectionlimit") == 0) {
         statement->limited_role = role;
-        return connection_limit_read(txn, option, &statement->connection_limit, statement->err) &&
+        return connection_limit_read(option, &statement->connection_limit, statement->err) &&
                (statement->connection_limit == NO_CONNECTION_LIMIT ||
                 privileges_check_cluster(txn, MAY_ADMINISTER, statement->err));
     }

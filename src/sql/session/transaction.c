@@ -6,7 +6,6 @@
 #include "data/txn/compatible.h"
 #include "data/txn/late_options.h"
 #include "data/txn/retake.h"
-#include "data/txn/snapshot.h"
 #include "sql/catalog/grant_changes.h"
 #include "sql/catalog/listed_grants.h"
 #include "sql/catalog/locks/relation_locks.h"

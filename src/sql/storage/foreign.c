@@ -18,7 +18,6 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/txn/retake.h"
-#include "data/txn/snapshot.h"
 #include "data/txn/writers.h"
 #include "sql/catalog/key_forms.h"
 #include "sql/catalog/locks/relation_locks.h"

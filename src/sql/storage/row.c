@@ -12,7 +12,6 @@
 #include "sql/catalog/collations.h"
 #include "sql/catalog/covering.h"
 #include "sql/catalog/key_forms.h"
-#include "sql/catalog/newer_sql.h"
 #include "sql/catalog/outdated.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/regional.h"

@@ -7,7 +7,6 @@
 #include "data/access/access.h"
 #include "data/access/database_grants.h"
 #include "data/clock.h"
-#include "data/txn/snapshot.h"
 #include "document/collection.h"
 #include "document/extended_json.h"
 #include "document/json.h"
