@@ -153,21 +153,11 @@ static void test_scrubs_do_not_wait_out_the_old_interval(void **state)
     rig_deinit(&d.g);
 }
 
-static void test_an_older_cluster_refuses_them(void **state)
-{
-    begin(1, (struct sim_cluster_options){.partitions = 1, .newest_cluster_version = FEATURE_CLUSTER_SETTINGS - 1});
-    const char *reply = console_ask(&sql[0], "ALTER SYSTEM SET cairn.hold_limit = '1GiB'", 1);
-    assert_non_null(strstr(reply, "not until all nodes are upgraded"));
-    assert_int_equal(catalog_cluster_settings_digest(cluster_catalog(d.g.c)), 0);
-    rig_deinit(&d.g);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_every_node_follows_unless_it_has_a_flag),
                                        cmocka_unit_test(test_an_idle_table_obeys_new_bounds),
                                        cmocka_unit_test(test_a_node_that_is_down_already_is_replaced_sooner),
-                                       cmocka_unit_test(test_scrubs_do_not_wait_out_the_old_interval),
-                                       cmocka_unit_test(test_an_older_cluster_refuses_them)};
+                                       cmocka_unit_test(test_scrubs_do_not_wait_out_the_old_interval)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,5 @@
 /* damaged_leader_test.c - a leader whose rows have gone wrong is asked for a snapshot before any scrub has seen them.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "base/cluster_version.h"
 #include "sim/scenario/console_test_util.h"
 
 enum { PARTITION = 2 };
@@ -171,21 +170,6 @@ static void test_a_confirmed_copy_is_a_witness(void **state)
     assert_true(end(&run, is_mended(&run) && stats(&run, THIRD)->rebuilt == 1));
 }
 
-/* An older node would drop a report that has flags. */
-static void test_a_mixed_cluster_marks_no_copy(void **state)
-{
-    struct run run = {.desk.g.w = world_new(1)};
-    run.desk.g.c = sim_cluster_new(run.desk.g.w,
-                                   &(struct sim_cluster_options){.nodes = NODES, .shards = 1, .partitions = 1});
-    run.desk.g.c->base.newest_cluster_version = FEATURE_CHECKED_COPIES - 1;
-    desk_run(&run.desk, 10);
-    run.leader = leader_of(&run.desk.g, PARTITION);
-    act_on(&run, RECEIVER, fence);
-    desk_run(&run.desk, 5);
-    const struct replica *copy = replica(&run, RECEIVER);
-    assert_true(end(&run, stats(&run, RECEIVER)->rebuilt == 1 && !copy->is_copy && !scrub_counts_keys(copy)));
-}
-
 static void test_a_lost_key_is_not_copied(void **state)
 {
     assert_true(lagging_follower_is_spared(1));
@@ -208,8 +192,8 @@ static void test_a_copy_is_no_witness(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_lost_key_is_not_copied), cmocka_unit_test(test_a_copy_is_no_witness),
-        cmocka_unit_test(test_a_confirmed_copy_is_a_witness), cmocka_unit_test(test_a_mixed_cluster_marks_no_copy)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_a_lost_key_is_not_copied),
+                                       cmocka_unit_test(test_a_copy_is_no_witness),
+                                       cmocka_unit_test(test_a_confirmed_copy_is_a_witness)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -55,14 +55,13 @@ static struct plan_databases default_policy(void)
     return defaults.databases;
 }
 
-static void begin_with(uint64_t seed, unsigned nodes, struct plan_databases policy, uint16_t cluster_version)
+static void begin_with(uint64_t seed, unsigned nodes, struct plan_databases policy)
 {
     memset(&now, 0, sizeof now);
     rng_init(&now.rng, seed);
     now.rig.w = world_new(seed);
     now.rig.c = sim_cluster_new(now.rig.w, &(struct sim_cluster_options){.nodes = nodes, .shards = 1, .partitions = 1});
     now.rig.c->base.databases = policy;
-    now.rig.c->base.newest_cluster_version = cluster_version;
     now.rig.c->base.split_load = 400; /* other tables would be split */
     now.rig.c->base.merge_after_ns = 40 * NS_PER_S;
     now.rig.c->base.loop_busy_permille = thread_permille;
@@ -72,7 +71,7 @@ static void begin_with(uint64_t seed, unsigned nodes, struct plan_databases poli
     run_for(2);
 }
 
-static void begin(uint64_t seed, unsigned nodes) { begin_with(seed, nodes, default_policy(), CLUSTER_VERSION_NEWEST); }
+static void begin(uint64_t seed, unsigned nodes) { begin_with(seed, nodes, default_policy()); }
 
 static size_t partitions(void) { return catalog_count_of(cluster_catalog(now.rig.c), now.table); }
 
@@ -237,37 +236,6 @@ static void test_cuts_of_a_load_are_merged(void **state)
     assert_true(load_is_undone(2));
 }
 
-/* Could an earlier release read all that leaders report? */
-static bool reports_are_plain(void)
-{
-    struct plan_report r;
-    for (unsigned i = 0; i < now.rig.c->count; i++)
-        for (size_t at = 0; control_each_report(now.rig.c->servers[i].node->control, &at, &r);)
-            if (r.history_bytes != 0 || r.thread_permille != 0 || r.demand.commits + r.demand.prepares != 0)
-                return false;
-    return true;
-}
-
-/* Until the upgrade it is split for its load, and spread over the nodes, like any table. */
-static void test_existing_database_is_merged(void **state)
-{
-    begin_with(1, 5, default_policy(), CLUSTER_VERSION_3);
-    now.thread_permille = 950;
-    start_clients(BOTH_ENDS);
-    for (unsigned i = 0; i < 60 && (partitions() < 4 || is_together()); i++) run_for(1);
-    assert_true(partitions() >= 4 && !is_together() && reports_are_plain());
-    stop_clients();
-    now.thread_permille = 200; /* saturated threads rightly keep a boundary that most commits do not cross */
-    now.rig.c->base.newest_cluster_version = CLUSTER_VERSION_NEWEST;
-    for (unsigned i = 0; i < now.rig.c->count; i++) {
-        server_crash(&now.rig.c->servers[i], SIM_KILL);
-        server_start(&now.rig.c->servers[i]);
-    }
-    run_for(5);
-    start_clients(BOTH_ENDS);
-    assert_true(end(comes_to(1, 150) && stays_at(1, 15) && !reports_are_plain()));
-}
-
 static bool only_live_rows_split_it(uint64_t seed)
 {
     begin(seed, 3);
@@ -405,7 +373,6 @@ int main(int argc, char **argv)
     if (argc > 1) cmocka_set_test_filter(argv[1]); /* a pattern of the tests' names */
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_cuts_of_a_load_are_merged),
-        cmocka_unit_test(test_existing_database_is_merged),
         cmocka_unit_test(test_size),
         cmocka_unit_test(test_saturation),
         cmocka_unit_test(test_leader_follows_its_clients),

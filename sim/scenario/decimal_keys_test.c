@@ -1,4 +1,4 @@
-/* decimal_keys_test.c - indexes of documents that were made below cluster version 3 get exact keys, also while a client writes.
+/* decimal_keys_test.c - stored indexes of documents that have rounded keys get exact keys, also while a client writes.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "document/collection_internal.h"
 #include "sim/scenario/data_test_util.h"
@@ -80,6 +80,12 @@ static void create(struct step *step, struct collection *collection)
     doc_put(&index, "unique", bson_bool(true));
     collection_create(collection);
     collection_add_index(collection, doc_end(&index));
+    /* As a restore of an old backup brings them. */
+    for (size_t i = 0; i < collection->index_count; i++) {
+        collection->indexes[i].keys = KEYS_ROUNDED;
+        collection->indexes[i].marks_depths = false;
+    }
+    collection_save(collection);
     for (int64_t i = 1; i <= (step->which == LATE ? PLAIN_DOCUMENTS : 5); i++)
         insert(collection, doc_integer(context, i), doc_integer(context, i));
     if (step->which <= PRICES) insert_decimal(step, collection, 1);
@@ -120,17 +126,17 @@ static void close_session(struct actor *a)
     a->s = NULL;
 }
 
-static void before_the_upgrade(struct actor *a)
+/* One transaction, as the sweeper may come at any time. */
+static void create_and_read(struct step *step, struct collection *collection)
 {
-    for (size_t i = 0; i < COLLECTIONS; i++) first_index_ids[i] = run(a, i, create).index_id;
-    OK(data_sleep(a->s, 6 * NS_PER_S, &a->err));
-    for (size_t i = IDS; i <= PRICES; i++) ASSERT(run(a, i, find_only_the_first).keys == KEYS_ROUNDED);
-    run(a, PRICES, sort_without_the_index);
-    close_session(a);
+    create(step, collection);
+    if (step->which <= PRICES) find_only_the_first(step, collection);
+    if (step->which == PRICES) sort_without_the_index(step, collection);
 }
 
-static void after_the_upgrade(struct actor *a)
+static void write_during_the_review(struct actor *a)
 {
+    for (size_t i = 0; i < COLLECTIONS; i++) first_index_ids[i] = run(a, i, create_and_read).index_id;
     while (run(a, LATE, NULL).keys == KEYS_ROUNDED) OK(data_sleep(a->s, NS_PER_MS / 10, &a->err));
     run(a, LATE, insert_first);
     for (size_t i = 0; i < COLLECTIONS; i++) {
@@ -148,21 +154,13 @@ static void after_the_upgrade(struct actor *a)
 
 static bool keys_become_exact(uint64_t seed)
 {
-    struct sim_cluster_options options = {
-        .nodes = 3, .shards = 1, .partitions = 1, .newest_cluster_version = CLUSTER_VERSION_2};
+    struct sim_cluster_options options = {.nodes = 3, .shards = 1, .partitions = 1};
     struct rig g = {.w = world_new(seed)};
     struct actor client = {0};
     all_found = true;
     g.c = sim_cluster_new(g.w, &options);
     world_run(g.w, 5 * NS_PER_S);
-    actor_run(&g, 0, &client, before_the_upgrade);
-    g.c->base.newest_cluster_version = CLUSTER_VERSION_3;
-    for (unsigned node = 0; node < 3; node++) {
-        server_crash(&g.c->servers[node], SIM_KILL);
-        server_start(&g.c->servers[node]);
-        if (node < 2) world_run(g.w, 6 * NS_PER_S);
-    }
-    actor_run(&g, seed % 2, &client, after_the_upgrade);
+    actor_run(&g, seed % 2, &client, write_during_the_review);
     rig_deinit(&g);
     return all_found;
 }

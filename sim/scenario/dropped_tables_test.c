@@ -265,18 +265,6 @@ static void it_goes_if_its_replicas_are_lost(void **unused)
     assert_true(gives_way_within(60));
 }
 
-/* A node of the last release could not read such a catalog. */
-static void nothing_is_kept_before_the_upgrade(void **unused)
-{
-    begin(1, (struct sim_cluster_options){.newest_cluster_version = FEATURE_KEPT_DROPS - 1});
-    world_run(now.rig.w, 8 * NS_PER_S);
-    insist_on(create_tables);
-    insist_on(begin_holding);
-    insist_on(drop);
-    assert_true(catalog_table_gone(cluster_catalog(now.rig.c), state.doomed));
-    assert_true(end());
-}
-
 static void planted_bugs_are_caught(void **unused)
 {
 #ifdef CAIRN_MUTATIONS
@@ -295,9 +283,9 @@ static void planted_bugs_are_caught(void **unused)
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_dropped_table_has_whole_commits),  cmocka_unit_test(it_yields_to_the_limit),
-        cmocka_unit_test(it_yields_to_a_full_disk),           cmocka_unit_test(it_goes_if_its_replicas_are_lost),
-        cmocka_unit_test(nothing_is_kept_before_the_upgrade), cmocka_unit_test(planted_bugs_are_caught)};
+        cmocka_unit_test(a_dropped_table_has_whole_commits), cmocka_unit_test(it_yields_to_the_limit),
+        cmocka_unit_test(it_yields_to_a_full_disk), cmocka_unit_test(it_goes_if_its_replicas_are_lost),
+        cmocka_unit_test(planted_bugs_are_caught)};
     if (argc == 1) return cmocka_run_group_tests(tests, NULL, NULL);
     bool good = true;
     for (uint64_t seed = strtoull(argv[1], NULL, 10); seed <= strtoull(argv[argc - 1], NULL, 10); seed++)

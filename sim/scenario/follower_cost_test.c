@@ -1,5 +1,5 @@
 /* follower_cost_test.c - counts what is left for the leader of a database when SQL's clients read through its followers, and the round
- * trips that they make. A cluster of version 4, which reads only at leaders, is the measure.
+ * trips that they make.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/data_node.h"
 #include "sim/scenario/rig_test_util.h"
@@ -7,6 +7,8 @@
 #include "sim/world/net.h"
 
 enum { NODES = 3, CLIENTS = 48, PAGES = 300, RUNS = 10, WAY_MS = 10 };
+/* What a hundred pages would cost a leader that served all their reads: one request for each, and this many lookups. */
+enum { PAGES_READS = 400, PAGES_LOOKUPS = 1000 };
 
 static const char schema[] =
     "CREATE TABLE users (id int PRIMARY KEY, name text UNIQUE, visits int);"
@@ -146,13 +148,12 @@ static void reconnect(void *ctx)
     }
 }
 
-static void start_cluster(uint16_t version)
+static void start_cluster(void)
 {
     memset(&now, 0, sizeof now);
     now.world = world_new(1);
-    now.cluster = sim_cluster_new(
-        now.world,
-        &(struct sim_cluster_options){.nodes = NODES, .shards = 1, .partitions = 1, .newest_cluster_version = version});
+    now.cluster = sim_cluster_new(now.world,
+                                  &(struct sim_cluster_options){.nodes = NODES, .shards = 1, .partitions = 1});
     rng_init(&now.rng, 1);
     world_run(now.world, 5 * NS_PER_S);
     now.machine = world_node_new(now.world, "10.9.0.1");
@@ -171,16 +172,17 @@ static void start_cluster(uint16_t version)
 
 /* For a hundred pages. */
 struct cost {
-    uint64_t requests; /* reads and proofs that the leader has answered */
-    uint64_t reads;    /* of these, those that touch rows */
-    uint64_t lookups;  /* of keys and ranges in its row cache, also for writes */
+    uint64_t requests;  /* reads and proofs that the leader has answered */
+    uint64_t reads;     /* of these, those that touch rows */
+    uint64_t lookups;   /* of keys and ranges in its row cache, also for writes */
+    uint64_t all_reads; /* at any replica */
 };
 
 struct measures {
     struct cost pages[SHAPES][2];          /* without writes, and with a tenth */
     uint64_t point[2], page[2], writes[2]; /* tenths of round trips, without and beside a writer */
 };
-static struct measures before, after;
+static struct measures measured;
 
 static struct cost cost_so_far(unsigned leader_node)
 {
@@ -193,6 +195,7 @@ static struct cost cost_so_far(unsigned leader_node)
         struct data_stats stats;
         data_stats(shard_of(node)->data, &stats);
         cost.reads += stats.reads - stats.follower_reads;
+        cost.all_reads += stats.reads;
     }
     return cost;
 }
@@ -207,7 +210,7 @@ static struct cost cost_of(enum shape shape, unsigned write_percent)
     struct cost to = cost_so_far(node);
     assert_int_equal(leader(), node);
     return (struct cost){(to.requests - from.requests) * 100 / PAGES, (to.reads - from.reads) * 100 / PAGES,
-                         (to.lookups - from.lookups) * 100 / PAGES};
+                         (to.lookups - from.lookups) * 100 / PAGES, (to.all_reads - from.all_reads) * 100 / PAGES};
 }
 
 static uint64_t tenths_of_round_trips(const char *query)
@@ -216,9 +219,9 @@ static uint64_t tenths_of_round_trips(const char *query)
     return now.waited_ns * 10 / RUNS / (2 * NS_PER_MS * WAY_MS);
 }
 
-static void measure(uint16_t version, struct measures *out)
+static void measure(struct measures *out)
 {
-    start_cluster(version);
+    start_cluster();
     /* Only a busy node has several statements in one loop iteration. */
     struct sim_cpu_options *cpu = world_cpu_options(now.world), idle = *cpu;
     cpu->callback_ns_min = 10000;
@@ -242,21 +245,18 @@ static void measure(uint16_t version, struct measures *out)
     world_free(now.world);
 }
 
-static int measure_both(void **state)
+static int measure_and_print(void **state)
 {
-    measure(CLUSTER_VERSION_4, &before);
-    measure(0, &after);
+    measure(&measured);
     for (enum shape shape = 0; shape < SHAPES; shape++)
         for (unsigned writes = 0; writes < 2; writes++) {
-            const struct cost *a = &before.pages[shape][writes], *b = &after.pages[shape][writes];
-            printf("100 pages, %s, %u %% writes: requests %d to %d, reads %d to %d, lookups %d to %d\n",
-                   shape_names[shape], 10 * writes, (int)a->requests, (int)b->requests, (int)a->reads, (int)b->reads,
-                   (int)a->lookups, (int)b->lookups);
+            const struct cost *cost = &measured.pages[shape][writes];
+            printf("100 pages, %s, %u %% writes: %d requests, %d reads, %d lookups\n", shape_names[shape], 10 * writes,
+                   (int)cost->requests, (int)cost->reads, (int)cost->lookups);
         }
     for (unsigned i = 0; i < 2; i++)
-        printf("tenths of round trips, %u writers: point read %d to %d, page %d to %d, writing %d to %d\n", i,
-               (int)before.point[i], (int)after.point[i], (int)before.page[i], (int)after.page[i],
-               (int)before.writes[i], (int)after.writes[i]);
+        printf("tenths of round trips, %u writers: point read %d, page %d, writing %d\n", i, (int)measured.point[i],
+               (int)measured.page[i], (int)measured.writes[i]);
     return 0;
 }
 
@@ -264,28 +264,26 @@ static void test_the_leader_is_left_little_of_a_page(void **state)
 {
     for (enum shape shape = 0; shape < SHAPES; shape++)
         for (unsigned writes = 0; writes < 2; writes++) {
-            const struct cost *a = &before.pages[shape][writes], *b = &after.pages[shape][writes];
-            assert_true(a->reads >= 390);
-            assert_in_range(b->reads, 0, a->reads / 5);
-            assert_in_range(b->requests, 0, a->requests * (shape == AUTOCOMMIT ? 6 : 3) / 10);
-            assert_in_range(b->lookups, 0, a->lookups / (writes ? 2 : 10));
+            const struct cost *cost = &measured.pages[shape][writes];
+            assert_true(cost->all_reads >= PAGES_READS - 10);
+            assert_in_range(cost->reads, 0, PAGES_READS / 5);
+            assert_in_range(cost->requests, 0, PAGES_READS * (shape == AUTOCOMMIT ? 6 : 3) / 10);
+            assert_in_range(cost->lookups, 0, PAGES_LOOKUPS / (writes ? 2 : 10));
         }
 }
 
+/* Through the leader alone, a point read makes one, and the transfer seven. */
 static void test_no_client_makes_more_round_trips(void **state)
 {
     for (unsigned writer = 0; writer < 2; writer++) {
-        assert_in_range(after.point[writer], 10, before.point[writer] + 1);
-        assert_in_range(after.writes[writer], 10, before.writes[writer] + 1);
+        assert_in_range(measured.point[writer], 10, 11);
+        assert_in_range(measured.writes[writer], 10, 72);
     }
 }
 
 static void test_a_statement_makes_one_round_trip(void **state)
 {
-    for (unsigned writer = 0; writer < 2; writer++) {
-        assert_true(before.page[writer] >= 40);
-        assert_in_range(after.page[writer], 10, 13);
-    }
+    for (unsigned writer = 0; writer < 2; writer++) assert_in_range(measured.page[writer], 10, 13);
 }
 
 int main(void)
@@ -295,5 +293,5 @@ int main(void)
         cmocka_unit_test(test_no_client_makes_more_round_trips),
         cmocka_unit_test(test_a_statement_makes_one_round_trip),
     };
-    return cmocka_run_group_tests(tests, measure_both, NULL);
+    return cmocka_run_group_tests(tests, measure_and_print, NULL);
 }

@@ -203,7 +203,7 @@ static bool work_ends_well(uint64_t seed, bool loses_locks)
     return end(answers(&worker, "") && gives(&other, AUDIT, "1200;"));
 }
 
-/* As after a failover below FEATURE_RECLAIMED_LOCKS, or after a rival has taken an unrelated lock. */
+/* As after a rival has taken an unrelated lock. */
 static bool work_takes_locks_again(uint64_t seed) { return work_ends_well(seed, true); }
 
 static void work_outlasts_its_leader(void **state)

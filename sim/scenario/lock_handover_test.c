@@ -149,7 +149,7 @@ static void lock_both_ends_and_many(struct actor *a)
     }
 }
 
-/* Only the hand-over keeps these, as those of a transaction that began below FEATURE_RECLAIMED_LOCKS. */
+/* Only the hand-over keeps these, as their coordinator has forgotten them. */
 static void lock_both_ends_unreclaimed(struct actor *a)
 {
     lock_both_ends(a);

@@ -1,6 +1,5 @@
 /* operator_test.c - full disks, a lost replica of a multi table, an orderly stop, and the first watch of a table.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "base/cluster_version.h"
 #include "base/tier_test_util.h"
 #include "model/catalog/catalog_loss.h"
 #include "sim/scenario/console_test_util.h"
@@ -64,20 +63,6 @@ static void test_all_disks_full(void **state)
     desk_expect(&d, 0, "TABLE DROP t", "OK");
     desk_run(&d, 5);
     desk_expect(&d, 0, "DBSIZE", "0");
-    rig_deinit(&d.g);
-}
-
-/* Below FEATURE_FULL_DISKS no commit says that it frees space, and no heartbeat that a disk is full. */
-static void test_full_disks_before_the_upgrade(void **state)
-{
-    desk_init_with(&d, 1, (struct sim_cluster_options){.partitions = 1, .newest_cluster_version = CLUSTER_VERSION_3});
-    d.at[0].database = "cairn";
-    desk_expect(&d, 0, "CREATE TABLE t (id int PRIMARY KEY, v text)", "CREATE");
-    for (unsigned i = 0; i < NODES; i++) fill_disk(i);
-    desk_run(&d, 5);
-    assert_non_null(strstr(console_ask(&d.at[0], "INSERT INTO t VALUES (1, 'v')", 1), "the disk is full"));
-    desk_expect(&d, 0, "DROP TABLE t", "DROP");
-    for (unsigned i = 0; i < NODES; i++) assert_int_equal(host_of(&d.g, i)->space.full_peer_until_ns, 0);
     rig_deinit(&d.g);
 }
 
@@ -258,7 +243,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_one_full_disk),
                                        cmocka_unit_test(test_all_disks_full),
-                                       cmocka_unit_test(test_full_disks_before_the_upgrade),
                                        cmocka_unit_test(test_two_full_disks_refuse_writes),
                                        cmocka_unit_test(test_drop_without_room_for_a_flush),
                                        cmocka_unit_test(test_dead_replica_of_a_multi_table_is_decommissioned),

@@ -9,11 +9,9 @@
 
 static struct desk d;
 
-static void begin(uint64_t seed, uint16_t version)
+static void begin(uint64_t seed)
 {
-    desk_init_with(
-        &d, seed,
-        (struct sim_cluster_options){.partitions = 1, .shards = 1 + seed % 2, .newest_cluster_version = version});
+    desk_init_with(&d, seed, (struct sim_cluster_options){.partitions = 1, .shards = 1 + seed % 2});
 }
 
 /* ---- networks ---- */
@@ -45,7 +43,7 @@ static bool addresses_follow_the_last_start(uint64_t seed)
 {
     static const char *const addresses[] = {"a:1", "b:2", NULL};
     bool good = true;
-    begin(seed, 0);
+    begin(seed);
     for (size_t i = 0; i < ARRAY_COUNT(addresses) && good; i++) {
         restart_with(seed % NODES, "short:9");
         world_run(d.g.w, 100 * NS_PER_MS + rng_below(world_rng(d.g.w), 3 * NS_PER_S));
@@ -78,7 +76,7 @@ static unsigned master_at(unsigned node)
 
 static void test_sentinels_agree_on_a_living_node(void **state)
 {
-    begin(1, 0);
+    begin(1);
     unsigned lost = master_at(0), asked = (lost + 1) % NODES;
     struct console *subscriber = &d.at[(lost + 2) % NODES];
     console_send(subscriber, "PSUBSCRIBE * +slave", 3);
@@ -140,7 +138,7 @@ static bool is_cancelled_by(struct sql_signal key)
 
 static bool only_the_key_cancels(uint64_t seed)
 {
-    begin(seed, 0);
+    begin(seed);
     struct sql_signal key = begin_long_statement();
     bool good = !is_cancelled_by((struct sql_signal){.process_id = key.process_id, .secret = key.secret + 1}) &&
                 !is_cancelled_by((struct sql_signal){.process_id = UINT32_MAX, .secret = key.secret}) &&
@@ -157,21 +155,10 @@ static void test_a_cancel_request_crosses_nodes(void **state)
 #endif
 }
 
-static void test_an_older_cluster_sends_nothing_new(void **state)
-{
-    begin(2, CLUSTER_VERSION_4);
-    restart_with(1, "a:1");
-    desk_run(&d, 10);
-    assert_true(all_tell(1, NULL));
-    assert_false(is_cancelled_by(begin_long_statement()));
-    rig_deinit(&d.g);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_addresses_follow_the_last_start),
                                        cmocka_unit_test(test_sentinels_agree_on_a_living_node),
-                                       cmocka_unit_test(test_a_cancel_request_crosses_nodes),
-                                       cmocka_unit_test(test_an_older_cluster_sends_nothing_new)};
+                                       cmocka_unit_test(test_a_cancel_request_crosses_nodes)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

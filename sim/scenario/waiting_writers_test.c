@@ -120,7 +120,6 @@ static void upgrade(struct world *world)
     }
 }
 
-/* At cluster version 3 a commit does not list its changes of keys. */
 static void run_seed(uint64_t seed)
 {
     const uint32_t faults = 1u << FAULT_KILL | 1u << FAULT_CUT_BOTH | 1u << FAULT_PAUSE | 1u << FAULT_CLOCK_JUMP |
@@ -131,7 +130,7 @@ static void run_seed(uint64_t seed)
                                           .partitions = 2,
                                           .fault_every_ns = 2 * NS_PER_S,
                                           .faults = faults,
-                                          .newest_cluster_version = CLUSTER_VERSION_3};
+                                          .newest_cluster_version = CLUSTER_VERSION_6};
     workload = (struct workload){.cluster = sim_cluster_new(world, &options), .uses_slot = true};
     rng_init(&workload.rng, seed);
     world_run(world, 5 * NS_PER_S);

@@ -429,7 +429,7 @@ static void split_table(const char *name)
     }
 }
 
-static void start_cluster(const struct kind *kind, uint16_t version)
+static void start_cluster(const struct kind *kind)
 {
     memset(&now, 0, sizeof now);
     now.kind = kind;
@@ -438,7 +438,6 @@ static void start_cluster(const struct kind *kind, uint16_t version)
     now.cluster = sim_cluster_new(now.world, &(struct sim_cluster_options){.nodes = NODES,
                                                                            .shards = 1,
                                                                            .partitions = 1,
-                                                                           .newest_cluster_version = version,
                                                                            .merge_after_ns = 3600 * NS_PER_S,
                                                                            .without_undo = kind->job != NULL});
     now.machine = world_node_new(now.world, "10.9.0.1");
@@ -532,7 +531,7 @@ static void test_three_round_trips_and_one_request_a_second(void **state)
     const struct kind *const kinds[] = {&fetch,   &slot,       &notify,    &watch,     &tail,
                                         &streams, &wide_fetch, &wide_slot, &wide_watch};
     for (size_t i = 0; i < ARRAY_COUNT(kinds); i++) {
-        start_cluster(kinds[i], 0);
+        start_cluster(kinds[i]);
         double without_readers = idle_requests(IDLE_S);
         start_readers();
         double requests = (idle_requests(kinds[i]->split_table != NULL ? 2 * IDLE_S + 5 : IDLE_S) - without_readers) /
@@ -563,7 +562,7 @@ static void test_an_idle_job_sends_one_request_a_second(void **state)
         unsigned seconds; /* in which it ends a rest, and renews its lease */
     } jobs[] = {{&table_view, 100}, {&wide_view, 220}, {&slow_view, 120}, {&topic_view, 100}, {&topology, 100}};
     for (size_t i = 0; i < ARRAY_COUNT(jobs); i++) {
-        start_cluster(jobs[i].kind, 0);
+        start_cluster(jobs[i].kind);
         double without_jobs = idle_requests(IDLE_S);
         start_job();
         double requests = idle_requests(jobs[i].seconds) - without_jobs;
@@ -578,21 +577,10 @@ static void test_an_idle_job_sends_one_request_a_second(void **state)
 
 static void test_a_view_at_rest_does_not_wait_for_its_interval(void **state)
 {
-    start_cluster(&view, 0);
+    start_cluster(&view);
     start_readers();
     assert_true(delay_at_rest_ms(1450) < 500);
     stop_cluster();
-}
-
-static void test_readers_poll_before_the_upgrade(void **state)
-{
-    const struct kind *const kinds[] = {&fetch, &slot, &notify, &tail};
-    for (size_t i = 0; i < ARRAY_COUNT(kinds); i++) {
-        start_cluster(kinds[i], CLUSTER_VERSION_4);
-        start_readers();
-        assert_true(delay_ms(0, NODES, 100) < LOST_MS);
-        stop_cluster();
-    }
 }
 
 /* ---- lost wake-ups ---- */
@@ -608,7 +596,7 @@ static void hand_over_partitions(void *shard)
 static bool loses_a_wakeup(const struct kind *kind)
 {
     bool is_lost = false;
-    start_cluster(kind, 0);
+    start_cluster(kind);
     start_readers();
     for (unsigned round = 0; round < 18 && !is_lost; round++) {
         if (round == 6 && kind->send == query && kind->read != read_topic) split_table("sql.1");
@@ -632,7 +620,7 @@ static void test_no_wakeup_is_lost(void **state)
 static bool outlives_lost_answers(void)
 {
     bool is_seen = true;
-    start_cluster(&wide_fetch, 0);
+    start_cluster(&wide_fetch);
     start_readers();
     for (unsigned node = 0; node < NODES; node++) {
         struct sim_node *deaf = now.cluster->servers[node].machine;
@@ -655,7 +643,7 @@ static void test_long_awaits_outlive_lost_answers(void **state) { assert_true(ou
 static void test_a_failover_does_not_delay_a_wide_reader(void **state)
 {
     for (unsigned dead = 0; dead < NODES; dead++) {
-        start_cluster(&wide_fetch, 0);
+        start_cluster(&wide_fetch);
         start_readers();
         server_crash(&now.cluster->servers[dead], SIM_POWER_LOSS);
         run(&now.writers[(dead + 1) % NODES], write_event);
@@ -736,7 +724,7 @@ static const struct {
 
 static bool resting_view_meets(size_t duty)
 {
-    start_cluster(&table_view, 0);
+    start_cluster(&table_view);
     run(now.writers, write_event);
     start_job();
     pass_ms(RESTS_MS);
@@ -755,7 +743,7 @@ static void test_a_resting_view_does_what_the_manual_says(void **state)
 
 static void test_retention_does_not_fail_a_serializable_reader(void **state)
 {
-    start_cluster(&fetch, 0);
+    start_cluster(&fetch);
     run_sql(0, TABLE);
     run(now.writers, write_event);
     run_sql(
@@ -774,7 +762,7 @@ static void require_active_slots(struct client *client)
 /* The leaders change at various times between two renewals. */
 static void test_an_idle_slot_keeps_its_lock(void **state)
 {
-    start_cluster(&slot, 0);
+    start_cluster(&slot);
     start_readers();
     for (unsigned round = 0; round < 18; round++) {
         if (round == 9) split_table("sql.1");
@@ -820,7 +808,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_three_round_trips_and_one_request_a_second),
         cmocka_unit_test(test_a_view_at_rest_does_not_wait_for_its_interval),
-        cmocka_unit_test(test_readers_poll_before_the_upgrade),
         cmocka_unit_test(test_no_wakeup_is_lost),
         cmocka_unit_test(test_an_idle_job_sends_one_request_a_second),
         cmocka_unit_test(test_long_awaits_outlive_lost_answers),
