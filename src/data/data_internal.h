@@ -390,9 +390,9 @@ void locked_values_answer(const struct txn *t, const struct fetch *f); /* the ke
 enum status followed_take(struct txn *t, uint32_t table, const struct txn_follow *follow, struct txn_answer *answer,
                           struct error *err);
 /* What a read that names `fields` sends, with a follow or with NULL. */
-struct txn_read_options read_options_for(const struct data *d, struct bytes fields, const struct txn_follow *follow);
+struct txn_read_options read_options_for(struct bytes fields, const struct txn_follow *follow);
 /* TXN_FLAG_TUPLES or 0, for an op that writes to the table. */
-uint32_t tuples_flag_for(const struct data *d, const struct table_ref *table);
+uint32_t tuples_flag_for(const struct table_ref *table);
 void followed_answer(struct txn *t, const struct fetch *f); /* the keys that it has the rows of are then done */
 
 /* ---- scan.c ---- */
@@ -479,9 +479,6 @@ bool all_replicas_have_applied(struct data_session *s, const struct table_ref *t
                                const struct point *hi);
 
 /* ---- commit.c ---- */
-
-/* Whether commits have their locks confirmed. */
-bool commit_confirms_locks(const struct data *d);
 
 /* Commits a transaction that needs the log. */
 enum status commit_logged(struct data_session *s, struct error *err);

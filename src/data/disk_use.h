@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   nothing is measured until somebody asks. A responder can't wait, so it gives the last figures, starts a measuring if
- *            they are old, and says so. The asker then asks again. From FEATURE_MEASURED_SIZES.
+ *            they are old, and says so. The asker then asks again.
  * Answer:    varints: the node | whether it is measuring | for each account: 1 + the project, connections, spilled bytes | 0
  *            | for each table that has bytes there: 1 + catalog_table.rows, bytes, bytes of history | 0
  * Threading: a shard's loop. Only shard 0 answers. */

@@ -8,11 +8,6 @@
 #include "model/result.h"
 #include "router/admin/table_change.h"
 
-static enum status require_version(struct data_session *s, struct error *err)
-{
-    return gate_require_version(s->data->gate, CLUSTER_VERSION_3, "a home region or survival goal", err);
-}
-
 static enum status check_home(const struct catalog *c, uint32_t table, struct home home, struct error *err)
 {
     struct catalog_regions regions;
@@ -26,8 +21,7 @@ static enum status check_home(const struct catalog *c, uint32_t table, struct ho
 
 enum status data_check_home(struct data_session *s, uint32_t table, const struct home *home, struct error *err)
 {
-    enum status st = require_version(s, err);
-    if (st == ST_OK) st = data_catch_up_settings(s, err); /* a node may have joined a moment ago */
+    enum status st = data_catch_up_settings(s, err); /* a node may have joined a moment ago */
     return st == ST_OK ? check_home(gate_catalog(s->data->gate), table, *home, err) : st;
 }
 
@@ -39,8 +33,7 @@ enum status data_set_table_home(struct data_session *s, uint32_t table, const st
     if (t == NULL) return table_unknown(s->data, table, err);
     change.definition = t->is;
     change.definition.home = *home;
-    enum status st = require_version(s, err);
-    return st == ST_OK ? data_change_table(s, &change, err) : st;
+    return data_change_table(s, &change, err);
 }
 
 enum status data_set_home_ranges(struct data_session *s, uint32_t table, struct bytes expected, struct bytes wanted,
@@ -52,7 +45,6 @@ enum status data_set_home_ranges(struct data_session *s, uint32_t table, struct 
     ASSERT(home_ranges_valid(wanted));
     catalog_op_homes(&request.body, table, expected, wanted);
     enum status st = session_check(s, err);
-    if (st == ST_OK) st = require_version(s, err);
     if (st == ST_OK) st = request_run(s->data, &request, &answer, err);
     struct reader in = reader_of(buf_view(&answer));
     if (st == ST_OK && (!result_next(&in, &result) || result.tag != 'i'))

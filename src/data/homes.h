@@ -3,7 +3,7 @@
  *
  * Purpose:    a call returns once this node's catalog has the change. The planner then splits and moves partitions.
  *             None of it is part of the session's transaction.
- * Errors:     ST_DENIED: the nodes can't meet a goal. ST_UNSUPPORTED: the cluster is below version 3.
+ * Errors:     ST_DENIED: the nodes can't meet a goal.
  * Threading:  the session's fiber. */
 #ifndef CAIRN_DATA_HOMES_H
 #define CAIRN_DATA_HOMES_H

@@ -13,7 +13,7 @@ enum status data_await_replicas(struct data_session *s, uint32_t table, unsigned
                                 struct error *err);
 
 /* Has the open transaction's commit return only when every voting replica has applied it, and all that was committed before in the
- * range `also`. If one does not answer in time, the commit stands but is ST_OUTCOME_UNKNOWN. Before cluster version 3 it does nothing.
+ * range `also`. If one does not answer in time, the commit stands but is ST_OUTCOME_UNKNOWN.
  * ST_UNAVAILABLE: a replica of a key that it has locked is known to be down. Does not block. */
 enum status txn_reach_all_replicas(struct data_session *s, uint32_t table, struct data_range also, struct error *err);
 

@@ -24,9 +24,8 @@ static struct op op_of(const struct request *r)
 const struct gate_partition *spanning_partition(struct gate *gate, uint32_t table, const struct point *at)
 {
     const struct catalog_table *t = gate_table(gate, table);
-    bool takes_them = t != NULL && gate_has_feature(gate, FEATURE_REDIS_GROUPS) && !is_dealt(t->is.by) &&
-                      definition_replication(&t->is) == REPLICATION_RAFT && t->salted_count == 0 &&
-                      t->is.retention_ms == 0;
+    bool takes_them = t != NULL && !is_dealt(t->is.by) && definition_replication(&t->is) == REPLICATION_RAFT &&
+                      t->salted_count == 0 && t->is.retention_ms == 0;
     return takes_them ? gate_partition_of(gate, table, at) : NULL;
 }
 

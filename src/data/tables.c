@@ -1,6 +1,5 @@
 /* tables.c - finds tables and their partitions; creates and drops internal tables.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/access/project_life.h"
@@ -20,16 +19,12 @@ enum status table_unknown(struct data *d, uint32_t table, struct error *err)
     return error_set(err, ST_UNAVAILABLE, "this node does not know the table yet");
 }
 
-static enum status make_ref(struct data *d, const struct catalog_table *t, struct table_ref *out, struct error *err)
+static enum status make_ref(const struct catalog_table *t, struct table_ref *out, struct error *err)
 {
-    enum status st = gate_require_version(d->gate, CLUSTER_VERSION_2, "a transaction", err);
-    if (st != ST_OK) return st;
     const char *kind = NULL;
     if (definition_replication(&t->is) == REPLICATION_PRIMARY) kind = "has primary replication";
     else if (t->is.by.kind == EVERYWHERE) kind = "is a multi-master table";
     else if (keys_have_parts(t->is.by)) kind = "spreads each key over its partitions";
-    else if (gate_cluster_version(d->gate) < CLUSTER_VERSION_3 && catalog_successor(gate_catalog(d->gate), t) != NULL)
-        kind = "is being repartitioned";
     if (kind != NULL)
         return error_set(err, ST_UNSUPPORTED, "table '%s' %s, so it cannot take part in a transaction", t->is.name,
                          kind);
@@ -41,13 +36,13 @@ static enum status make_ref(struct data *d, const struct catalog_table *t, struc
 enum status table_ref_of(struct data *d, uint32_t table, struct table_ref *out, struct error *err)
 {
     const struct catalog_table *t = gate_table(d->gate, table);
-    return t != NULL ? make_ref(d, t, out, err) : table_unknown(d, table, err);
+    return t != NULL ? make_ref(t, out, err) : table_unknown(d, table, err);
 }
 
 enum status table_ref_for_backup(struct data *d, uint32_t table, struct table_ref *out, struct error *err)
 {
     const struct catalog_table *dropped = catalog_dropped_table(gate_catalog(d->gate), table);
-    return dropped != NULL ? make_ref(d, dropped, out, err) : table_ref_of(d, table, out, err);
+    return dropped != NULL ? make_ref(dropped, out, err) : table_ref_of(d, table, out, err);
 }
 
 struct partition_ref table_partition(struct data *d, const struct table_ref *table, const struct point *at)
@@ -228,7 +223,6 @@ enum status data_homed_table_create(struct data_session *s, const char *name, co
     definition.retention_ms = s->data->shard->options.history_ms;
     definition.home = *home;
     struct table_change change = {.verb = TABLE_CREATE, .definition = definition, .home_ranges = ranges};
-    if (st == ST_OK && ranges.n != 0) st = gate_require_version(s->data->gate, CLUSTER_VERSION_3, "a home region", err);
     if (st == ST_OK && layout->borders.n != 0) st = borders_of(&definition, layout->borders, 0, &change.borders, err);
     if (st == ST_OK) st = data_change_table(s, &change, err);
     if (st == ST_EXISTS || st == ST_OUTCOME_UNKNOWN) st = data_catch_up(s, err);

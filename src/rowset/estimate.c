@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Leaders tell the lengths of values without sending them, so every key of the sampled blocks is weighed, and a few long values among
- * many short ones are found. Until all nodes can do that, it reads the values at the beginnings of a few blocks. */
+ * many short ones are found. */
 #include "rowset/estimate.h"
 
 #include "data/txn/value_sizes.h"
@@ -11,12 +11,11 @@
 
 /* Of keys alone, so many bytes are read faster in pages than by the hundreds of requests of a sample. */
 enum { EXACT_KEY_BYTES_MAX = 4 << 20 };
-enum { EXACT_BYTES_MAX = 256 << 10, WEIGHED_BLOCKS = 16, WEIGHED_BYTES_MAX = 64 << 10 };
+enum { WEIGHED_BYTES_MAX = 64 << 10 };
 
 struct sampling {
     struct data_session *session;
     struct estimated_keys keys;
-    bool has_sizes;
     struct arena arena;
     struct data_range *spans;
     size_t span_count;
@@ -43,7 +42,7 @@ static bool ends_with(struct bytes key, struct bytes suffix)
 static enum status read_some(struct sampling *sampling, struct data_range range, unsigned flags, size_t count_max,
                              size_t bytes_max, struct range_size *out, struct error *err)
 {
-    bool asks_sizes = sampling->has_sizes && !(flags & DATA_KEYS_ONLY);
+    bool asks_sizes = !(flags & DATA_KEYS_ONLY);
     flags |= (asks_sizes ? DATA_KEYS_ONLY : 0) | (txn_active(sampling->session) ? 0 : DATA_LATEST);
     struct data_cursor *cursor = data_scan(sampling->session, sampling->keys.table, range, flags,
                                            SAMPLE_BLOCK_KEYS + 1);
@@ -87,8 +86,7 @@ static enum status weigh(struct sampling *sampling, const struct sample *sample,
                          struct error *err)
 {
     double rows = 0, key_bytes = 0, value_bytes = 0;
-    size_t stride = sampling->has_sizes ? 1 : 1 + sample->block_count / WEIGHED_BLOCKS;
-    for (size_t i = 0; i < sample->block_count; i += stride) {
+    for (size_t i = 0; i < sample->block_count; i++) {
         const struct sample_block *block = &sample->blocks[i];
         struct range_size read;
         enum status st = read_some(sampling, sample_block_range(&sampling->arena, block->first, block->last), 0,
@@ -108,10 +106,9 @@ static enum status weigh(struct sampling *sampling, const struct sample *sample,
 enum status ranges_estimate(struct data_session *s, struct estimated_keys keys, uint64_t seed, struct range_size *out,
                             struct error *err)
 {
-    struct sampling sampling = {s, keys, data_scans_sizes(data_of(s)), .is_cut = true};
+    struct sampling sampling = {s, keys, .is_cut = true};
     enum status st = ST_OK;
-    size_t exact_bytes = sampling.has_sizes ? EXACT_KEY_BYTES_MAX : EXACT_BYTES_MAX;
-    if (keys.range_count == 1) st = read_some(&sampling, keys.ranges[0], 0, SIZE_MAX, exact_bytes, out, err);
+    if (keys.range_count == 1) st = read_some(&sampling, keys.ranges[0], 0, SIZE_MAX, EXACT_KEY_BYTES_MAX, out, err);
     if (st == ST_OK && sampling.is_cut) {
         struct rng rng;
         struct sample sample;

@@ -160,8 +160,7 @@ static enum status compare_and_set(struct access *access,
         if (!policy_has_users(&policy)) access_make_password(of_default, policy.cluster_key, CLUSTER_KEY_LENGTH);
         st = attempt < ATTEMPTS_MAX ? edit(&policy, ctx, err)
                                     : error_set(err, ST_OVERLOADED, "too many changes of users at the same time");
-        if (st == ST_OK && access == of_default && gate_has_feature(data_gate(access->data), FEATURE_PROJECT_OVERSIGHT))
-            project_visits_follow_rights(&policy, &of_default->policy);
+        if (st == ST_OK && access == of_default) project_visits_follow_rights(&policy, &of_default->policy);
         if (st == ST_OK) policy_stamp_projects(&policy, &of_default->policy, data_wall_ms(access->data));
         if (st == ST_OK) st = policy_check_projects(&policy, err);
         if (st == ST_OK) st = access_encode_policy(&policy, &encoded, err);
@@ -180,8 +179,7 @@ enum status access_edit_projects(struct access *access,
                                  enum status (*edit)(struct policy *policy, void *ctx, struct error *err), void *ctx,
                                  struct error *err)
 {
-    enum status st = gate_require_version(data_gate(access->data), FEATURE_PROJECTS, "projects", err);
-    if (st == ST_OK) st = access_catch_up(access, err);
+    enum status st = access_catch_up(access, err);
     return st == ST_OK ? compare_and_set(access->of_default, edit, ctx, err) : st;
 }
 
@@ -332,32 +330,11 @@ enum status access_change(struct access *access, struct principal principal, con
     bool is_known = name != NULL;
     buf_printf(&by, "%s%c", is_known ? name : "", 0);
     enum status st = access_authorize(access, principal, changes, count, err);
-    if (st == ST_OK) st = gate_require_version(data_gate(access->data), CLUSTER_VERSION_2, "users", err);
-    for (size_t i = 0; st == ST_OK && i < count; i++)
-        if (changes[i].verb == POLICY_BYPASS_ROW_SECURITY || changes[i].verb == POLICY_INHERIT_NOTHING ||
-            (changes[i].verb == POLICY_GRANT && is_role_option(changes[i].object)))
-            st = gate_require_version(data_gate(access->data), CLUSTER_VERSION_3,
-                                      "BYPASSRLS, NOINHERIT, CREATEDB and CREATEROLE", err);
-    for (size_t i = 0; st == ST_OK && i < count; i++)
-        if (changes[i].verb == POLICY_GRANT && changes[i].object.type >= ON_TOPIC)
-            st = gate_require_version(data_gate(access->data), CLUSTER_VERSION_3, "grants on topics and groups", err);
-    for (size_t i = 0; st == ST_OK && i < count; i++)
-        if (changes[i].verb == POLICY_GRANT && changes[i].object.id == GRANT_ON_PREFIX)
-            st = gate_require_version(data_gate(access->data), FEATURE_PREFIX_GRANTS, "grants on prefixes", err);
     for (size_t i = 0; st == ST_OK && i < count; i++)
         if (changes[i].verb == POLICY_GRANT &&
             (changes[i].object.id == GRANT_ON_COLLECTIONS || (changes[i].privileges & MAY_OWN_DATABASE) != 0))
             st = gate_require_version(data_gate(access->data), FEATURE_DATABASE_GRANTS,
                                       "grants on collections, and owners of databases", err);
-    for (size_t i = 0; st == ST_OK && i < count; i++)
-        if (changes[i].verb == POLICY_SET_SHARE)
-            st = gate_require_version(data_gate(access->data), FEATURE_SHARES, "shares", err);
-    for (size_t i = 0; st == ST_OK && i < count; i++)
-        if (changes[i].expiry.is_set)
-            st = gate_require_version(data_gate(access->data), FEATURE_PASSWORD_EXPIRY, "VALID UNTIL", err);
-    for (size_t i = 0; st == ST_OK && i < count; i++)
-        if (changes[i].password.sha512.exists) /* from a backup */
-            st = gate_require_version(data_gate(access->data), FEATURE_SCRAM_SHA512, "SCRAM-SHA-512", err);
     if (st == ST_OK) st = access_catch_up(access, err);
     if (st == ST_OK)
         st = access_edit(access, apply_user_changes, &(struct user_changes){access, principal, changes, count}, err);

@@ -1,7 +1,7 @@
 /* implied_connect.h - the policy's part of the CONNECT that a grant on a SQL relation implies. policy.c implements it.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   with FEATURE_CATALOG_GRANTS, grants on relations are in SQL's catalog, which this layer can't read. The policy has one
+ * Purpose:   grants on relations are in SQL's catalog, which this layer can't read. The policy has one
  *            entry for each role and database instead: ON_RELATION with the id 0. policy_privileges counts it as CONNECT, and SQL then
  *            looks whether the role still has such a grant (sql/catalog/listed_grants.h). The entry goes by the database's name, so it
  *            can be revoked from any database, and the copy of a template is closed although it has the template's grants.

@@ -8,7 +8,6 @@
 
 #include "base/audit.h"
 #include "base/base64.h"
-#include "base/cluster_version.h"
 #include "base/diag.h"
 #include "base/hash.h"
 #include "base/mem.h"
@@ -16,7 +15,6 @@
 #include "data/access/logged_out.h"
 #include "data/access/saslprep.h"
 #include "data/data.h"
-#include "router/gate/gate.h"
 
 enum { FAILURES_FREE = 10, DELAYED_MAX = 256 };
 enum { NEW_SALT_BYTES = 28 }; /* libmongoc, on which the C++ and PHP drivers build, refuses any other length */
@@ -210,13 +208,10 @@ enum status access_hash_password(struct access *access, struct bytes password, s
     *out = (struct scram_verifier){.iterations = SCRAM_ITERATIONS, .salt_size = NEW_SALT_BYTES};
     env_random(access->env, out->salt, NEW_SALT_BYTES);
     struct buf storage = {0};
-    uint32_t version = gate_cluster_version(data_gate(access->data));
-    /* A node of an earlier version checks a password only as it was typed. */
-    struct bytes prepared = version >= CLUSTER_VERSION_3 ? saslprep(password, &storage) : password;
-    enum status st = derive(access, out, SCRAM_SHA256, prepared, err);
+    enum status st = derive(access, out, SCRAM_SHA256, saslprep(password, &storage), err);
     buf_deinit(&storage);
     /* Only Kafka's clients use SHA-512, and they do not prepare passwords. */
-    return st == ST_OK && version >= FEATURE_SCRAM_SHA512 ? derive(access, out, SCRAM_SHA512, password, err) : st;
+    return st == ST_OK ? derive(access, out, SCRAM_SHA512, password, err) : st;
 }
 
 /* Passwords from before projects, and those that came as verifiers, have PostgreSQL's shorter salt. So that this does not give their

@@ -8,9 +8,9 @@
  *               | with SHA-512: stored key 64 | server key 64 | with an expiry: its timestamp u64
  *   each grant: role id u64 | type u8 | object id varint | privileges u8 | lp name | lp label
  *   each key:   role id u64 | lp id | lp secret
- *   once there has been a project (FEATURE_PROJECTS): last project id u32 | project count u32
+ *   once there has been a project: last project id u32 | project count u32
  *   each project: id u32 | lp name | state u8 | created_ms u64 | expires_ms u64 | built_ms u64 | closed_ms u64
- *               | 0, 1 with a share, or 2 with limits too (FEATURE_PROJECT_LIMITS) u8 | the share's five fields | the limits' three
+ *               | 0, 1 with a share, or 2 with limits too u8 | the share's five fields | the limits' three
  *               | lp branch | lp its own policy, in this format and without projects
  *
  * `CREATEDB` and `CREATEROLE` are grants on the
@@ -20,14 +20,14 @@
 #include "base/mem.h"
 #include "data/access/project.h"
 
-enum { POLICY_FORMAT = 1, POLICY_FORMAT_WITH_DRAFTS = 2 /* FEATURE_ROLE_DRAFTS */ };
+enum { POLICY_FORMAT = 1, POLICY_FORMAT_WITH_DRAFTS = 2 };
 enum {
     ROLE_LOGS_IN = 1,
-    /* from CLUSTER_VERSION_3: */ ROLE_BYPASSES_ROW_SECURITY = 2,
+    ROLE_BYPASSES_ROW_SECURITY = 2,
     ROLE_INHERITS_NOTHING = 4,
-    /* with FEATURE_SHARES: */ ROLE_HAS_SHARE = 8,
-    /* with FEATURE_SCRAM_SHA512: */ ROLE_HAS_SHA512 = 16,
-    /* with FEATURE_PASSWORD_EXPIRY: */ ROLE_HAS_EXPIRY = 32
+    ROLE_HAS_SHARE = 8,
+    ROLE_HAS_SHA512 = 16,
+    ROLE_HAS_EXPIRY = 32
 };
 
 static void put_password(const struct scram_verifier *password, struct buf *out)

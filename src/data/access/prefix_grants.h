@@ -1,4 +1,4 @@
-/* prefix_grants.h - grants on all objects of a type whose names begin alike. FEATURE_PREFIX_GRANTS; policy.c applies them.
+/* prefix_grants.h - grants on all objects of a type whose names begin alike. policy.c applies them.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   such a grant has a name like "app-*", and the object id GRANT_ON_PREFIX. The name alone is not enough: a user who creates a

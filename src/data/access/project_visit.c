@@ -9,12 +9,10 @@
 #include <stdio.h>
 
 #include "base/audit.h"
-#include "base/cluster_version.h"
 #include "data/access/access_internal.h"
 #include "data/access/project_life.h"
 #include "data/bulk/transfer.h"
 #include "data/read_only.h"
-#include "router/gate/gate.h"
 
 enum { ATTEMPTS_MAX = 4 };
 
@@ -56,9 +54,7 @@ static enum status prepare(struct access *access, struct principal by, const cha
     *out = (struct visit_edit){project, .by = by, .now_ms = env_wall_ms(access->env)};
     snprintf(out->visitor, sizeof out->visitor, "%s", visitor != NULL ? visitor : "");
     name_role(access_name(access, by), by.role_id, out->visit.login.role);
-    enum status st = gate_require_version(data_gate(access->data), FEATURE_PROJECT_OVERSIGHT, "entering a project",
-                                          err);
-    if (st == ST_OK) st = data_check_writable(access->data, err);
+    enum status st = data_check_writable(access->data, err);
     if (st == ST_OK && data_is_being_restored(access->data))
         return error_set(err, ST_UNAVAILABLE, "projects can't be entered while the cluster is being restored");
     return st == ST_OK ? project_check_name(project, err) : st;

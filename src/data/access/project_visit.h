@@ -5,7 +5,7 @@
  *             its own role there, so the audit log and the project's users see who did what. The role stays after the visit, because it
  *             may own objects. Its password and its keys expire together.
  * Threading:  a shard's loop. `access` is the default project's, and the caller has checked that `by` administers the cluster.
- * Errors:     ST_NOT_FOUND, ST_UNSUPPORTED below FEATURE_PROJECT_OVERSIGHT, and those of a write. */
+ * Errors:     ST_NOT_FOUND, and those of a write. */
 #ifndef CAIRN_DATA_ACCESS_PROJECT_VISIT_H
 #define CAIRN_DATA_ACCESS_PROJECT_VISIT_H
 

@@ -73,7 +73,6 @@ bool data_has_bulk(const struct data *d) { return gate_cluster_version(d->gate) 
 struct data_bulk *data_bulk_open(struct data_session *s, const struct data_bulk_options *options)
 {
     struct data_bulk *b = mem_zalloc(sizeof *b);
-    ASSERT(data_has_bulk(s->data));
     *b = (struct data_bulk){.session = s, .data = s->data, .options = *options, .latest = options->witness.version};
     buf_put_bytes(&b->start, options->start);
     buf_put_bytes(&b->end, options->end);
@@ -181,9 +180,9 @@ static enum status offer_run(struct data_bulk *b, struct bulk_writer *rows, stru
     struct point at = first_point(b, rows);
     struct txn_address to = table_address(&b->table, &at);
     struct call call;
-    call_init(&call, &to, TXN_OP_RUN,
-              (struct txn_header){
-                  .owner = 1, .above = b->options.witness.version, .flags = tuples_flag_for(b->data, &b->table)});
+    call_init(
+        &call, &to, TXN_OP_RUN,
+        (struct txn_header){.owner = 1, .above = b->options.witness.version, .flags = tuples_flag_for(&b->table)});
     call.request.op_flags |= OP_BACKGROUND;
     call.request.timeout_ns = ANSWER_NS;
     buf_put_varint(&call.request.body, not_after);

@@ -111,8 +111,9 @@ enum status data_erase(struct data_session *s, const struct retired_keys *keys, 
     if (st == ST_OK) st = session_permit(s, keys->table, TABLE_WRITE, err);
     if (st != ST_OK) return st;
     ASSERT(table.internal);
-    bool by_transactions = gate_cluster_version(s->data->gate) < CLUSTER_VERSION_3;
-    if (!by_transactions && (st = count_once(s, keys, &by_transactions, err)) != ST_OK) return st;
+    bool by_transactions = false;
+    st = count_once(s, keys, &by_transactions, err);
+    if (st != ST_OK) return st;
     if (by_transactions) return delete_by_transactions(s, keys->table, keys->range, keys->suffix, err);
     data_free_from_holds(s, keys->table, keys->since);
     if (data_is_held_before(s->data, keys->table, keys->since)) /* every partition would say so */

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    many keys go by range deletions, which write no history and so wait until no snapshot can need them. Few keys are
- *             deleted at once, by transactions; so are all below cluster version 3.
+ *             deleted at once, by transactions.
  * Threading:  calls block the session's fiber, and are not made in a transaction. */
 #ifndef CAIRN_DATA_BULK_ERASE_H
 #define CAIRN_DATA_BULK_ERASE_H

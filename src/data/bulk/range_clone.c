@@ -9,7 +9,6 @@
  *    them needs the source (replica/apply/clone.c). */
 #include "data/bulk/range_clone.h"
 
-#include "base/cluster_version.h"
 #include "base/mutation.h"
 #include "data/data_internal.h"
 #include "data/shares.h"
@@ -65,7 +64,7 @@ bool data_may_clone(struct data *d, uint32_t table)
 {
     const struct catalog_table *source = gate_table(d->gate, table);
     struct catalog_partition p;
-    bool may = source != NULL && gate_has_feature(d->gate, FEATURE_BRANCHES);
+    bool may = source != NULL;
     for (struct catalog_at at = {0}; may && catalog_each_of(gate_catalog(d->gate), source->rows, &at, &p);)
         may = are_up(d, table, &p);
     return may;

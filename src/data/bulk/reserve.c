@@ -68,9 +68,6 @@ static enum status lengthen(struct data_session *s, void *ctx, struct error *err
     bool runs_may_come = env_wall_ms(s->data->env) < hlc_ms(stored.version) + DATA_BULK_LATE_NS / NS_PER_MS;
     if (!claim->is_new) return is_load && runs_may_come ? ST_NOT_READY : ST_OK;
     if (is_load && !has_stayed_unlocked(s->data, record)) return ST_NOT_READY;
-    /* An earlier release takes short values on a full disk only in a change of the schema. */
-    if (data_has_bulk(s->data) && !gate_has_feature(s->data->gate, FEATURE_FULL_DISKS))
-        txn_changes_guarded_ranges(s, record.table, NULL, 0);
     struct buf longer = {0};
     buf_put(&longer, claim->value, record.bytes);
     buf_put_u8(&longer, 0);

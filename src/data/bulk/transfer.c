@@ -80,7 +80,6 @@ static enum status find_table(struct data_session *s, uint32_t id, struct table_
 {
     struct gate *gate = s->data->gate;
     enum status st = session_check(s, err);
-    if (st == ST_OK) st = gate_require_version(gate, CLUSTER_VERSION_2, "backups", err);
     if (st == ST_OK && gate_table(gate, id) == NULL) st = data_catch_up(s, err);
     if (st != ST_OK) return st;
     const struct catalog_table *table = gate_table(gate, id);
@@ -88,11 +87,6 @@ static enum status find_table(struct data_session *s, uint32_t id, struct table_
     *out = (struct table_ref){.id = id, .rows = table->rows, .by = table->is.by};
     *out_agrees = definition_agrees(&table->is);
     return ST_OK;
-}
-
-static uint8_t background_flag(const struct data *d)
-{
-    return gate_cluster_version(d->gate) >= CLUSTER_VERSION_3 ? OP_BACKGROUND : 0;
 }
 
 struct held_time {
@@ -154,7 +148,7 @@ static enum status call_export(struct data_session *s, const struct data_export 
     hlc_t ts = is_multi ? 0 : request->ts;
     call_init(&call, &to, TXN_OP_EXPORT, (struct txn_header){.owner = 1, .above = ts, .flags = flags});
     if (is_multi) call.request.op_flags |= OP_PLACED;
-    if (request->background) call.request.op_flags |= background_flag(s->data);
+    if (request->background) call.request.op_flags |= OP_BACKGROUND;
     buf_put_varint(&call.request.body, ts);
     buf_put_varint(&call.request.body, request->bytes_max);
     buf_put_bytes(&call.request.body, request->position);
@@ -177,9 +171,7 @@ enum status data_export_stamp(struct data_session *s, const struct data_export *
                               struct error *err)
 {
     struct buf answer = {0};
-    enum status st = gate_require_version(s->data->gate, FEATURE_UNCHANGED_PARTITIONS, "skipping unchanged partitions",
-                                          err);
-    if (st == ST_OK) st = call_export(s, request, TXN_EXPORT_STAMP, &answer, err);
+    enum status st = call_export(s, request, TXN_EXPORT_STAMP, &answer, err);
     struct reader in = reader_of(buf_view(&answer));
     bool has_whole_range = reader_u8(&in) != 0;
     hlc_t stamp = reader_varint(&in);
@@ -247,7 +239,7 @@ static void open_call(struct importer *im, const struct point *at)
     call_init(
         call, &to, TXN_OP_IMPORT,
         (struct txn_header){.owner = 1, .flags = import_fills_copy(im->data, &im->table) ? TXN_IMPORT_COPIES : 0});
-    call->request.op_flags |= background_flag(im->data) | (placed ? OP_PLACED : 0);
+    call->request.op_flags |= OP_BACKGROUND | (placed ? OP_PLACED : 0);
     buf_put_varint(&call->request.body, im->salt);
     buf_put_u8(&call->request.body, (uint8_t)im->values);
 }
@@ -256,8 +248,6 @@ static enum status add_record(struct importer *im, const struct key_record *reco
 {
     if (im->values != IMPORT_KEYS && !dealt_has(im->source, record->slot))
         return error_set(err, ST_INVALID, "a record lies in no place of its table");
-    if (key_record_is_ordered_hash(record) && !gate_has_feature(im->data->gate, FEATURE_ORDERED_HASHES))
-        return gate_require_version(im->data->gate, FEATURE_ORDERED_HASHES, "restoring an ordered hash", err);
     struct point at = place_record(im, record);
     size_t i = 0, records_max = im->values >= IMPORT_MERGED ? MULTI_RECORDS_PER_OP : RECORDS_PER_OP;
     while (i < im->count && !point_in(&at, &im->batches[i].lo, &im->batches[i].hi)) i++;
@@ -300,7 +290,7 @@ static enum status import_records(struct data_session *s, struct importer *im, s
 /* A repartitioning follows the changes of its table, and does not see runs. */
 static bool takes_runs(struct data *d, const struct table_ref *table)
 {
-    return data_has_bulk(d) && table->by.kind == ORDERED &&
+    return table->by.kind == ORDERED &&
            catalog_successor(gate_catalog(d->gate), gate_table(d->gate, table->id)) == NULL;
 }
 

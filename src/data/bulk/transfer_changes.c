@@ -23,8 +23,7 @@ static enum status find_table(struct data_session *s, const struct data_change_r
 {
     const struct catalog *catalog = gate_catalog(s->data->gate);
     const struct catalog_table *known = catalog != NULL ? catalog_table(catalog, request->table) : NULL;
-    enum status st = gate_require_version(s->data->gate, CLUSTER_VERSION_3, "archiving", err);
-    if (st == ST_OK && (known == NULL || known->rows != request->rows)) st = data_catch_up(s, err);
+    enum status st = known == NULL || known->rows != request->rows ? data_catch_up(s, err) : ST_OK;
     if (st != ST_OK) return st;
     if (request->since == 0 || request->since > request->until || request->bytes_max == 0)
         return error_set(err, ST_INVALID, "the request is malformed");

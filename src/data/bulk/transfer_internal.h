@@ -6,7 +6,7 @@
 #include "data/bulk/transfer.h"
 #include "data/data_internal.h"
 
-/* For a table that is ordered by whole keys, from cluster version 3. Appends the records that it has not written, and that may not
+/* For a table that is ordered by whole keys. Appends the records that it has not written, and that may not
  * exist yet; those of one key stay in order. */
 enum status import_runs(struct data_session *s, const struct table_ref *table, struct bytes records,
                         struct buf *out_others, struct error *err);

@@ -111,7 +111,7 @@ static enum status send_run(struct data_session *s, const struct table_ref *tabl
     struct txn_address to = table_address(table, &at);
     struct call call;
     enum status st = ST_OK;
-    uint32_t flags = (import_fills_copy(s->data, table) ? 0 : TXN_RUN_RESTORES) | tuples_flag_for(s->data, table);
+    uint32_t flags = (import_fills_copy(s->data, table) ? 0 : TXN_RUN_RESTORES) | tuples_flag_for(table);
     call_init(&call, &to, TXN_OP_RUN, (struct txn_header){.owner = 1, .flags = flags});
     call.request.op_flags |= OP_BACKGROUND;
     call.request.timeout_ns = ANSWER_NS;

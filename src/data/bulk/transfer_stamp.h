@@ -9,7 +9,7 @@
 #include "data/bulk/transfer.h"
 
 /* Appends the stamp (replica/txn/write_stamp.h) that the range had at request->ts, a varint. It appends nothing if that is not known,
- * as when the range has been written since, or lies in several partitions. It needs FEATURE_UNCHANGED_PARTITIONS. */
+ * as when the range has been written since, or lies in several partitions. */
 enum status data_export_stamp(struct data_session *s, const struct data_export *request, struct buf *out,
                               struct error *err);
 

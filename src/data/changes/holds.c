@@ -94,8 +94,7 @@ uint64_t data_hold_limit(const struct data *d) { return d->shard->options.hold_l
 
 static bool wants_default_retention(const struct data *d, const struct catalog *catalog)
 {
-    return d->shard->options.default_retention_ms != 0 && catalog != NULL &&
-           catalog->cluster_version >= CLUSTER_VERSION_3;
+    return d->shard->options.default_retention_ms != 0 && catalog != NULL;
 }
 
 static struct catalog_hold default_retention(const struct data *d)
@@ -371,8 +370,7 @@ enum status data_hold_create(struct data_session *s, struct catalog_hold *hold, 
 {
     struct table_ref table;
     ASSERT(hold->name[0] != 0 && hold->note[0] != 0 && hold->need != HOLD_NEEDS_NOTHING);
-    enum status st = gate_require_version(s->data->gate, CLUSTER_VERSION_3, "keeping changes", err);
-    if (st == ST_OK && hold_names_table(hold)) st = table_ref_of(s->data, hold->table, &table, err);
+    enum status st = hold_names_table(hold) ? table_ref_of(s->data, hold->table, &table, err) : ST_OK;
     if (st != ST_OK) return st;
     hold->state = HOLD_STARTING;
     hold->bytes = 0;

@@ -8,7 +8,6 @@
  * partition that has been told of a hold at a later epoch refuses it, and the coordinator looks again with that catalog. It then makes
  * the entries from the write set, which has every write under its sequence number. A commit that its decider has accepted before it was
  * told lies below the hold's position. */
-#include "base/cluster_version.h"
 #include "base/mutation.h"
 #include "data/changes/holds.h"
 #include "data/changes/journal_internal.h"
@@ -28,7 +27,6 @@ static bool is_followed(struct data *d, uint32_t scope)
 {
     const struct catalog *c = data_holds(d);
     struct catalog_hold hold;
-    if (!gate_has_feature(d->gate, FEATURE_ORDERED_EVENTS)) return false;
     if (d->shard->followed.epoch != c->epoch) {
         d->shard->followed.epoch = c->epoch;
         map_deinit(&d->shard->followed.scopes);
@@ -114,8 +112,7 @@ enum status journal_add_message(struct data_session *s, uint32_t scope, struct b
                                 struct error *err)
 {
     struct table_ref table;
-    enum status st = gate_require_version(s->data->gate, FEATURE_ORDERED_EVENTS, "a message to change streams", err);
-    if (st == ST_OK) st = session_table(s, scope, TABLE_WRITE, &table, err);
+    enum status st = session_table(s, scope, TABLE_WRITE, &table, err);
     if (st == ST_OK) st = txn_begin_writing(s->txn, err);
     if (st != ST_OK) return st;
     journal_is_kept(s, scope);
@@ -231,7 +228,7 @@ static enum status recollect(struct data_session *s, uint32_t scope, struct erro
 enum status journal_seal(struct data_session *s, uint64_t epoch, struct error *err)
 {
     struct journal *j = &s->txn->journal;
-    if (j->scopes.n == 0 || !gate_has_feature(s->data->gate, FEATURE_ORDERED_EVENTS)) return ST_OK;
+    if (j->scopes.n == 0) return ST_OK;
     enum status st = epoch != 0 ? catalog_await_epoch(s, epoch, err) : ST_OK;
     epoch = data_holds(s->data)->epoch;
     j->unfollowed_at = 0;

@@ -90,8 +90,7 @@ void wakeup_allow_rest(struct wakeup *w, bool is_allowed) { w->is_rest_allowed =
 
 bool wakeup_may_rest(const struct wakeup *w)
 {
-    return w != NULL && w->is_rest_allowed && !w->round.polls && w->round.await_count <= AWAITS_MAX &&
-           gate_has_feature(w->gate, FEATURE_WOKEN_READERS);
+    return w != NULL && w->is_rest_allowed && !w->round.polls && w->round.await_count <= AWAITS_MAX;
 }
 
 static void on_answered(struct request *r)
@@ -131,8 +130,7 @@ static bool find_table(struct wakeup *w, uint32_t table, struct table_ref *out)
     struct error ignored;
     if (w == NULL) return false;
     ASSERT(!w->round.is_sent);
-    bool found = gate_has_feature(w->gate, FEATURE_WOKEN_READERS) && w->round.await_count <= AWAITS_MAX &&
-                 table_ref_of(w->data, table, out, &ignored) == ST_OK;
+    bool found = w->round.await_count <= AWAITS_MAX && table_ref_of(w->data, table, out, &ignored) == ST_OK;
     if (!found) wakeup_poll(w);
     return found;
 }

@@ -6,7 +6,7 @@
  *             answer once they have applied something later. A round may outlast several waits, and so several requests of a client.
  * Promise:    a wake-up may be due without news. A round lasts up to five seconds for each partition that it names, so the requests
  *             of an idle reader do not grow with their number. A lost message delays it by some seconds (replica/serve/long_awaits.h).
- *             If leaders can't be asked, as before FEATURE_WOKEN_READERS or beyond a limit, it *polls*: it is due after 50 ms, or
+ *             If leaders can't be asked, as beyond a limit, it *polls*: it is due after 50 ms, or
  *             after its spacing if that is longer. So nothing here fails, and errors are left to the next read.
  * Rights:     it checks none. Name only what the reader has been allowed to read.
  * Threading:  one shard. Only the functions that take a session block. Those that name something accept NULL for the wake-up. */

@@ -7,7 +7,7 @@
 
 #include "data/data.h"
 
-/* Locks a key of an ordered table for the open transaction. From cluster version 3 it is not granted before a transaction that has lost it and called
+/* Locks a key of an ordered table for the open transaction. It is not granted before a transaction that has lost it and called
  * txn_watch_locks has been told so, unless that one's node stands still. After a failover this takes 2.5 seconds, even with
  * DATA_NOWAIT, which is the only flag. */
 enum status data_lock_advisory(struct data_session *s, uint32_t table, struct bytes key, enum data_lock lock,

@@ -48,7 +48,6 @@ enum status txn_reach_all_replicas(struct data_session *s, uint32_t table_id, st
     struct txn *t = s->txn;
     struct table_ref table;
     ASSERT(t != NULL && also.hi.n != 0);
-    if (gate_cluster_version(s->data->gate) < CLUSTER_VERSION_3) return ST_OK;
     for (size_t i = 0; i < BUF_COUNT(t->beat.sites, struct site); i++) {
         const struct site *site = &BUF_ITEMS(t->beat.sites, struct site)[i];
         uint64_t down = find_down_replica(s->data, &site->address);

@@ -113,12 +113,10 @@ static struct participant *participant(const struct commit *c, size_t i)
 }
 static struct txn_address address_of(const struct participant *p) { return table_address(&p->table, &p->at); }
 
-bool commit_confirms_locks(const struct data *d) { return gate_cluster_version(d->gate) >= CLUSTER_VERSION_3; }
-
 /* See model/txn/txn_sorted.h. Internal tables hold strings alone. */
 static bool has_sorted_pieces(const struct commit *c, const struct participant *p)
 {
-    return c->large && p->table.internal && !c->txn->commit.feeds_changes && commit_confirms_locks(c->txn->data);
+    return c->large && p->table.internal && !c->txn->commit.feeds_changes;
 }
 
 /* ---- cutting into pieces ---- */
@@ -366,8 +364,7 @@ static enum status piece_refused(struct commit *c, size_t i, struct bytes items,
 static bool frees_space(const struct txn *t)
 {
     return !t->written.adds_data && t->written.note_bytes != 0 &&
-           t->written.note_bytes <= NOTES_BYTES + NOTES_BYTES_PER_DELETE * t->written.freed_keys &&
-           gate_has_feature(t->data->gate, FEATURE_FULL_DISKS);
+           t->written.note_bytes <= NOTES_BYTES + NOTES_BYTES_PER_DELETE * t->written.freed_keys;
 }
 
 static struct txn_header header_for(const struct commit *c, const struct participant *p)
@@ -376,11 +373,11 @@ static struct txn_header header_for(const struct commit *c, const struct partici
     struct txn_header header = txn_header_for(c->txn, p->table.id, feeds ? 0 : TXN_FLAG_NO_FEED);
     header.above = c->above;
     header.guard = fences_guard(c->txn, p->table.id, header.guard);
-    header.flags |= tuples_flag_for(c->txn->data, &p->table);
+    header.flags |= tuples_flag_for(&p->table);
     if (c->txn->commit.announces != 0) header.flags |= TXN_FLAG_CHANGES_GUARDED;
     if (frees_space(c->txn)) header.flags |= TXN_FLAG_FREES_SPACE;
     if (c->txn->locks.need_confirming) header.flags |= TXN_FLAG_CONFIRMS;
-    if (commit_confirms_locks(c->txn->data)) header.flags |= TXN_FLAG_OWN_ROW;
+    header.flags |= TXN_FLAG_OWN_ROW;
     journal_fill_header(c->txn, &header);
     return header;
 }
@@ -395,13 +392,11 @@ static void build_confirm(struct commit *c, const struct piece *piece, struct ca
     buf_put_bytes(&call->request.body, buf_view(&piece->items));
 }
 
-static bool lists_intents(const struct commit *c) { return c->large && commit_confirms_locks(c->txn->data); }
-
 /* TXN_FLAG_CROSS_TABLE holds up every snapshot of the partition, and is needed only once the COMMIT may have been sent. So a large
  * commit sets it last. */
 static bool delays_cross_table(const struct commit *c, const struct participant *p)
 {
-    return lists_intents(c) && !c->deciding && p->table.id != participant(c, c->decider)->table.id;
+    return c->large && !c->deciding && p->table.id != participant(c, c->decider)->table.id;
 }
 
 static void build_prepare(struct commit *c, const struct piece *piece, struct call *call)
@@ -413,13 +408,10 @@ static void build_prepare(struct commit *c, const struct piece *piece, struct ca
     if (p->prepared) header.flags |= TXN_FLAG_CONTINUES;
     if (delays_cross_table(c, p)) p->unannounced = true;
     else if (decider.table != to.table) header.flags |= TXN_FLAG_CROSS_TABLE;
-    if (lists_intents(c)) header.flags |= TXN_FLAG_EXACT;
-    if (has_sorted_pieces(c, p)) header.flags |= TXN_FLAG_SORTED;
-    if (has_sorted_pieces(c, p) && gate_has_feature(c->txn->data->gate, FEATURE_LARGE_CHANGES))
-        header.flags |= TXN_FLAG_STACKS;
+    if (c->large) header.flags |= TXN_FLAG_EXACT;
+    if (has_sorted_pieces(c, p)) header.flags |= TXN_FLAG_SORTED | TXN_FLAG_STACKS;
     if (c->large && piece->items.n != 0) header.flags |= TXN_FLAG_BULK;
-    if (c->txn->data->shard->options.few_intents && commit_confirms_locks(c->txn->data))
-        header.flags |= TXN_FLAG_FEW_INTENTS;
+    if (c->txn->data->shard->options.few_intents) header.flags |= TXN_FLAG_FEW_INTENTS;
     p->sent = true;
     heartbeat_add_site(c->txn, &p->table, &p->at);
     call_init(call, &to, TXN_OP_PREPARE, header);
@@ -731,7 +723,7 @@ static hlc_t choose_deadline(struct commit *c, size_t bytes)
     uint64_t allowed_ms = DEADLINE_MS + bytes / 1000; /* the router, too, allows a microsecond for each byte */
     hlc_t deadline = MAX(hlc_from_ms(env_wall_ms(d->env)), c->above) + hlc_from_ms(allowed_ms);
     c->void_after_ns = env_now_ns(d->env) + (allowed_ms + CLOCK_LAG_MS) * NS_PER_MS;
-    if (c->opened != 0) return gate_cluster_version(d->gate) >= CLUSTER_VERSION_3 ? deadline : 0;
+    if (c->opened != 0) return deadline;
     /* An abort by SETTLE is remembered only for the window. */
     if (c->first_prepare != 0) return MIN(deadline, c->first_prepare + hlc_from_ms(TXN_COMMIT_WINDOW_MS));
     return MUTATION("txn_commit_without_deadline") ? 0 : deadline;

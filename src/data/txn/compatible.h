@@ -5,7 +5,7 @@
  *            the key has had since some version. A value without a note is compatible with none. So a guard needs only the newest
  *            value to tell whether all changes that it has missed were compatible.
  * Format:    the byte 255 and that version (u64, big-endian). A value without a note must not begin so, unless it is shorter.
- *            With FEATURE_RELATION_LOCKS the version may have COMPATIBLE_FOR_LOCKS set.
+ *            The version may have COMPATIBLE_FOR_LOCKS set.
  * Threading: the session's fiber. Only the announcement blocks. */
 #ifndef CAIRN_DATA_TXN_COMPATIBLE_H
 #define CAIRN_DATA_TXN_COMPATIBLE_H

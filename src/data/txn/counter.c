@@ -1,7 +1,7 @@
 /* counter.c - counters outside transactions whose values cost no log entry.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Where the leader does not keep a counter, as in a cluster of an older version, each call works on the key itself. */
+ * Where the leader does not keep a counter, each call works on the key itself. */
 #include "data/txn/counter.h"
 
 #include "data/data_internal.h"
@@ -21,7 +21,6 @@ static enum status ask_once(struct data_session *s, uint32_t table_id, const str
     struct table_ref table;
     struct call c;
     *out = (struct drawn){0};
-    if (!gate_has_feature(s->data->gate, FEATURE_RESERVED_COUNTERS)) return ST_OK;
     enum status st = session_check(s, err);
     if (st == ST_OK) st = table_ref_of(s->data, table_id, &table, err);
     if (st == ST_OK) st = session_permit(s, table_id, draw->action == DRAW_LOOK ? TABLE_READ : TABLE_WRITE, err);

@@ -166,7 +166,7 @@ static void build_call(struct data_session *s, const struct fetch *f, struct bat
     struct point at = table_point(f->table, f->keys[batch->first].key);
     struct txn_address to = table_address(f->table, &at);
     struct txn_header header = txn_header_for(t, f->table->id, f->flags | (f->skip_locked ? TXN_FLAG_NOWAIT : 0));
-    struct txn_read_options options = read_options_for(s->data, f->fields, f->follow);
+    struct txn_read_options options = read_options_for(f->fields, f->follow);
     struct buf *body = &c->request.body;
     ASSERT(f->lock == LOCK_NONE || f->fields.n == 0);
     header.above = f->takes_snapshot ? s->token : f->above;
@@ -174,7 +174,7 @@ static void build_call(struct data_session *s, const struct fetch *f, struct bat
     if (f->unguarded) header.guard = 0;
     if (f->scanned_at != 0) header.flags |= TXN_FLAG_SCANNED;
     if (f->uncertain) header.flags |= TXN_FLAG_UNCERTAIN;
-    if (f->lock != LOCK_NONE && commit_confirms_locks(s->data)) header.flags |= TXN_FLAG_CONFIRMS;
+    if (f->lock != LOCK_NONE) header.flags |= TXN_FLAG_CONFIRMS;
     if (f->lock != LOCK_NONE && f->lock <= LOCK_SHARE && s->shares_at_once && !(f->flags & TXN_FLAG_ADVISORY))
         header.flags |= TXN_FLAG_SHARES_AT_ONCE;
     if (f->lock != LOCK_NONE) savepoint_name(t, &header);
@@ -501,7 +501,7 @@ static enum status choose_keys(struct data_session *s, struct get *g, size_t cou
     struct fetch *f = &g->fetch;
     size_t unwritten = 0;
     while (unwritten < f->count && f->keys[unwritten].index == unwritten && !g->values[unwritten].version) unwritten++;
-    if (unwritten != 0 && gate_has_feature(s->data->gate, FEATURE_SHORTER_READS)) {
+    if (unwritten != 0) {
         f->count = unwritten;
         enum status st = fetch_choose_free(s, f, g->choice, err);
         g->choice->examined = f->count;
@@ -567,7 +567,7 @@ static enum status get(struct data_session *s, uint32_t table_id, const struct b
                     .flags = flags | (implicit && count == 1 ? DATA_LATEST : 0),
                     .values = out,
                     .choice = choice,
-                    .confirms = lock != DATA_NO_LOCK && !implicit && commit_confirms_locks(s->data)};
+                    .confirms = lock != DATA_NO_LOCK && !implicit};
     enum status st = session_table(s, table_id, TABLE_READ, &table, err);
     if (st == ST_OK) st = get_keys(s, &g, keys, count, err);
     s->txn->reads.followed.asked = NULL;
@@ -602,7 +602,6 @@ enum status data_share_ahead(struct data_session *s, uint32_t table, const struc
 {
     struct data_value ignored[DATA_SHARED_AHEAD_MAX];
     ASSERT(s->txn != NULL && count <= DATA_SHARED_AHEAD_MAX);
-    if (!gate_has_feature(s->data->gate, FEATURE_SHORTER_READS)) return ST_OK;
     return get(s, table, keys, count, DATA_KEY_SHARE, DATA_LATEST | DATA_KEYS_ONLY | DATA_SKIP_LOCKED | GET_AHEAD, NULL,
                (struct bytes){0}, ignored, err);
 }
@@ -612,8 +611,7 @@ enum status data_lock_advisory(struct data_session *s, uint32_t table, struct by
 {
     struct data_value ignored;
     ASSERT(s->txn != NULL && (flags & ~(unsigned)DATA_NOWAIT) == 0);
-    if (commit_confirms_locks(s->data)) flags |= GET_ADVISORY;
-    return data_get(s, table, &key, 1, lock, flags | DATA_LATEST, &ignored, err);
+    return data_get(s, table, &key, 1, lock, flags | GET_ADVISORY | DATA_LATEST, &ignored, err);
 }
 
 /* ---- ranges ---- */
@@ -649,10 +647,9 @@ static enum status lock_range_at(struct data_session *s, const struct table_ref 
     struct txn_address to = table_address(table, at);
     struct call c;
     uint64_t asked_ns = env_now_ns(s->data->env);
-    bool confirms = commit_confirms_locks(s->data);
     heartbeat_add_site(t, table, at);
-    struct txn_header header = txn_header_for(
-        t, table->id, (flags & DATA_NOWAIT ? TXN_FLAG_NOWAIT : 0) | (confirms ? TXN_FLAG_CONFIRMS : 0));
+    struct txn_header header = txn_header_for(t, table->id,
+                                              (flags & DATA_NOWAIT ? TXN_FLAG_NOWAIT : 0) | TXN_FLAG_CONFIRMS);
     savepoint_name(t, &header);
     call_init(&c, &to, TXN_OP_LOCK_RANGE, header);
     txn_waiter_put(&t->beat.waiter, &c.request.body);
@@ -668,9 +665,7 @@ static enum status lock_range_at(struct data_session *s, const struct table_ref 
     } else if (c.status != ST_OK || c.answer.verdict != VERDICT_OK) {
         st = call_error(&c, err);
     } else if (point_compare(&c.request.seen_hi, at) > 0 && wait->reclaims == reclaim_count(t)) {
-        if (confirms)
-            note_range_lock(t, table->id, range, at, &c.request.seen_hi, c.answer.number,
-                            (flags & DATA_LOCK_RETAKEN) != 0);
+        note_range_lock(t, table->id, range, at, &c.request.seen_hi, c.answer.number, (flags & DATA_LOCK_RETAKEN) != 0);
         data_see(s, c.answer.number);
         *at = c.request.seen_hi;
     }

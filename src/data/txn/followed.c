@@ -9,21 +9,16 @@ enum { PASSED_ROWS_MAX = 8 }; /* that a caller may leave out between two which i
 
 void txn_follow_next_read(struct data_session *s, const struct txn_follow *follow)
 {
-    if (s->txn != NULL && gate_has_feature(s->data->gate, FEATURE_SHORTER_READS)) s->txn->reads.followed.asked = follow;
+    if (s->txn != NULL) s->txn->reads.followed.asked = follow;
 }
 
-struct txn_read_options read_options_for(const struct data *d, struct bytes fields, const struct txn_follow *follow)
+struct txn_read_options read_options_for(struct bytes fields, const struct txn_follow *follow)
 {
-    struct txn_read_options options = {fields};
-    if (follow != NULL) options = (struct txn_read_options){follow->fields, *follow, .follows = true};
-    if (options.fields.n != 0 && !gate_has_feature(d->gate, FEATURE_WIDE_ROWS)) options.fields.n = 0;
-    return options;
+    if (follow == NULL) return (struct txn_read_options){fields};
+    return (struct txn_read_options){follow->fields, *follow, .follows = true};
 }
 
-uint32_t tuples_flag_for(const struct data *d, const struct table_ref *table)
-{
-    return table->internal && gate_has_feature(d->gate, FEATURE_WIDE_ROWS) ? TXN_FLAG_TUPLES : 0;
-}
+uint32_t tuples_flag_for(const struct table_ref *table) { return table->internal ? TXN_FLAG_TUPLES : 0; }
 
 enum status followed_take(struct txn *t, uint32_t table, const struct txn_follow *follow, struct txn_answer *answer,
                           struct error *err)

@@ -23,15 +23,14 @@ static bool visits_whole_table(struct data *d, uint32_t table)
 {
     struct gate_map map;
     gate_map(d->gate, table, &map);
-    return map.partition_count <= 1 || gate_cluster_version(d->gate) < CLUSTER_VERSION_3;
+    return map.partition_count <= 1;
 }
 
 void txn_changes_guarded_ranges(struct data_session *s, uint32_t table, const struct data_range *ranges, size_t count)
 {
     struct txn *t = s->txn;
     /* Also after a visit to the whole table: a statement that reads nothing would hear of the change only at its commit. */
-    if (t->commit.announces == 0 && gate_cluster_version(s->data->gate) >= CLUSTER_VERSION_3)
-        t->commit.announces = table;
+    if (t->commit.announces == 0) t->commit.announces = table;
     if (ranges == NULL || count > GUARDED_RANGES_MAX || visits_whole_table(s->data, table) ||
         t->commit.announces != table) {
         txn_changes_guarded(s, table);

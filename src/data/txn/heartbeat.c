@@ -66,22 +66,6 @@ void heartbeat_send(struct txn *t)
     }
 }
 
-/* Below cluster version 3, each partition is told. */
-static void send_pins(struct txn *t)
-{
-    hlc_t pin = oldest_needed(t);
-    for (size_t i = 0; pin != 0 && i < BUF_COUNT(t->reads.pinning, uint32_t); i++) {
-        struct table_ref table;
-        struct point at, end;
-        if (txn_table(t, BUF_ITEMS(t->reads.pinning, uint32_t)[i], &table, NULL) != ST_OK) continue;
-        for (place_all(table.by, &at, &end); point_compare(&at, &end) < 0;) {
-            struct txn_address to = table_address(&table, &at);
-            at = table_partition(t->data, &table, &at).hi;
-            send_alive(t, &to, &at, pin);
-        }
-    }
-}
-
 /* ---- pins ---- */
 
 static bool next_pinned_range(struct reader *in, uint32_t *out_table, struct data_range *out)
@@ -188,8 +172,7 @@ static void lose_long_lease(void *lease) { ((struct long_lease *)lease)->is_lost
 /* NULL if the transaction needs the usual heartbeats. */
 static struct long_lease *long_lease_of(const struct txn *t)
 {
-    bool has_one = t->locks.watch.lost == lose_long_lease && gate_has_feature(t->data->gate, FEATURE_WOKEN_READERS);
-    return has_one ? t->locks.watch.ctx : NULL;
+    return t->locks.watch.lost == lose_long_lease ? t->locks.watch.ctx : NULL;
 }
 
 /* The callback may end any transactions. */
@@ -333,8 +316,7 @@ static void on_heartbeat(struct env_timer *timer)
         const struct long_lease *lease = long_lease_of(t);
         if (lease != NULL && now < lease->renew_ns) continue;
         if (lease == NULL && now - t->began_ns >= HEARTBEAT_NS / 2) heartbeat_send(t);
-        if (now - t->began_ns >= PIN_AFTER_NS && data_snapshots_cover_all_tables(d)) gather_pins(t, &pins);
-        else if (now - t->began_ns >= PIN_AFTER_NS) send_pins(t);
+        if (now - t->began_ns >= PIN_AFTER_NS) gather_pins(t, &pins);
         if (now - t->began_ns >= RETAKE_AFTER_NS) retake_on_heartbeat(t);
         heartbeat_confirm_watched(t);
         fences_on_heartbeat(t);

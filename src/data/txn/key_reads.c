@@ -320,9 +320,7 @@ static enum status lock_and_list_again(struct data_session *s, struct buf *locks
 enum status key_reads_validate_listings(struct data_session *s, struct error *err)
 {
     struct txn *t = s->txn;
-    if (t->options.isolation != TXN_SERIALIZABLE || (!t->written.has_any && deferred_weight(t) == 0) ||
-        !gate_has_feature(s->data->gate, FEATURE_ONE_SNAPSHOT))
-        return ST_OK;
+    if (t->options.isolation != TXN_SERIALIZABLE || (!t->written.has_any && deferred_weight(t) == 0)) return ST_OK;
     struct buf locks = {0}, listings = t->reads.key_reads != NULL ? t->reads.key_reads->listings : (struct buf){0};
     size_t count = BUF_COUNT(listings, struct listing);
     deferred_each_key(t, add_written_table, &locks); /* if a table is gone, its writes report that */

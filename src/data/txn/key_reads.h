@@ -3,7 +3,7 @@
  *
  * Purpose:    a key that has not changed since the snapshot needs no history. If it has, and the table keeps none, the read fails.
  *             The commit validates what was read at SERIALIZABLE, and at every level the keys that were both read and written.
- *             The reads do not see deferred writes (deferred.h). They need FEATURE_ONE_SNAPSHOT.
+ *             The reads do not see deferred writes (deferred.h).
  * Threading:  the session's fiber, in an open transaction.
  * Errors:     as in data/data.h. ST_TOO_OLD: the table no longer has what was there at the snapshot. */
 #ifndef CAIRN_DATA_TXN_KEY_READS_H

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   one request every 2.8 seconds both renews and confirms the lock. So its holder may learn of a loss that late, and a dead
- *            holder's lock is free only after TXN_LONG_LEASE_MS. Before FEATURE_WOKEN_READERS it has the usual heartbeats.
+ *            holder's lock is free only after TXN_LONG_LEASE_MS.
  * Threading: the session's shard. Nothing here blocks. */
 #ifndef CAIRN_DATA_TXN_LONG_LEASE_H
 #define CAIRN_DATA_TXN_LONG_LEASE_H

@@ -4,7 +4,6 @@
 
 #include "base/arena.h"
 #include "base/bytes_map.h"
-#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/patch.h"
 
@@ -46,9 +45,7 @@ static struct bytes keep(struct half *h, struct bytes b) { return bytes_of(arena
 void patch_bases_add(struct txn *t, const struct table_ref *table, struct bytes key, const struct txn_value *locked)
 {
     size_t half_bytes = MAX(t->data->shard->options.txn_memory_bytes / 2, HALF_BYTES_MIN);
-    if (locked->value.n < VALUE_BYTES_MIN || locked->value.n > 2 * half_bytes || !table->internal ||
-        !gate_has_feature(t->data->gate, FEATURE_PATCHED_VALUES))
-        return;
+    if (locked->value.n < VALUE_BYTES_MIN || locked->value.n > 2 * half_bytes || !table->internal) return;
     if (t->locks.patch_bases == NULL) {
         t->locks.patch_bases = mem_zalloc(sizeof *t->locks.patch_bases);
         t->locks.patch_bases->newer.by_key.seed = t->owner;

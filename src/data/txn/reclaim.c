@@ -25,7 +25,6 @@ struct table_grants {
 };
 
 struct grants {
-    bool are_kept; /* the cluster had the feature before the transaction's first lock */
     uint64_t reclaim_count;
     struct buf tables; /* struct table_grants */
     struct list reclaims;
@@ -53,7 +52,6 @@ static struct grants *grants_of(struct txn *t)
 {
     if (t->locks.grants == NULL) {
         t->locks.grants = mem_zalloc(sizeof *t->locks.grants);
-        t->locks.grants->are_kept = gate_has_feature(t->data->gate, FEATURE_RECLAIMED_LOCKS);
         list_init(&t->locks.grants->reclaims);
     }
     return t->locks.grants;
@@ -83,8 +81,7 @@ static struct packed_locks *keys_of(struct txn *t, uint32_t table)
 void reclaim_note_grant(struct txn *t, const struct fetch *f, const struct fetched *key)
 {
     ASSERT(t->locks.grants != NULL && f->lock != LOCK_NONE);
-    if (!t->locks.grants->are_kept || !f->table->internal || f->flags & TXN_FLAG_INSTANT || lock_is_of_table(f->lock))
-        return;
+    if (!f->table->internal || f->flags & TXN_FLAG_INSTANT || lock_is_of_table(f->lock)) return;
     struct packed_lock lock = packed_lock_of(key->key, f->lock, key->read_at, t->locks.savepoint);
     packed_locks_add(keys_of(t, f->table->id), &lock);
 }
@@ -263,8 +260,7 @@ static const struct site *site_in(const struct txn *t, const struct roll_call *c
 /* Returns whether the leader should wait for the transaction. */
 static bool answer_for(struct txn *t, const struct roll_call *call)
 {
-    if (t->locks.grants == NULL || !t->locks.grants->are_kept || t->began_ns > call->heard_ns || t->data->stopping)
-        return false;
+    if (t->locks.grants == NULL || t->began_ns > call->heard_ns || t->data->stopping) return false;
     const struct site *site = site_in(t, call);
     if (site == NULL) return false;
     for (struct link *k = list_first(&t->locks.grants->reclaims); k != NULL;

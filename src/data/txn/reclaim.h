@@ -1,7 +1,7 @@
 /* reclaim.h - a coordinator remembers its locks, and tells them to a new leader.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   the coordinator's side of replica/txn/grace.c, for internal tables and with FEATURE_RECLAIMED_LOCKS.
+ * Purpose:   the coordinator's side of replica/txn/grace.c, for internal tables.
  * Threading: the shard's loop. Nothing here blocks or needs the transaction's fiber, which may be idle or in any call. */
 #ifndef CAIRN_DATA_TXN_RECLAIM_H
 #define CAIRN_DATA_TXN_RECLAIM_H

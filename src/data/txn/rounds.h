@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    one message to each node stands for all its partitions (replica/txn/node_time.h). The sessions that ask within one
- *             loop iteration share the messages. From cluster version 3.
+ *             loop iteration share the messages.
  * Threading:  the shard's loop; calls that take a session block its fiber. */
 #ifndef CAIRN_DATA_TXN_ROUNDS_H
 #define CAIRN_DATA_TXN_ROUNDS_H

@@ -20,7 +20,6 @@
 struct lock_mark txn_mark_locks(struct data_session *s)
 {
     struct txn *t = s->txn;
-    if (!gate_has_feature(s->data->gate, FEATURE_RELEASED_LOCKS)) return (struct lock_mark){0};
     return (struct lock_mark){++t->locks.savepoint, BUF_COUNT(t->locks.of_ranges, struct range_lock),
                               BUF_COUNT(t->checks.ranges, struct range_check), t->locks.retake.prompt_keys.n};
 }
@@ -140,7 +139,7 @@ enum status data_lock_sole_advisory(struct data_session *s, uint32_t table, stru
 
 void txn_keep_shared_advisory(struct data_session *s)
 {
-    if (s->txn->locks.savepoint == 0) return; /* the cluster can't release it */
+    ASSERT(s->txn->locks.savepoint != 0); /* data_lock_sole_advisory has made one */
     txn_release_locks_soon(s, &(struct lock_mark){.savepoint = 1});
     s->txn->locks.savepoint++; /* which also voids the probes of the exclusive mode (heartbeat.c) */
 }

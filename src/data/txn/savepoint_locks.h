@@ -3,7 +3,7 @@
  *
  * Purpose:    savepoints get rising numbers, and each request for a lock names the newest. So one small request tells a leader
  *             what to release, however many locks those are, and also if the coordinator never heard that they were granted.
- *             The commit no longer validates what only those locks protected. Needs FEATURE_RELEASED_LOCKS; without it they stay.
+ *             The commit no longer validates what only those locks protected.
  * Threading:  the session's fiber, in an open transaction.
  * Errors:     none. A leader that is not reached keeps the locks until the transaction ends. */
 #ifndef CAIRN_DATA_TXN_SAVEPOINT_LOCKS_H

@@ -5,9 +5,7 @@
  * it, a bounded number for each call of data_next.
  *
  * A scan without a snapshot waits for the intents that were there when it arrived. It then reads as of a time after
- * their commits. Cursors that start together send one request to each partition, which names all their ranges there
- * (from cluster version 3). */
-#include "base/cluster_version.h"
+ * their commits. Cursors that start together send one request to each partition, which names all their ranges there. */
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/data_internal.h"
@@ -115,7 +113,6 @@ void data_cursor_set_only_read(struct data_cursor *c)
 
 void data_cursor_set_bulk(struct data_cursor *c) { c->is_bulk = true; }
 
-bool data_scans_sizes(const struct data *d) { return gate_has_feature(d->gate, FEATURE_MEASURED_SIZES); }
 void data_cursor_set_sizes(struct data_cursor *c) { c->wants_sizes = true; }
 
 void data_cursor_set_fields(struct data_cursor *c, struct bytes fields) { c->fields = fields; }
@@ -294,7 +291,7 @@ static void build_request(const struct data_session *s, const struct data_cursor
     struct point at = c->reverse ? point_below(&c->table, buf_view(&c->hi)) : table_point(&c->table, buf_view(&c->lo));
     struct txn_address to = table_address(&c->table, &at);
     struct call call;
-    struct txn_read_options options = read_options_for(s->data, c->fields, c->follow);
+    struct txn_read_options options = read_options_for(c->fields, c->follow);
     hlc_t read_ts = read_time(c, loose);
     uint32_t flags = (c->reverse ? TXN_FLAG_REVERSE : 0) | (c->flags & DATA_KEYS_ONLY ? TXN_FLAG_KEYS_ONLY : 0) |
                      (c->page_rows > BULK_ROWS && (c->page.n != 0 || c->is_bulk) ? TXN_FLAG_BULK : 0);
@@ -501,7 +498,7 @@ static size_t add_to_calls(struct data_session *s, struct asker *asker, struct s
                            size_t count)
 {
     const struct data_cursor *c = asker->cursor;
-    for (size_t i = count; i-- > 0 && gate_cluster_version(s->data->gate) >= CLUSTER_VERSION_3;) {
+    for (size_t i = count; i-- > 0;) {
         if (shared[i].range_count == 0 || shared[i].range_count == SHARED_RANGES_MAX ||
             !ask_alike(shared[i].first, asker) || !may_share_call(c, &shared[i].partition))
             continue;

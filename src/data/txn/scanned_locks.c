@@ -30,7 +30,7 @@ static bool is_worth_a_probe(const struct data_session *s, const struct fetch *f
     size_t keys_min = s->data->shard->options.piece_items / 32; /* the simulator has small pieces */
     return f->lock != LOCK_NONE && f->count > keys_min && f->flags == 0 && f->read_ts == 0 && !f->skip_locked &&
            f->table->internal && !f->table->global && s->txn->options.isolation == TXN_READ_COMMITTED &&
-           s->level.kind == LEVEL_STRONG && gate_has_feature(s->data->gate, FEATURE_LARGE_CHANGES);
+           s->level.kind == LEVEL_STRONG;
 }
 
 static bool is_as_scanned(const struct fetched *key) { return key->value.found && key->value.version == 0; }

@@ -7,8 +7,8 @@
  * 1. A round to all nodes (rounds.c). It is enough if the nodes that answer include a member of every majority.
  * 2. If they do not, the partitions of the tables that may have a majority are asked too. What that leaves out is a gap. A read
  *    in a gap fails with ST_CONFLICT rather than pass over a newer version, which may have been acknowledged in time.
- * 3. Every partition of the tables is asked, and must answer. That serves below cluster version 3, for users' tables, which keep
- *    no history, and at READ COMMITTED for a table of one partition, where it is cheapest.
+ * 3. Every partition of the tables is asked, and must answer. That serves for users' tables, which keep no history, and at
+ *    READ COMMITTED for a table of one partition, where it is cheapest.
  * 4. Only the partitions are asked that a READ COMMITTED statement expects to read, if they have homes or are buckets of
  *    a table group (regional.c).
  *
@@ -297,7 +297,7 @@ static bool shares_node_time(const struct data_session *s)
     bool uses_internal = false;
     for (size_t i = 0; i < BUF_COUNT(*tables, struct table_ref) && !uses_internal; i++)
         uses_internal = BUF_ITEMS(*tables, struct table_ref)[i].internal;
-    return uses_internal && data_snapshots_cover_all_tables(s->data) && !MUTATION("commits_of_a_node_not_ordered");
+    return uses_internal && !MUTATION("commits_of_a_node_not_ordered");
 }
 
 /* Before and after a commit, at any level. So it is stamped above all that this node has acknowledged or logged, without a message. */
@@ -313,7 +313,7 @@ enum status snapshot_order_commit(struct data_session *s, struct error *err)
     const struct txn *t = s->txn;
     struct round round;
     if (t->options.isolation != TXN_SERIALIZABLE || t->reads.snapshot != 0 ||
-        !data_snapshots_cover_all_tables(s->data) || MUTATION("serializable_commit_not_ordered"))
+        MUTATION("serializable_commit_not_ordered"))
         return ST_OK;
     enum status st = round_ask(s, true, &round, err);
     data_see(s, round.time);
@@ -375,7 +375,7 @@ enum status txn_snapshot(struct data_session *s, const uint32_t *tables, size_t 
     ASSERT(t != NULL);
     if (t->options.as_of > s->token && hlc_ms(t->options.as_of) > env_wall_ms(s->data->env) + FUTURE_MS)
         return error_set(err, ST_INVALID, "the time to read at is in the future");
-    bool by_nodes = data_snapshots_cover_all_tables(s->data);
+    bool by_nodes = true;
     for (size_t i = 0; i < count; i++) {
         struct table_ref table;
         enum status st = txn_table(t, tables[i], &table, err);
@@ -408,8 +408,7 @@ bool snapshot_comes_with_read(struct data_session *s, const struct table_ref *ta
     const struct txn *t = s->txn;
     bool needs_no_raising = t->options.isolation == TXN_READ_COMMITTED || t->reads.only_table == table->id;
     return t->reads.snapshot == 0 && t->options.as_of == 0 && needs_no_raising && t->reads.expected.n == 0 &&
-           t->reads.doubts == NULL && table->internal && !table->global &&
-           gate_has_feature(s->data->gate, FEATURE_SHORTER_READS) && is_one_partition(s->data, &table->id, 1);
+           t->reads.doubts == NULL && table->internal && !table->global && is_one_partition(s->data, &table->id, 1);
 }
 
 enum status snapshot_take_from(struct data_session *s, const struct table_ref *table, const struct txn_answer *answer,
@@ -442,7 +441,7 @@ void txn_reads_only(struct data_session *s, uint32_t table)
 void txn_will_read(struct data_session *s, uint32_t table, struct data_range range)
 {
     struct txn *t = s->txn;
-    if (t->options.isolation != TXN_READ_COMMITTED || !data_snapshots_cover_all_tables(s->data)) return;
+    if (t->options.isolation != TXN_READ_COMMITTED) return;
     t->reads.names_its_reads = true;
     heartbeat_pin_range(t, table, range);
 }

@@ -4,7 +4,6 @@
  * Purpose:    such a lock is on a key that is never written, and mostly has a mode of tables (model/txn/lock_modes.h). It is queued
  *             for, reclaimed and released as a row's is. But it is kept apart from the write set, so that it can also be *registered*:
  *             asked for from outside the transaction's fiber, after its shard has granted it alone. sql/catalog/locks/ has the rules.
- *             All of it needs FEATURE_RELATION_LOCKS.
  * Threading:  the transaction's shard. Only data_lock_table blocks, and needs the fiber. */
 #ifndef CAIRN_DATA_TXN_TABLE_LOCKS_H
 #define CAIRN_DATA_TXN_TABLE_LOCKS_H

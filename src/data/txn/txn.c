@@ -436,8 +436,7 @@ enum status data_overwrite(struct data_session *s, uint32_t table_id, struct byt
 enum status data_put_new(struct data_session *s, uint32_t table_id, struct bytes key, struct bytes value,
                          struct error *err)
 {
-    struct key_write write = {.kind = ITEM_PUT, .value = value};
-    if (gate_has_feature(s->data->gate, FEATURE_TERM_LISTS)) write.number = TXN_NEW_KEY;
+    struct key_write write = {.kind = ITEM_PUT, .value = value, .number = TXN_NEW_KEY};
     return write_unchecked(s, table_id, key, write, err);
 }
 

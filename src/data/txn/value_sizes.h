@@ -7,7 +7,6 @@
 
 #include "data/data.h"
 
-bool data_scans_sizes(const struct data *d); /* whether all nodes can */
 /* For a cursor with DATA_KEYS_ONLY that has not been read. */
 void data_cursor_set_sizes(struct data_cursor *c);
 /* Of a row of such a cursor; 0 for one that the transaction has written itself. */

@@ -24,7 +24,7 @@ void waits_tell_siblings(const struct txn *t)
 {
     const struct list *beating = &t->data->shard->beating;
     struct txn_probes probes = t->beat.waiter.probes;
-    if (t->client == NULL || !gate_has_feature(t->data->gate, FEATURE_SESSION_PROBES)) return;
+    if (t->client == NULL) return;
     if (t->beat.waiter.wait != 0) txn_probes_add(&probes, (struct txn_probe){t->owner, t->beat.waiter.wait});
     for (struct link *k = list_first(beating); k != NULL; k = list_next(beating, k)) {
         struct txn *sibling = CONTAINER_OF(k, struct txn, beat.link);

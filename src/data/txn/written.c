@@ -89,7 +89,7 @@ enum status data_written(struct data_session *s, const struct data_written *requ
     struct asking a = {.session = s, .keys = out_keys, .outcome = WRITTEN_PRIVATE};
     bool shared = false;
     *out = WRITTEN_PRIVATE;
-    if (s->txn == NULL || s->level.kind != LEVEL_STRONG || !data_lists_written(s->data)) return ST_OK;
+    if (s->txn == NULL || s->level.kind != LEVEL_STRONG) return ST_OK;
     enum status st = session_table(s, request->table, TABLE_READ, &a.table, err);
     if (st == ST_OK) st = txn_need_snapshot(s, &a.table, err);
     if (st == ST_OK) st = txn_share_unwritten(s, request->table, request->range, request->out_own_keys, &shared, err);

@@ -24,7 +24,7 @@ enum written_outcome {
     WRITTEN_LISTED,  /* all other keys are at the snapshot as in the copy; or a new copy can be kept up */
     WRITTEN_UNKNOWN, /* the list does not reach back that far, or is too long */
     /* The transaction sees something else than the range at a snapshot: it has written there, reads at a weak level, or has
-     * doubts about its snapshot. Or the cluster is below version 3. */
+     * doubts about its snapshot. */
     WRITTEN_PRIVATE,
 };
 
