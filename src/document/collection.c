@@ -10,7 +10,6 @@
 #include "document/collection_internal.h"
 #include "document/lost_collections.h"
 #include "document/user_dumps.h"
-#include "router/gate/gate.h"
 #include "scalar/func/collator.h"
 
 enum {
@@ -251,13 +250,6 @@ uint64_t collection_new_index_id(struct doc_context *context)
     return env_random_u64(env_loop_env(data_loop(data_of(context->session))));
 }
 
-void collection_require_version_3(struct doc_context *context, const char *what)
-{
-    struct error err;
-    doc_check_status(context, gate_require_version(data_gate(data_of(context->session)), CLUSTER_VERSION_3, what, &err),
-                     &err);
-}
-
 bool index_is_outdated(const struct collection_index *index)
 {
     return index->collation != NULL && index->collator_version != collator_version();
@@ -271,9 +263,8 @@ size_t collection_id_index(const struct collection *collection)
 static struct collection_index new_index(struct doc_context *context, struct bson definition)
 {
     struct collection_index index = index_parse(context, collection_new_index_id(context), definition);
-    if (gate_cluster_version(data_gate(data_of(context->session))) >= CLUSTER_VERSION_3) index.keys = KEYS_EXACT;
-    index.marks_depths = index.type == INDEX_ORDINARY &&
-                         gate_has_feature(data_gate(data_of(context->session)), FEATURE_ARRAY_DEPTHS);
+    index.keys = KEYS_EXACT;
+    index.marks_depths = index.type == INDEX_ORDINARY;
     index.collator_version = collator_version();
     return index;
 }
@@ -361,11 +352,9 @@ void collection_add_index(struct collection *collection, struct bson definition)
         if ((kind < FILTER_SIZE || kind >= FILTER_SCHEMA) && filter_has(index.partial, kind))
             doc_fail(context, DOC_CANNOT_CREATE_INDEX,
                      "a partialFilterExpression takes no operator on bits, schemas, text or places");
-    if (index.type != INDEX_ORDINARY || index.collation != NULL || index.hidden)
-        collection_require_version_3(context, "this kind of index");
     if (!doc_ok(context) || !is_new_index(collection, &index)) return;
-    /* It changes nothing, but dumps repeat it. An earlier release would take the index for a different one. */
-    if (index.keys == KEYS_EXACT && bson_get(definition, "background").type != BSON_MISSING)
+    /* It changes nothing, but dumps repeat it. */
+    if (bson_get(definition, "background").type != BSON_MISSING)
         index.definition = doc_path_set(context, index.definition, "background",
                                         bson_bool(bson_is_true(bson_get(definition, "background"))));
     collection->indexes[collection->index_count++] = index;
@@ -384,17 +373,10 @@ void collection_change_index(struct collection *collection, size_t position, str
         index_check_expiry(context, index->pattern, seconds);
         index->definition = doc_path_set(context, index->definition, "expireAfterSeconds", seconds);
     }
-    if (hidden.type != BSON_MISSING) {
-        collection_require_version_3(context, "hidden indexes");
+    if (hidden.type != BSON_MISSING)
         index->definition = doc_path_set(context, index->definition, "hidden",
                                          bson_is_true(hidden) ? bson_bool(true) : BSON_NONE);
-    }
     collection_save(collection);
-}
-
-static bool records_garbage(const struct doc_context *context)
-{
-    return gate_cluster_version(data_gate(data_of(context->session))) >= CLUSTER_VERSION_3;
 }
 
 static struct bytes garbage_key(struct doc_context *context, uint64_t index_id)
@@ -409,7 +391,7 @@ void collection_retire(struct collection *collection, uint64_t index_id, struct 
     struct doc_context *context = collection->context;
     struct error err;
     doc_list_add(context, garbage, doc_wide(context, BSON_INT64, (int64_t)index_id));
-    if (!doc_ok(context) || !records_garbage(context)) return;
+    if (!doc_ok(context)) return;
     enum status st = data_put(context->session, collection->table, garbage_key(context, index_id), BYTES_LIT(""), &err);
     doc_check_status(context, st, &err);
 }
@@ -441,7 +423,7 @@ enum status collection_erase(struct doc_context *context, uint32_t table, uint64
     struct retired_keys keys = {table, index_range(context, &(struct collection_index){.id = index_id}),
                                 .since = retired};
     enum status st = data_erase(context->session, &keys, err);
-    if (st != ST_OK || !records_garbage(context)) return st;
+    if (st != ST_OK) return st;
     return data_delete(context->session, table, garbage_key(context, index_id), err);
 }
 

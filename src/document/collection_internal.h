@@ -44,7 +44,6 @@ void collection_confirm_failure(struct collection *collection);
 
 void collection_lock_name(struct doc_context *context, uint32_t table, const char *database, const char *name);
 void collection_save(struct collection *collection); /* writes its descriptor */
-void collection_require_version_3(struct doc_context *context, const char *what);
 uint64_t collection_new_index_id(struct doc_context *context);
 
 #define GARBAGE_PREFIX BYTES_LIT("g") /* and the id of an index whose keys are to be deleted, big-endian */

@@ -142,7 +142,6 @@ void collection_configure(struct collection *collection, struct bson changes)
         options = doc_path_set(context, options, "pipeline", doc_array_of(context, (struct doc_list){0}));
     if (collection->exists && is_view != collection->is_view)
         doc_fail(context, DOC_INVALID_OPTIONS, "a collection can't become a view, nor a view a collection");
-    if (bson_count(options) != 0) collection_require_version_3(context, "options of collections");
     if (doc_ok(context)) check_options(collection, options);
     if (!doc_ok(context)) return;
     collection_take_options(collection, options, true);

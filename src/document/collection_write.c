@@ -399,8 +399,7 @@ void collection_build_index(struct collection *collection, const struct collecti
     if (doc_ok(context))
         doc_check_status(context, data_lock_range(context->session, collection->table, range, 0, &err), &err);
     /* A client's transaction builds an index only if its snapshot has no documents, so it does not miss the runs. */
-    if (data_has_bulk(data_of(context->session)))
-        stored_each(context, collection->table, range, DATA_LATEST | DATA_KEYS_ONLY, count_document, &build);
+    stored_each(context, collection->table, range, DATA_LATEST | DATA_KEYS_ONLY, count_document, &build);
     if (build.documents == BULK_DOCUMENTS_MIN) build_in_bulk(&build, range);
     else stored_each(context, collection->table, range, DATA_LATEST | DATA_VALIDATE, index_row, &build);
 }

@@ -12,7 +12,6 @@
 #include "document/change_stream.h"
 #include "document/collection_copy.h"
 #include "document/collection_internal.h"
-#include "router/gate/gate.h"
 
 static struct bytes record_key(struct doc_context *context, uint64_t id)
 {
@@ -25,7 +24,7 @@ void lost_collection_note(struct collection *collection, const char *command)
 {
     struct doc_context *context = collection->context;
     struct error err;
-    if (!collection->exists || gate_cluster_version(data_gate(data_of(context->session))) < CLUSTER_VERSION_3) return;
+    if (!collection->exists) return;
     struct doc_builder record = doc_begin(context, BSON_DOCUMENT);
     doc_put_text(&record, "database", collection->database);
     doc_put_text(&record, "name", collection->name);

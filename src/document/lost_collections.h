@@ -1,7 +1,7 @@
 /* lost_collections.h - collections that were dropped or replaced, and whose documents are still in the history.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   lists them, and brings one back. From cluster version 3.
+ * Purpose:   lists them, and brings one back.
  * Threading: calls block the fiber of the context's session. Errors are left in the context. */
 #ifndef CAIRN_DOCUMENT_LOST_COLLECTIONS_H
 #define CAIRN_DOCUMENT_LOST_COLLECTIONS_H

@@ -2,13 +2,9 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "document/replacements.h"
 
-#include "base/cluster_version.h"
 #include "base/hash.h"
 #include "data/changes/journal.h"
-#include "data/data_node.h"
-#include "document/change_stream.h"
 #include "document/collection_internal.h"
-#include "router/gate/gate.h"
 
 /* Among the records of sessions, none of which goes on with a zero byte. */
 #define MARKS     BYTES_LIT("r\0")
@@ -27,26 +23,16 @@ void replacement_mark(struct collection *collection, struct bson document)
 {
     struct doc_context *context = collection->context;
     struct error err;
-    uint8_t hash[8];
     if (!doc_ok(context)) return;
     struct bytes key = key_of(collection, document);
     doc_check_status(context, journal_remark(context->session, collection->table, key, BYTES_LIT(""), &err), &err);
-    if (gate_has_feature(data_gate(data_of(context->session)), FEATURE_ORDERED_EVENTS) ||
-        !change_streams_are_on(context))
-        return;
-    put_be64(hash, hash64(key, 0));
-    struct bytes mark = stored_key_join(context, MARKS, bytes_of(hash, sizeof hash));
-    doc_check_status(context, data_put(context->session, collection->table, mark, BYTES_LIT(""), &err), &err);
 }
 
-/* An older node would take the remark for that of a replaced document. */
 void replacement_mark_fields(struct collection *collection, struct bson document, struct bson paths)
 {
     struct doc_context *context = collection->context;
     struct error err;
-    if (!doc_ok(context) || bson_count(paths) == 0 ||
-        gate_cluster_version(data_gate(data_of(context->session))) < CLUSTER_VERSION_6)
-        return;
+    if (!doc_ok(context) || bson_count(paths) == 0) return;
     struct bytes key = key_of(collection, document);
     doc_check_status(context, journal_remark(context->session, collection->table, key, paths.data, &err), &err);
 }

@@ -1,9 +1,9 @@
 /* replacements.h - tells a change stream which documents and subdocuments were replaced as a whole, as their versions do not show that.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   a replacement puts a remark into its transaction's journal. Until the cluster has FEATURE_ORDERED_EVENTS it writes a
- *            mark instead. A stream follows the marks with a reader of their own, because a mark
- *            may come after its document among the versions of a commit. Marks expire with the records of sessions (record.h).
+ * Purpose:   a replacement puts a remark into its transaction's journal. The history from before cluster version 4 has a
+ *            mark instead. A stream follows the marks with a reader of their own, because a mark may come after its document
+ *            among the versions of a commit. Marks expire with the records of sessions (record.h).
  * Ownership: a zeroed struct replacements is ready. Its reader borrows the session. */
 #ifndef CAIRN_DOCUMENT_REPLACEMENTS_H
 #define CAIRN_DOCUMENT_REPLACEMENTS_H
@@ -14,7 +14,7 @@
 /* After collection_write has replaced the document. */
 void replacement_mark(struct collection *collection, struct bson document);
 /* After it has updated the document. `paths` is from update_replaced_paths, and becomes the remark's detail, which is otherwise
- * empty. Does nothing below cluster version 6. */
+ * empty. */
 void replacement_mark_fields(struct collection *collection, struct bson document, struct bson paths);
 
 struct replacements {

@@ -4,7 +4,6 @@
 
 #include <strings.h>
 
-#include "router/gate/gate.h"
 
 /* Common words for which MongoDB makes no term. It may ignore further ones in Romanian, Russian and Turkish. */
 static const char danish[] =
@@ -104,7 +103,7 @@ static const char turkish[] =
     " ona ondan onlar onlardan onu otuz sanki sekiz seksen sen senden seni senin siz sizden sizi sizin trilyon tüm"
     " ve veya ya yani yedi yirmi yüz çok çünkü üç ";
 
-/* Those without stop words here are SQL's configurations. The others need FEATURE_TEXT_LANGUAGES. */
+/* Those without stop words here are SQL's configurations. */
 static const struct language {
     const char *code;
     struct configuration configuration;
@@ -134,23 +133,12 @@ static const struct configuration *configuration_of_sql(const char *name)
     return configuration_at(number, &oid);
 }
 
-/* A node of an earlier release could neither change nor delete a document in such a language. */
-static void require_feature(struct doc_context *context)
-{
-    struct error err;
-    if (context->session == NULL) return;
-    enum status st = gate_require_version(data_gate(data_of(context->session)), FEATURE_TEXT_LANGUAGES,
-                                          "this language of a text index", &err);
-    if (st != ST_OK) doc_fail(context, DOC_NOT_IMPLEMENTED, "%s", err.text);
-}
-
 const struct configuration *text_language_named(struct doc_context *context, struct bson name)
 {
     const char *text = bson_text(name);
     for (const struct language *language = languages; language < languages + ARRAY_COUNT(languages); language++) {
         if (strcasecmp(text, language->code) != 0 && strcasecmp(text, language->configuration.name) != 0) continue;
         if (language->configuration.stop_words == NULL) return configuration_of_sql(language->configuration.name);
-        require_feature(context);
         return &language->configuration;
     }
     if (strcasecmp(text, "none") != 0) doc_unsupported(context, "for a text index, the language", text);

@@ -1,7 +1,7 @@
 /* upkeep.c - see upkeep.h.
  * SPDX-License-Identifier: Apache-2.0
  *
- * From cluster version 3, the commit that drops a collection or an index writes the key `g` and the index's id (u64,
+ * The commit that drops a collection or an index writes the key `g` and the index's id (u64,
  * big-endian) to the table of documents, with an empty value. The key is deleted after the index's keys. An index that
  * is being loaded has such a key too, with the value 1, and a further zero byte once it is claimed. */
 #include "document/upkeep.h"
@@ -12,7 +12,6 @@
 #include "document/collection_internal.h"
 #include "document/lost_collections.h"
 #include "document/record.h"
-#include "router/gate/gate.h"
 
 enum { DELETE_BATCH = 1000 };
 #define DOCUMENTS_PERIOD_NS (5 * NS_PER_S)
@@ -223,7 +222,6 @@ static bool awaits_rekey(struct bson descriptor)
 
 static void sweep_old_indexes(struct sweep *sweep, void *ctx)
 {
-    if (gate_cluster_version(data_gate(data_of(sweep->session))) < CLUSTER_VERSION_3) return;
     struct doc_context listing = {.session = sweep->session};
     struct doc_list all = collection_list(&listing, sweep->table, NULL);
     for (size_t i = 0; i < all.count; i++) {
