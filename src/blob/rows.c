@@ -2,7 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "blob/rows.h"
 
-#include "base/cluster_version.h"
 #include "base/hex.h"
 #include "blob/digest.h"
 #include "blob/service_internal.h"
@@ -128,12 +127,6 @@ struct data_range blob_prefix_range(struct bytes prefix, struct buf *end)
     while (end->p[end->n - 1] == 0xff) end->n--;
     end->p[end->n - 1]++;
     return (struct data_range){prefix, buf_view(end)};
-}
-
-enum status blob_require_version_3(struct blob_client *c, const char *feature)
-{
-    return cluster_version_require(gate_cluster_version(data_gate(c->service->options.data)), CLUSTER_VERSION_3,
-                                   feature, &c->err);
 }
 
 struct alteration {

@@ -44,9 +44,6 @@ enum status blob_scan(struct blob_client *c, struct blob_scan *scan);
 /* The range of the keys that begin with the prefix, whose first byte is below 0xff. `end` holds its upper bound. */
 struct data_range blob_prefix_range(struct bytes prefix, struct buf *end);
 
-/* ST_UNSUPPORTED, with the feature's name, below cluster version 3. */
-enum status blob_require_version_3(struct blob_client *c, const char *feature);
-
 /* Raises the number of replicas of the table, if need be, so that its rows survive the loss of so many nodes. */
 enum status blob_survive_losses(struct blob_client *c, size_t nodes);
 

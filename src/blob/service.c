@@ -1,6 +1,5 @@
 /* service.c - a shard's part in storing files: its life, and what it knows of the other nodes.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "base/cluster_version.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "blob/chunk/calls.h"
@@ -228,9 +227,4 @@ void service_members(struct blob_service *s, struct members *out)
     out->nodes = mem_alloc((out->count + 1) * sizeof *out->nodes);
     for (size_t i = 0; s->catalog != NULL && i < out->count; i++)
         out->nodes[i] = member_of(s, &s->catalog->nodes[i], now_ns);
-}
-
-bool service_converts(const struct blob_service *s)
-{
-    return gate_cluster_version(data_gate(s->options.data)) >= CLUSTER_VERSION_3;
 }

@@ -56,7 +56,5 @@ void service_note_full(struct blob_service *s, uint64_t node, bool full);
 void service_members(struct blob_service *s, struct members *out); /* mem_free(out->nodes) */
 void service_compute(struct blob_service *s, size_t bytes, void (*work)(void *arg), void *arg);
 struct fragment_store *service_store(struct blob_service *s); /* shard 0; made at first use */
-/* Do all nodes know conversion rows? The sweep of an earlier version would drop the fragments that one protects. */
-bool service_converts(const struct blob_service *s);
 
 #endif

@@ -58,7 +58,7 @@ struct job {
     struct job_spec spec;
     uint64_t role_id; /* with by_node, the principal that has submitted it; a view or a subscription has none */
     bool by_node;
-    bool is_paused; /* only a topology, from FEATURE_TOPOLOGY_CHANGES on */
+    bool is_paused; /* only a topology */
     struct {
         uint64_t tasks, done;
         uint64_t run_ms; /* of the attempts that succeeded */

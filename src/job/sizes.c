@@ -2,7 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "job/sizes.h"
 
-#include "base/cluster_version.h"
 #include "data/account.h"
 #include "data/cancel.h"
 #include "data/changes/project_holds.h"
@@ -187,15 +186,15 @@ static enum status gather(struct data *d, struct data_session *asker, bool measu
                           struct error *err)
 {
     d = data_of_default_project(d);
-    enum status st = gate_require_version(data_gate(d), FEATURE_MEASURED_SIZES, "the sizes of projects", err);
-    if (st != ST_OK) return st;
+    if (gate_catalog(data_gate(d)) == NULL)
+        return error_set(err, ST_UNAVAILABLE, "this node does not know the cluster yet");
     struct data_session *s = data_session_open(d, PRINCIPAL_NODE);
     struct measuring *measuring = measuring_of_projects(d);
     uint64_t until_ns = now_ns(d) + PATIENCE_NS;
     data_cancel_with(s, asker);
     if (measures_projects && measuring_begin(measuring, now_ns(d)))
         accounts_host(d)->measure_projects(accounts_host(d)->ctx);
-    st = ask_nodes(s, out, err);
+    enum status st = ask_nodes(s, out, err);
     while (st == ST_OK && measures_projects && measuring->is_under_way && now_ns(d) < until_ns)
         st = data_sleep(s, POLL_NS, err);
     if (st == ST_OK) accounts_each(d, add_measured, out);

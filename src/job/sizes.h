@@ -4,7 +4,7 @@
  * Purpose:   live data is sampled through its tables (storage_meter.h), and counts before compression. History and dropped tables
  *            count as they lie on the disks (data/disk_use.h). All figures are those of one replica.
  * Threading: a fiber.
- * Errors:    ST_UNSUPPORTED until all nodes are upgraded, and those of reads. */
+ * Errors:    those of reads. */
 #ifndef CAIRN_JOB_SIZES_H
 #define CAIRN_JOB_SIZES_H
 

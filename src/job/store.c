@@ -4,9 +4,7 @@
 
 #include <inttypes.h>
 
-#include "base/cluster_version.h"
 #include "blob/rows.h"
-#include "router/gate/gate.h"
 
 enum { FIRST_PAGE_ROWS = 128 };
 
@@ -53,9 +51,7 @@ void job_store_close(struct job_store *s)
 
 enum status job_store_attach(struct job_store *s)
 {
-    struct data_session *session = s->client.session;
-    enum status st = gate_require_version(data_gate(data_of(session)), CLUSTER_VERSION_2, "jobs", &s->client.err);
-    return st == ST_OK ? data_internal_table(session, JOB_TABLE, &s->table, &s->client.err) : st;
+    return data_internal_table(s->client.session, JOB_TABLE, &s->table, &s->client.err);
 }
 
 struct transaction {

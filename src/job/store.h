@@ -48,7 +48,7 @@ struct job_store {
 
 void job_store_open(struct job_store *s, struct blob_service *files);
 void job_store_close(struct job_store *s);
-/* Finds or creates the table. Call it before the calls below. ST_UNSUPPORTED until all nodes are upgraded. */
+/* Finds or creates the table. Call it before the calls below. */
 enum status job_store_attach(struct job_store *s);
 /* Runs body in a transaction, again after a conflict. Reads see the newest state; only locked rows are validated. */
 enum status job_transact(struct job_store *s, enum status (*body)(struct job_store *s, void *ctx), void *ctx);

@@ -26,17 +26,16 @@ static struct bytes key_of(struct definition_key *key, struct bytes name)
 
 enum status topic_corrupt(struct error *err) { return error_set(err, ST_CORRUPT, "a row of a topic can't be read"); }
 
-enum status topic_require_version(struct data_session *s, uint32_t needed, const char *feature, struct error *err)
+enum status topic_require_catalog(struct data_session *s, struct error *err)
 {
-    struct gate *gate = data_gate(data_of(s));
-    if (gate_catalog(gate) == NULL) return error_set(err, ST_UNAVAILABLE, "this node does not know the cluster yet");
-    return gate_require_version(gate, needed, feature, err);
+    if (gate_catalog(data_gate(data_of(s))) != NULL) return ST_OK;
+    return error_set(err, ST_UNAVAILABLE, "this node does not know the cluster yet");
 }
 
 enum status topic_table(struct data_session *s, bool creates, uint32_t *out_table, struct error *err)
 {
     if (!creates) return data_internal_table_open(s, TOPIC_TABLE, out_table, err);
-    enum status st = topic_require_version(s, CLUSTER_VERSION_3, "Kafka's topics and groups", err);
+    enum status st = topic_require_catalog(s, err);
     return st == ST_OK ? data_internal_table(s, TOPIC_TABLE, out_table, err) : st;
 }
 
@@ -160,16 +159,6 @@ struct topic_work {
     uint64_t wanted_id; /* 0: any */
 };
 
-/* An older node could not read the definition. */
-static enum status check_settings_are_known(struct data_session *s, const struct topic *topic, struct error *err)
-{
-    enum status st = ST_OK;
-    for (enum topic_setting setting = 0; st == ST_OK && setting < TOPIC_SETTING_COUNT; setting++)
-        st = gate_require_version(data_gate(data_of(s)), topic_setting_version(&topic->settings, setting),
-                                  topic_setting_infos[setting].name, err);
-    return st;
-}
-
 /* Also creates the partitions from `first_new` on. */
 static enum status write_definition(struct data_session *s, const struct topic *topic, uint32_t first_new,
                                     struct error *err)
@@ -177,13 +166,11 @@ static enum status write_definition(struct data_session *s, const struct topic *
     ASSERT(first_new <= topic->partition_count && topic->partition_count <= TOPIC_PARTITIONS_MAX);
     struct definition_key key;
     struct buf value = {0};
-    enum status st = check_settings_are_known(s, topic, err);
-    if (st != ST_OK) return st;
     buf_put_u8(&value, TOPIC_FORMAT);
     buf_put_u64(&value, topic->id);
     buf_put_u32(&value, topic->partition_count);
     topic_settings_encode(&topic->settings, &value);
-    st = data_put(s, topic->table, key_of(&key, bytes_str(topic->name)), buf_view(&value), err);
+    enum status st = data_put(s, topic->table, key_of(&key, bytes_str(topic->name)), buf_view(&value), err);
     buf_deinit(&value);
     for (uint32_t i = first_new; st == ST_OK && i < topic->partition_count; i++)
         st = log_put_head(&(struct topic_log){s, topic, i}, &(struct topic_head){.max_time_ms = -1}, err);

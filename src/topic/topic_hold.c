@@ -17,13 +17,11 @@ enum status topic_hold_add(struct data_session *s, const struct topic *topic, ui
                            struct error *err)
 {
     ASSERT(txn_active(s));
-    struct gate *gate = data_gate(data_of(s));
-    const struct catalog_table *found = gate_table(gate, table);
+    const struct catalog_table *found = gate_table(data_gate(data_of(s)), table);
     const uint8_t format = TOPIC_FORMAT;
     struct log_key space;
     struct buf hold = {0};
     struct data_value value;
-    if (!gate_has_feature(gate, FEATURE_TOPIC_SEGMENTS)) return ST_OK;
     if (found == NULL) return error_set(err, ST_UNAVAILABLE, "the table of a topic's reader is not known");
     ASSERT(definition_is_internal(&found->is));
     buf_put_bytes(&hold, log_key_of(&space, &(struct topic_log){s, topic, 0}, LOG_HOLD, 0));

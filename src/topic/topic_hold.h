@@ -11,8 +11,7 @@
 
 #include "topic/topic_log.h"
 
-/* In a transaction after which the row exists. Its key must never be used again once it has gone. Does nothing if the hold exists,
- * or the cluster lacks FEATURE_TOPIC_SEGMENTS. */
+/* In a transaction after which the row exists. Its key must never be used again once it has gone. Does nothing if the hold exists. */
 enum status topic_hold_add(struct data_session *s, const struct topic *topic, uint32_t table, struct bytes key,
                            struct error *err);
 

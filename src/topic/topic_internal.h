@@ -32,8 +32,8 @@ struct log_key {
 
 struct bytes log_key_of(struct log_key *key, const struct topic_log *log, enum log_row_kind kind, int64_t number);
 enum status topic_corrupt(struct error *err);
-/* As gate_require_version, but ST_UNAVAILABLE on a node that is starting, since clients give up after ST_UNSUPPORTED. */
-enum status topic_require_version(struct data_session *s, uint32_t needed, const char *feature, struct error *err);
+/* ST_UNAVAILABLE on a node that is starting, so that its clients try again. */
+enum status topic_require_catalog(struct data_session *s, struct error *err);
 
 /* In a transaction. Whoever changes a row of a partition holds the lock on its head. */
 enum status log_lock_head(const struct topic_log *log, struct topic_head *out, struct error *err);

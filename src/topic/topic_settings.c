@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/cluster_version.h"
 #include "topic/codec.h"
 
 #define NO_LIMIT "9223372036854775807"
@@ -125,19 +124,6 @@ bool topic_setting_has(const struct topic_settings *settings, enum topic_setting
 size_t topic_batch_bytes_max(const struct topic_settings *settings)
 {
     return (size_t)MIN(topic_setting_number(settings, TOPIC_MAX_MESSAGE_BYTES), (int64_t)CODEC_PLAIN_BYTES_MAX);
-}
-
-uint32_t topic_setting_version(const struct topic_settings *settings, enum topic_setting setting)
-{
-    enum { EARLIER_MESSAGE_BYTES_MAX = 12 << 20 };
-    const char *given = settings->given[setting];
-    if (*given == 0) return 0;
-    bool was_fixed = setting == TOPIC_UNCLEAN_ELECTION || setting == TOPIC_DOWNCONVERSION ||
-                     setting == TOPIC_FORMAT_VERSION || setting == TOPIC_REMOTE_STORAGE;
-    if ((was_fixed && !is_choice(topic_setting_infos[setting].default_text, given)) ||
-        (setting == TOPIC_MAX_MESSAGE_BYTES && topic_setting_number(settings, setting) > EARLIER_MESSAGE_BYTES_MAX))
-        return FEATURE_MIRRORED_TOPICS;
-    return setting >= TOPIC_FIRST_LATER_SETTING ? FEATURE_TOPIC_SEGMENTS : 0;
 }
 
 /* As in Kafka, the limit for both directions applies where that for one is not set. */

@@ -48,8 +48,7 @@ enum topic_setting {
     TOPIC_REMOTE_DELETE_ON_DISABLE,
     TOPIC_SEGMENT_INDEX_BYTES,
     TOPIC_SEGMENT_JITTER_MS,
-    TOPIC_SETTING_COUNT,
-    TOPIC_FIRST_LATER_SETTING = TOPIC_TIMESTAMP_AFTER_MAX_MS /* from here on, they need FEATURE_TOPIC_SEGMENTS */
+    TOPIC_SETTING_COUNT
 };
 
 /* Kafka's numbers. */
@@ -88,8 +87,6 @@ bool topic_setting_has(const struct topic_settings *settings, enum topic_setting
 
 /* max.message.bytes, or the limit of all batches if that is lower. */
 size_t topic_batch_bytes_max(const struct topic_settings *settings);
-/* The cluster version from which all nodes can read the setting's value; 0: any. */
-uint32_t topic_setting_version(const struct topic_settings *settings, enum topic_setting setting);
 
 /* ST_INVALID if the topic takes no records whose times are so far from now. */
 enum status topic_settings_check_times(const struct topic_settings *settings, int64_t min_time_ms, int64_t max_time_ms,

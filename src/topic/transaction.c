@@ -18,7 +18,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/clock.h"
@@ -68,7 +67,7 @@ static struct topic topic_of(const struct change *change, const struct transacti
 
 enum status transaction_authorize(struct data_session *s, struct bytes id, struct error *err)
 {
-    enum status st = topic_require_version(s, FEATURE_KAFKA_COMMITS, "Kafka's transactions", err);
+    enum status st = topic_require_catalog(s, err);
     if (st == ST_OK) st = group_authorize(s, id, MAY_READ, err);
     if (st == ST_INVALID) return error_set(err, st, "a transactional.id has 1 to %d bytes", GROUP_ID_BYTES_MAX);
     return st;

@@ -5,7 +5,7 @@
  *             transaction that writes the row then adopts them. It has as many replicas as that table.
  * Grants:     none are checked.
  * Errors:     as in client.h.
- * Threading:  a fiber. FEATURE_TOPIC_FILES. */
+ * Threading:  a fiber. */
 #ifndef CAIRN_BLOB_ATTACHED_ATTACHMENT_H
 #define CAIRN_BLOB_ATTACHED_ATTACHMENT_H
 

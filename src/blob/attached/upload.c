@@ -5,7 +5,6 @@
  * other rows join the commit of the row that the bytes belong to. That commit deletes the ticket, and validates that the collector has
  * not changed it. So either the row has its bytes, or the collector and the sweep free them. */
 #include "base/buf_array.h"
-#include "base/cluster_version.h"
 #include "base/diag.h"
 #include "base/mem.h"
 #include "blob/attached/attached_rows.h"
@@ -135,8 +134,7 @@ struct attachment_upload *attachment_upload_start(struct blob_service *service, 
 {
     struct blob_service *s = service->shared;
     struct data *d = s->options.data;
-    if (content.n < (size_t)INLINE_FACTOR * s->options.limits.inline_bytes || rests(s) ||
-        !gate_has_feature(data_gate(d), FEATURE_TOPIC_FILES) || !may_attach(d, table))
+    if (content.n < (size_t)INLINE_FACTOR * s->options.limits.inline_bytes || rests(s) || !may_attach(d, table))
         return NULL;
     struct layout layout = {1, (uint8_t)(gate_table(data_gate(d), table)->is.replicas - 1)};
     struct attachment_upload *upload = mem_alloc(sizeof *upload);

@@ -1,10 +1,10 @@
 /* chunk_row.c - the rows that say where chunks are, and which blobs are being written or freed.
  * SPDX-License-Identifier: Apache-2.0
  *
- * From cluster version 3, a conversion row has the key 'V' and a blob's id (16 bytes). Its value is data slots u8,
+ * A conversion row has the key 'V' and a blob's id (16 bytes). Its value is data slots u8,
  * parity slots u8 and a random id u64.
  *
- * The table of files has these keys. G, H and V need cluster version 3, and O version 4.
+ * The table of files has these keys.
  *
  *   key                       value
  *   B bucket                  Redundancy and attributes (files/files.c)

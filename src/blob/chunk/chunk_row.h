@@ -13,15 +13,15 @@ enum blob_row {
     ROW_BUCKET = 'B',
     ROW_CHUNK = 'C',
     ROW_FILE = 'F',
-    ROW_HISTORY = 'G',         /* from cluster version 3 */
-    ROW_HISTORY_LISTING = 'H', /* from cluster version 3 */
+    ROW_HISTORY = 'G',
+    ROW_HISTORY_LISTING = 'H',
     ROW_LISTING = 'L',
     ROW_MULTIPART = 'M',
-    ROW_OWNERS = 'O', /* FEATURE_BRANCHES */
+    ROW_OWNERS = 'O',
     ROW_PART = 'P',
     ROW_REPORT = 'R',
     ROW_TICKET = 'T',
-    ROW_CONVERSION = 'V', /* from cluster version 3 */
+    ROW_CONVERSION = 'V',
 };
 
 /* A blob is an immutable run of bytes, cut into chunks. Its id is random and never used again. */

@@ -59,7 +59,7 @@ enum status content_blocks(struct blob_client *c, struct bytes extents, uint64_t
  * others: see owners.h. */
 enum status content_adopt(struct blob_client *c, struct bytes extents);
 enum status content_release(struct blob_client *c, struct bytes extents);
-/* Within a transaction: has these blobs brought to another layout in the background. Below cluster version 3 they keep theirs. */
+/* Within a transaction: has these blobs brought to another layout in the background. */
 enum status content_convert(struct blob_client *c, struct bytes extents, struct layout wanted);
 
 #endif

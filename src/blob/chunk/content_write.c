@@ -96,7 +96,7 @@ enum status content_convert(struct blob_client *c, struct bytes extents, struct 
     struct buf value = {0};
     enum status st = ST_OK;
     ASSERT(txn_active(c->session));
-    if (!service_converts(c->service) || MUTATION("moved_file_keeps_layout")) return ST_OK;
+    if (MUTATION("moved_file_keeps_layout")) return ST_OK;
     for (struct extent e; st == ST_OK && extent_next(&extents, &e);) {
         if (e.chunk_bytes == 0) continue;
         conversion_key(e.blob, key);

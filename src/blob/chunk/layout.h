@@ -17,7 +17,7 @@
 
 struct layout {
     uint8_t data, parity;
-    /* Of a bucket with a home, from cluster version 3: */
+    /* Of a bucket with a home: */
     bool survives_region; /* else all fragments are at home */
     uint32_t home;        /* layout_region; 0: none */
 };

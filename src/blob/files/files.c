@@ -251,7 +251,6 @@ enum status bucket_create(struct blob_client *c, const char *name, const struct 
 {
     struct bucket_change change = {.name = name, .bucket = *bucket};
     struct members members;
-    if (bucket_has_versions(bucket) && blob_require_version_3(c, "object lock") != ST_OK) return ST_UNSUPPORTED;
     service_members(c->service->shared, &members);
     size_t nodes = members_active(&members);
     mem_free(members.nodes);
@@ -319,8 +318,7 @@ enum status bucket_configure(struct blob_client *c, const char *name, const char
     ASSERT(attribute[0] == '@');
     ASSERT(value != NULL || (strcmp(attribute, BUCKET_VERSIONING) != 0 && strcmp(attribute, BUCKET_LOCK) != 0));
     snprintf(action, sizeof action, "%s %s", value != NULL ? "set" : "remove", attribute + 1);
-    enum status st = value != NULL ? blob_require_version_3(c, action) : ST_OK;
-    if (st == ST_OK) st = bucket_edit(c, name, (struct file_editor){replace_setting, &setting});
+    enum status st = bucket_edit(c, name, (struct file_editor){replace_setting, &setting});
     audit_object(data_audited_user(c->session), st, action, "bucket", name);
     buf_deinit(&setting.change.attributes);
     return st;

@@ -14,16 +14,14 @@
 #include "blob/files/manifest.h"
 #include "blob/files/names.h"
 
-/* The attributes of a bucket that bucket_configure sets. They belong to cluster version 3. */
+/* The attributes of a bucket that bucket_configure sets. */
 #define BUCKET_VERSIONING "@versioning" /* "Enabled" or "Suspended" */
 #define BUCKET_LOCK       "@lock"       /* see lock.h */
 #define BUCKET_LIFECYCLE  "@lifecycle"  /* see lifecycle.h */
 #define BUCKET_POLICY     "@policy"     /* S3's JSON, as it was put */
-/* These need FEATURE_BRANCHES. */
-#define BUCKET_RETENTION  "@retention" /* for how many ms the content of deleted files is kept */
-#define BUCKET_BRANCH     "@branch"    /* see bucket_copy.h, as for the next */
+#define BUCKET_RETENTION  "@retention"  /* for how many ms the content of deleted files is kept */
+#define BUCKET_BRANCH     "@branch"     /* see bucket_copy.h, as for the next */
 #define BUCKET_HIDDEN     "@hidden"
-/* This needs FEATURE_BUCKET_EVENTS. */
 #define BUCKET_EVENTS     "@notifications" /* see events.h */
 
 struct bucket {

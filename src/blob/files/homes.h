@@ -3,7 +3,7 @@
  *
  * Purpose:    they are settings of the bucket, and part of its layout. Two things follow them in the background: the ranges of
  *             the table of files that hold the bucket's manifests, and the chunks, which are converted like those of a moved file.
- * Errors:     ST_INVALID: the nodes can't meet the goal. ST_UNSUPPORTED below cluster version 3.
+ * Errors:     ST_INVALID: the nodes can't meet the goal.
  * Threading:  a fiber. */
 #ifndef CAIRN_BLOB_FILES_HOMES_H
 #define CAIRN_BLOB_FILES_HOMES_H

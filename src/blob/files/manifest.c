@@ -11,8 +11,8 @@
  *       1   in formats 3 and 4: the storage class
  *       …   attributes and extents, each after its length as a varint
  *
- * Format 2 belongs to cluster version 3, and is written only in buckets with versioning. Formats 3 and 4 belong to cluster
- * version 6, and are written only for a storage class other than the standard one. */
+ * Format 2 is written only in buckets with versioning. Formats 3 and 4 are written only for a storage class
+ * other than the standard one. */
 #include "blob/files/manifest.h"
 
 #include <inttypes.h>

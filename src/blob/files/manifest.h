@@ -43,8 +43,7 @@ struct version_id version_position(const struct file_version *v);
 struct version_id version_id_of(const struct file_version *v);
 bool version_id_is_valid(const char *text);
 
-/* Only a label: a bucket's layout decides how content is stored. These numbers are stored. All but the first need
- * FEATURE_STORAGE_CLASSES. */
+/* Only a label: a bucket's layout decides how content is stored. These numbers are stored. */
 enum storage_class {
     CLASS_STANDARD,
     CLASS_REDUCED_REDUNDANCY,

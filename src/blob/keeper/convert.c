@@ -167,7 +167,6 @@ enum status keeper_convert(struct task *task)
 {
     struct blob_service *s = task->keeper->service;
     struct converting v = {.task = task, .until_ns = UINT64_MAX};
-    if (!service_converts(s)) return ST_OK;
     enum status st = each_blob(&v, count_blob);
     if (st != ST_OK && st != ST_CORRUPT) return st;
     task->keeper->unconverted = v.counted;

@@ -78,7 +78,6 @@ enum status keeper_rehome(struct task *task)
     struct page page;
     bool any = false;
     enum status st, failure = ST_OK;
-    if (!service_converts(c->service)) return ST_OK;
     page_begin(&page, ROW_BUCKET, (struct share){0, SHARES});
     do {
         st = page_next(c, &page);

@@ -325,7 +325,7 @@ static void renew(struct supervisor *supervisor, struct held_job *job)
     change.counters = job->run.counters;
     memcpy(change.error, job->error, sizeof change.error);
     job->run.has_log_entry = false;
-    change.is_long = is_calm(job) && gate_has_feature(data_gate(supervisor->options.data), FEATURE_WOKEN_READERS);
+    change.is_long = is_calm(job);
     job->has_long_lease = change.is_long; /* the work may take that back meanwhile */
     if (!change.is_long) standing_progress_excuse_rest(&change.counters, job->rested_until_ms);
     if (job->finished) (void)job_finish_standing(&supervisor->store, job->run.task.job);

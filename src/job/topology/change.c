@@ -7,11 +7,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/cluster_version.h"
 #include "blob/rows.h"
 #include "job/standing/progress.h"
 #include "job/topology/submit_internal.h"
-#include "router/gate/gate.h"
 
 struct change {
     uint64_t id;
@@ -247,9 +245,7 @@ static enum status store_change(struct job_store *s, void *ctx)
 
 static enum status make_change(struct job_store *s, struct change *change)
 {
-    enum status st = gate_require_version(data_gate(data_of(s->client.session)), FEATURE_TOPOLOGY_CHANGES,
-                                          "pausing, resuming or replacing a topology", &s->client.err);
-    if (st == ST_OK) st = job_store_attach(s);
+    enum status st = job_store_attach(s);
     if (st == ST_OK && change->new != NULL) st = new_topology_check(s, change->new);
     if (st == ST_OK) st = job_transact_rows(s, stop_holder, change);
     if (st == ST_OK && !change->is_needless) st = job_transact_rows(s, store_change, change);

@@ -279,7 +279,6 @@ static bool take_stage(struct object_reader r, struct topology_spec *topology)
         if (strcmp(topology->stages[i].name, stage->name) == 0) return INVALID(&r, "another stage has this name");
     if (!take_role(&r, topology, stage)) return false;
     topology->has_programs = topology->has_programs || stage->role == RUNS_PROGRAM;
-    topology->uses_topics_or_times = topology->uses_topics_or_times || stage->topic != NULL || has(&r, "time");
     topology->stage_count++;
     return true;
 }

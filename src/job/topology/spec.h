@@ -58,9 +58,8 @@ struct topology_spec {
     struct stage_spec *stages;
     size_t stage_count;
     bool has_programs;
-    bool uses_topics_or_times; /* which need FEATURE_TOPOLOGY_CHANGES */
-    bool accepts_loss;         /* it goes on when records have left a source unread */
-    bool has_on_lost_input;    /* which needs FEATURE_KEPT_POSITIONS */
+    bool accepts_loss;      /* it goes on when records have left a source unread */
+    bool has_on_lost_input; /* which needs FEATURE_KEPT_POSITIONS */
 };
 
 /* The name of the stream, table or topic that it reads or writes, in the arena; NULL if there is none. */

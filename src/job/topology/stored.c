@@ -1,7 +1,7 @@
 /* stored.c - see stored.h.
  * SPDX-License-Identifier: Apache-2.0
  *
- * The row is the description. After the first change, which needs FEATURE_TOPOLOGY_CHANGES, it goes on with a zero byte, the
+ * The row is the description. After the first change it goes on with a zero byte, the
  * revision (varint), whether it is paused (u8), the next space, and the space of each stage (varints). */
 #include "job/topology/stored.h"
 

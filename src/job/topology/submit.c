@@ -61,8 +61,7 @@ static enum status check_allowed(struct data *data, const struct new_topology *n
             "this node does not run programs: send the job to a node that was started with --job-programs");
     if (spec->has_on_lost_input)
         return gate_require_version(data_gate(data), FEATURE_KEPT_POSITIONS, "a topology with 'on_lost_input'", err);
-    if (!spec->uses_topics_or_times) return ST_OK;
-    return gate_require_version(data_gate(data), FEATURE_TOPOLOGY_CHANGES, "a topology with 'topic' or 'time'", err);
+    return ST_OK;
 }
 
 enum status new_topology_check(struct job_store *s, struct new_topology *new)

@@ -11,7 +11,7 @@
 #include "base/mutation.h"
 #include "base/status.h"
 
-enum { FORMAT = 1, CONSUMER_FORMAT = 2 /* FEATURE_CONSUMER_PROTOCOL */ };
+enum { FORMAT = 1, CONSUMER_FORMAT = 2 };
 enum { SESSION_TIMEOUT_MIN_MS = 1000, SESSION_TIMEOUT_MAX_MS = 30 * 60 * 1000 };
 
 #define EACH_MEMBER(member, group)                                                                               \

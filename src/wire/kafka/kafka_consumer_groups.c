@@ -94,10 +94,6 @@ static int16_t admit_heartbeat(struct kafka_request *request)
     int16_t error = kafka_authorize_group(request, message->group_id, MAY_READ);
     if (error != KAFKA_OK) return error;
     if (gate_catalog(gate) == NULL) return KAFKA_COORDINATOR_NOT_AVAILABLE;
-    if (gate_require_version(gate, FEATURE_CONSUMER_PROTOCOL, "group.protocol=consumer", &request->err) != ST_OK) {
-        message->error_text = kafka_error_text(request);
-        return KAFKA_UNSUPPORTED_VERSION;
-    }
     error = (int16_t)consumer_heartbeat_check(message, &why);
     if (error != KAFKA_OK) {
         message->error_text = bytes_str(why);

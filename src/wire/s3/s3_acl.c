@@ -37,7 +37,7 @@ enum status s3_take_acl(struct s3_request *r, const char *name, struct buf *attr
             r, 403, "AccessDenied",
             "The bucket blocks public ACLs (BlockPublicAcls). An administrator can open it with DeletePublicAccessBlock.");
     pairs_put(attributes, ATTRIBUTE_ACL, name);
-    return blob_require_version_3(&r->client, "a public ACL");
+    return ST_OK;
 }
 
 static void put_grant(struct buf *xml, const char *group, const char *permission)

@@ -2,10 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
-#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "data/data.h"
-#include "router/gate/gate.h"
 #include "wire/http/http_text.h"
 #include "wire/s3/s3_internal.h"
 
@@ -82,14 +80,9 @@ enum storage_class s3_asked_storage_class(const struct s3_request *r)
 
 enum status s3_check_storage_class(struct s3_request *r)
 {
-    enum storage_class asked = s3_asked_storage_class(r);
-    if (asked == CLASS_STANDARD) return ST_OK;
-    if (asked == STORAGE_CLASS_COUNT)
-        return s3_fail(r, 400, "InvalidStorageClass", "Cairn does not support the storage class '%.40s'.",
-                       s3_header(r, S3_STORAGE_CLASS));
-    enum status st = gate_require_version(data_gate(data_of(r->client.session)), FEATURE_STORAGE_CLASSES,
-                                          "a storage class other than STANDARD", &r->client.err);
-    return st == ST_UNSUPPORTED ? s3_coded(r, st, "InvalidStorageClass") : st;
+    if (s3_asked_storage_class(r) != STORAGE_CLASS_COUNT) return ST_OK;
+    return s3_fail(r, 400, "InvalidStorageClass", "Cairn does not support the storage class '%.40s'.",
+                   s3_header(r, S3_STORAGE_CLASS));
 }
 
 /* ---- tags ---- */

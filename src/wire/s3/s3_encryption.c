@@ -43,8 +43,7 @@ static enum status require_encrypted_disks(struct s3_request *r)
                              "Server-side encryption needs --encryption-key-file on every node, and node %" PRIu64
                              " has none.",
                              node);
-        enum status st = gate_require_version(gate_of(r), FEATURE_KNOWN_ENCRYPTION, "server-side encryption", err);
-        if (st == ST_OK) st = data_sleep(r->client.session, POLL_MS * NS_PER_MS, err);
+        enum status st = data_sleep(r->client.session, POLL_MS * NS_PER_MS, err);
         if (st != ST_OK) return st;
     }
     return error_set(err, ST_UNAVAILABLE, "Node %" PRIu64 " has not yet said whether it encrypts its disk.", node);

@@ -9,10 +9,8 @@
  * events would otherwise never learn of that object. */
 #include "wire/s3/s3_notify.h"
 
-#include "base/cluster_version.h"
 #include "base/json.h"
 #include "data/as_node.h"
-#include "router/gate/gate.h"
 #include "topic/produce.h"
 #include "wire/http/http_guard.h"
 #include "wire/http/http_text.h"
@@ -46,8 +44,7 @@ static enum status check_topic(struct s3_request *r, const char *name)
 static enum status check_rules(struct s3_request *r, const char *rules)
 {
     struct event_rule rule = {0};
-    enum status st = gate_require_version(data_gate(data_of(r->client.session)), FEATURE_BUCKET_EVENTS,
-                                          "event notifications", &r->client.err);
+    enum status st = ST_OK;
     while (st == ST_OK && s3_events_next(&rules, &rule)) st = check_topic(r, rule.topic);
     buf_deinit(&rule.row);
     return st;
