@@ -35,7 +35,7 @@ enum command_flags {
     COMMAND_NO_KEY = 8192,     /* a data command without one: ELSE, which is for the transaction that it is in */
     COMMAND_IN_PARTS = 512,    /* its op may answer that there is more to do: an array with a number, to be added up */
     COMMAND_KEY_COUNT_SECOND = 1 << 14, /* its second argument says how many keys follow; key_first may name one more */
-    COMMAND_VERSION_2 = 1 << 15,        /* it needs cluster version 2, and a table whose keys lie in one place */
+    COMMAND_WHOLE_KEYS = 1 << 15,       /* it needs a table in which each key lies in one place */
     COMMAND_NO_SCRIPT = 1 << 16,        /* a script may not call it */
     COMMAND_NEEDS_CATALOG = 1 << 17,    /* it names no key, yet answers from the catalog */
     COMMAND_BARRIER = 1 << 18,          /* its handler runs only when no other command of the connection is pending */
@@ -147,12 +147,11 @@ struct command_op {
     uint8_t database;            /* … and its number for SELECT */
     uint16_t slot;               /* … and in a round-robin table the slot that it is for */
     bool cluster;                /* … and whether it answers as Redis Cluster does */
-    bool first_version;          /* … and whether the cluster is still at version 1 */
-    bool third_version;          /* … or has reached version 3 */
     bool orders_hashes;          /* … and whether new hashes keep the order of their fields */
     bool has_transactions;       /* … and, for COMMAND_BLOCKING, whether a program is as good as an op here */
     bool queued;                 /* … and whether it is in a MULTI */
-    bool version_1_only;         /* … and whether commands with COMMAND_VERSION_2 can't be used */
+    bool multi_master;           /* … and whether Paxos replicates the table, which has no COMMAND_WHOLE_KEYS */
+    bool is_paged;               /* its program reads on where the op stops, so the op must be bounded */
     bool any_slots;              /* … and whether its keys may lie in several slots */
     bool apart;                  /* its keys lie in several slots, which its key specification may not show */
     bool takes_program;          /* … and whether the builder may set `program` */

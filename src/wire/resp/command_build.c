@@ -86,13 +86,6 @@ enum status command_expire_flags(const struct bytes *argv, size_t argc, struct c
     return ST_OK;
 }
 
-enum status command_needs_version_3(struct command_op *out, struct bytes feature)
-{
-    if (out->third_version) return ST_OK;
-    return command_fail(out, "ERR not executed: %.*s: not until all nodes are upgraded", (int)MIN(feature.n, 128),
-                        (const char *)feature.p);
-}
-
 enum status command_scan_options(const struct bytes *argv, size_t argc, size_t at, struct command_op *out,
                                  struct bytes *pattern, uint64_t *count, uint8_t *type, bool *no_values)
 {
@@ -217,13 +210,11 @@ bool command_keys_together(const struct command_op *built)
 enum status command_build_inner(const struct command *command, const struct bytes *argv, size_t argc,
                                 struct command_op *out)
 {
-    if (command->flags & COMMAND_VERSION_2 && out->version_1_only)
-        return command_fail(
-            out, "ERR not executed: '%s' is not for multi-master tables, and not until all nodes are upgraded",
-            command->name);
+    if (command->flags & COMMAND_WHOLE_KEYS && out->multi_master)
+        return command_fail(out, "ERR not executed: '%s' is not for multi-master tables", command->name);
     out->takes_program = false;
     enum status st = command->build(argv, argc, out);
-    if (st == ST_OK && command->flags & COMMAND_VERSION_2 && !out->any_slots && !command_keys_together(out))
+    if (st == ST_OK && command->flags & COMMAND_WHOLE_KEYS && !out->any_slots && !command_keys_together(out))
         return command_fail(out, "%s", command_cross_slot(out->by));
     return st;
 }

@@ -67,8 +67,6 @@ enum status command_expiry(struct command_op *out, struct bytes arg, uint8_t mod
 
 /* NX, XX, GT and LT (enum kv_expire_flags), from argv[3] on. */
 enum status command_expire_flags(const struct bytes *argv, size_t argc, struct command_op *out, uint8_t *flags);
-/* Fails below cluster version 3. */
-enum status command_needs_version_3(struct command_op *out, struct bytes feature);
 
 /* [MATCH pattern] [COUNT count] [TYPE type] [NOVALUES] from argv[at] on. type or no_values NULL: the option is not allowed. */
 enum status command_scan_options(const struct bytes *argv, size_t argc, size_t at, struct command_op *out,

@@ -32,7 +32,7 @@ __attribute__((format(printf, 2, 3))) static struct result ask(struct bed *b, co
     char line[200];
     struct buf words = {0}, body = {0};
     struct bytes argv[DATA_ARGS_MAX];
-    struct command_op op = {.body = &body, .third_version = true};
+    struct command_op op = {.body = &body};
     struct result front;
     va_list arguments;
     va_start(arguments, format);

@@ -17,7 +17,7 @@ static struct buf result;
 static void run_words(bool orders_hashes, const struct bytes *argv, size_t argc)
 {
     struct buf body = {0};
-    struct command_op op = {.body = &body, .third_version = true, .orders_hashes = orders_hashes};
+    struct command_op op = {.body = &body, .orders_hashes = orders_hashes};
     struct error err = {0};
     buf_clear(&result);
     assert_true(data_build(&d, argv, argc, &op, &result));

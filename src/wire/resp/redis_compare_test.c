@@ -538,7 +538,7 @@ static void test_scripts_cover_all(void **state)
         /* tests/redis compares programs, and with Valkey the commands on fields that expire. */
         bool program = c->group == GROUP_GEO || c->group == GROUP_JSON || c->group == GROUP_SCRIPTING ||
                        any_of(c->name, programs);
-        bool newer = c->group == GROUP_HASH && c->flags & COMMAND_VERSION_2;
+        bool newer = c->group == GROUP_HASH && c->flags & COMMAND_WHOLE_KEYS;
         if (c->build == NULL || own || program || newer || any_of(c->name, elsewhere)) continue;
         uint8_t wanted = COVERED_SUCCESS;
         if (!any_of(c->name, every_type)) wanted |= COVERED_WRONG_TYPE;

@@ -376,7 +376,7 @@ static void test_wrong_numbers_of_arguments(void **state)
     ask_both(&b, 0, hello, 2);
     for (size_t at = 0; command_each(&at, &c);) {
         if (is_of_sentinel(c) || c->group == GROUP_JSON) continue;
-        if (later_than_redis(c->name) || (c->group == GROUP_HASH && c->flags & COMMAND_VERSION_2)) continue;
+        if (later_than_redis(c->name) || (c->group == GROUP_HASH && c->flags & COMMAND_WHOLE_KEYS)) continue;
         size_t least = (size_t)(c->arity < 0 ? -c->arity : c->arity);
         if (least > 1) differ += compare_count(&b, c, least - 1);
         if (c->arity > 0) differ += compare_count(&b, c, least + 1);

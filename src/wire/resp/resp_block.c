@@ -88,7 +88,7 @@ static bool await_streams(struct blocked *b)
     struct bytes group = reader_lp(&in), consumer = reader_lp(&in);
     uint64_t count = reader_varint(&in);
     ASSERT(b->awaits == NULL && count != 0);
-    if (count > AWAITED_STREAMS_MAX || !gate_has_feature(b->door->gate, FEATURE_WOKEN_READERS)) return false;
+    if (count > AWAITED_STREAMS_MAX) return false;
     b->awaits = mem_zalloc(count * sizeof *b->awaits);
     b->await_count = count;
     for (struct stream_await *await = b->awaits; await < b->awaits + count; await++) {

@@ -1,6 +1,5 @@
 /* resp_execute.c - a parsed command is looked up, checked against its table, and handed to what runs it.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "base/cluster_version.h"
 #include "base/mutation.h"
 #include "env/stream_origin.h"
 #include "router/gate/gate_nodes.h"
@@ -148,12 +147,8 @@ struct command_op resp_conn_op(const struct resp_conn *c, struct buf *body, stru
         .value_max = c->value_max != 0 ? MIN(c->value_max, cfg->limits.bulk_max) : cfg->limits.bulk_max,
         .by = c->by,
         .database = c->database,
-        .first_version = gate_cluster_version(c->door->gate) < CLUSTER_VERSION_2,
-        .third_version = gate_cluster_version(c->door->gate) >= CLUSTER_VERSION_3,
-        .orders_hashes = gate_has_feature(c->door->gate, FEATURE_ORDERED_HASHES) && c->by.kind != EVERYWHERE &&
-                         !is_dealt(c->by) && c->session.replication != REPLICATION_PAXOS,
-        .version_1_only = gate_cluster_version(c->door->gate) < CLUSTER_VERSION_2 ||
-                          c->session.replication == REPLICATION_PAXOS,
+        .orders_hashes = c->by.kind != EVERYWHERE && !is_dealt(c->by) && c->session.replication != REPLICATION_PAXOS,
+        .multi_master = c->session.replication == REPLICATION_PAXOS,
         .cluster = cfg->redirects};
 }
 
@@ -199,7 +194,7 @@ static bool waits_for_flush(const struct resp_conn *c, const struct command *com
 }
 
 /* A node that starts accepts clients before it has read its catalog. Until then it would take every table for one without
- * transactions, and the cluster for one of version 1: MSET would not be atomic. */
+ * transactions: MSET would not be atomic. */
 static bool lacks_catalog(const struct resp_conn *c)
 {
     return gate_catalog(c->door->gate) == NULL && !MUTATION("command_runs_without_catalog");
@@ -286,15 +281,14 @@ static bool refused(struct resp_conn *c, const struct command *command, const st
     return (c->full != 0 || c->value_max != 0) && beyond_limits(c, &d);
 }
 
-/* Is it a command that this cluster or this kind of table does not have? Then the error is written. */
-static bool too_new(struct resp_conn *c, const struct command *command)
+/* For a command with COMMAND_WHOLE_KEYS. True: the error is written. */
+static bool table_lacks_command(struct resp_conn *c, const struct command *command)
 {
     struct error err;
-    enum status st = gate_require_version(c->door->gate, CLUSTER_VERSION_2, command->name, &err);
-    if (st == ST_OK && command->scope != SCOPE_DOOR && (is_dealt(c->by) || c->session.replication == REPLICATION_PAXOS))
-        st = error_set(&err, ST_UNSUPPORTED, "round-robin, salted and multi-master tables do not have the command '%s'",
-                       command->name);
-    if (st == ST_OK) return false;
+    if (command->scope == SCOPE_DOOR || (!is_dealt(c->by) && c->session.replication != REPLICATION_PAXOS)) return false;
+    enum status st = error_set(&err, ST_UNSUPPORTED,
+                               "round-robin, salted and multi-master tables do not have the command '%s'",
+                               command->name);
     if (c->txn != NULL) resp_txn_spoil(c);
     resp_put_status(resp_conn_out(c), true, st, err.text);
     return true;
@@ -321,7 +315,7 @@ static bool is_program(const struct resp_conn *c, const struct command *command,
 {
     struct buf body = {0}, error = {0};
     struct command_op op = resp_conn_op(c, &body, &error);
-    op.takes_program = c->door->config.data != NULL && !op.version_1_only && resp_has_transactions(c);
+    op.takes_program = c->door->config.data != NULL && !op.multi_master && resp_has_transactions(c);
     bool is = op.takes_program && command->build(argv, argc, &op) == ST_OK && resp_program_needed(c, command, &op);
     buf_deinit(&body);
     buf_deinit(&error);
@@ -360,7 +354,7 @@ static bool execute_data(struct resp_conn *c, const struct command *command, con
             return true;
         }
         /* Its builder finds that it has to be a program. */
-        if (command->flags & COMMAND_VERSION_2 || (command->flags & COMMAND_WRITE && resp_notify_applies(c, command)))
+        if (command->flags & COMMAND_WHOLE_KEYS || (command->flags & COMMAND_WRITE && resp_notify_applies(c, command)))
             return resp_execute_slot(c, command, argv, argc, &at);
         if (command->scope == SCOPE_SLOT && resp_crosses_slots(c))
             return resp_conn_quiet(c) &&
@@ -409,14 +403,14 @@ bool resp_execute(struct resp_conn *c, const struct bytes *argv, size_t argc)
     if (c->held) return false;
     if (c->txn == NULL) c->demands = (struct demands){0};
     bool on_keys = command->scope != SCOPE_DOOR || command->key_first == 1;
-    bool needs_catalog = on_keys || command->flags & (COMMAND_VERSION_2 | COMMAND_NEEDS_CATALOG);
+    bool needs_catalog = on_keys || command->flags & (COMMAND_WHOLE_KEYS | COMMAND_NEEDS_CATALOG);
     if (needs_catalog && lacks_catalog(c)) return gives_up_on_catalog(c, command);
     c->held = command->run == cmd_cluster_nodes && resp_cluster_awaits_masters(c);
     if (c->held) return false;
     if (on_keys && !resp_conn_quiet(c) && repartitioned(c)) return false;
     if (on_keys && c->session.receipts) resp_receipt_forget(c);
     if (on_keys && refused(c, command, argv, argc)) return true;
-    if (command->flags & COMMAND_VERSION_2 && too_new(c, command)) return true;
+    if (command->flags & COMMAND_WHOLE_KEYS && table_lacks_command(c, command)) return true;
     if (c->txn != NULL && !(command->flags & COMMAND_NOT_QUEUED)) {
         resp_txn_queue(c, command, argv, argc);
         return true;

@@ -131,14 +131,13 @@ static void on_timer(struct env_timer *timer)
 struct flush_hold *flush_hold_new(struct resp_cmd *cmd, uint32_t table, void (*ready)(void *ctx, bool quiet), void *ctx)
 {
     struct resp_door *d = cmd->door;
-    if (d->config.mesh == NULL || gate_cluster_version(d->gate) < CLUSTER_VERSION_3 || MUTATION("flush_holds_nobody"))
-        return NULL;
+    if (d->config.mesh == NULL || MUTATION("flush_holds_nobody")) return NULL;
     struct flush_hold *h = mem_alloc(sizeof *h);
     *h = (struct flush_hold){.cmd = cmd,
                              .id = env_random_u64(d->env) | 1,
                              .give_up_ns = env_now_ns(d->env) + PATIENCE_NS,
                              .table = table,
-                             .branch = gate_has_feature(d->gate, FEATURE_BRANCH_FLUSH) ? cmd->conn->branch : 0,
+                             .branch = cmd->conn->branch,
                              .ready = ready,
                              .ctx = ctx};
     cmd->conn->flushing = true;

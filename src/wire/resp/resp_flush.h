@@ -6,7 +6,7 @@
  * happens at one instant. A hold is a lease, so one whose node has died ends by itself. A node that does not answer is passed over.
  *
  * Format:     PEERS_FLUSH_HOLD: id u64 | table u32 (0: all) | lease in ms u32 (0: release)
- *                               | [branch u64: of all tables only this branch's; from cluster version 5]
+ *                               | [branch u64: of all tables only this branch's]
  *             answer: connections that have writes on the table under way u64
  * Threading:  the front end's shard. */
 #ifndef CAIRN_WIRE_RESP_RESP_FLUSH_H
@@ -17,7 +17,7 @@
 struct flush_hold;
 
 /* `cmd` is the flush, a barrier. `ready` runs once, later: with false if writes were still under way after ten seconds.
- * NULL: there are no holds before all nodes are upgraded, and `ready` does not run. */
+ * NULL: the front end has no mesh, and `ready` does not run. */
 struct flush_hold *flush_hold_new(struct resp_cmd *cmd, uint32_t table, void (*ready)(void *ctx, bool quiet),
                                   void *ctx);
 /* After `ready`, and before the command is done. */

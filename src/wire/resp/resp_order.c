@@ -291,7 +291,7 @@ static bool wave_start(struct resp_conn *c, struct resp_cmd *first)
         if (!may_join(cmd, first) || cmd->apart || (bytes += cmd->request.body.n) >= WAVE_BYTES_MAX) break;
         rounds += !stays_in_partition(cmd, &partition);
     }
-    if (rounds < READS_MIN || gate_cluster_version(d->gate) < CLUSTER_VERSION_3) return false;
+    if (rounds < READS_MIN) return false;
     struct wave *w = mem_alloc(sizeof *w);
     *w = (struct wave){.first = first};
     take_from_bucket(c, first, count);

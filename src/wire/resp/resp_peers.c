@@ -2,7 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/resp/resp_peers.h"
 
-#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "data/projects.h"
 #include "env/fiber.h"
@@ -161,7 +160,7 @@ void resp_peers_ask(struct resp_door *d, enum peers_question question, struct by
         env_timer_init(d->loop, &a->timer, on_timeout);
         d->parts_out++;
     }
-    if (question < PEERS_CLUSTER_END && d->config.mesh != NULL && gate_cluster_version(d->gate) >= CLUSTER_VERSION_2)
+    if (question < PEERS_CLUSTER_END && d->config.mesh != NULL && gate_catalog(d->gate) != NULL)
         ask_nodes(d, question, body, a);
     if (a != NULL && a->pending_nodes.count != 0) {
         map_set(&d->askings, a->number, a);

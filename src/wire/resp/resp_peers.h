@@ -26,7 +26,7 @@ enum peers_question {
     PEERS_SCRIPT_FLUSH,
     PEERS_SCRIPT_KILL,
     PEERS_MONITOR_WANTED,
-    PEERS_FLUSH_HOLD,  /* from cluster version 3 */
+    PEERS_FLUSH_HOLD,
     PEERS_NUMBERED,    /* from cluster version 7, in place of PEERS_PUBLISH: see resp_sequence.c */
     PEERS_CONFIRMED,   /* likewise */
     PEERS_CLUSTER_END, /* those below stay on the node */

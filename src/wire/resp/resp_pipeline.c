@@ -639,7 +639,7 @@ bool resp_execute_slot(struct resp_conn *c, const struct command *command, const
     struct command_op op = resp_conn_op(c, &cmd->request.body, &cmd->reply);
     if (command->flags & COMMAND_RANDOM) op.random = env_random_u64(d->env);
     op.slot = at->slot;
-    op.takes_program = d->config.data != NULL && !op.version_1_only && !is_dealt(c->by);
+    op.takes_program = d->config.data != NULL && !op.multi_master && !is_dealt(c->by);
     op.has_transactions = command->flags & COMMAND_BLOCKING && (at->slot == SLOT_SEVERAL || resp_crosses_slots(c));
     op.apart = at->slot == SLOT_SEVERAL;
     op.any_slots = op.apart || (command->build == command_build_once && resp_crosses_slots(c));

@@ -225,7 +225,7 @@ bool resp_program_needed(const struct resp_conn *c, const struct command *comman
 {
     if (built->program != NULL) return true;
     bool one_key = command->key_last == 1 && !(command->flags & COMMAND_KEY_COUNT_SECOND);
-    if (command->flags & COMMAND_VERSION_2 && !one_key && !command_keys_together(built)) return true;
+    if (command->flags & COMMAND_WHOLE_KEYS && !one_key && !command_keys_together(built)) return true;
     return !(built->flags & OP_READ) && resp_notify_applies(c, command);
 }
 

@@ -135,7 +135,7 @@ static bool join_slot(struct resp_conn *c, const struct command *command, const 
     if (!resp_command_keys(command, argv, argc, &first, &last, &step)) return true;
     for (size_t i = first + step; i <= last; i += step) {
         if (place_together(c->by, argv[first], argv[i])) continue;
-        if (command->flags & COMMAND_VERSION_2 && t->once_ms == 0 && t->ifs == 0) break; /* it will be a program */
+        if (command->flags & COMMAND_WHOLE_KEYS && t->once_ms == 0 && t->ifs == 0) break; /* it will be a program */
         t->cross_slot = true;
         if (resp_crosses_slots(c)) break;
         refuse(c, command_cross_slot(c->by));
@@ -228,7 +228,7 @@ void resp_txn_queue(struct resp_conn *c, const struct command *command, const st
         struct command_op op = resp_conn_op(c, &t->bytes, &error);
         op.queued = true;
         op.any_slots = t->once_ms != 0 && resp_crosses_slots(c);
-        op.takes_program = cfg->data != NULL && !op.version_1_only && t->once_ms == 0 && t->ifs == 0;
+        op.takes_program = cfg->data != NULL && !op.multi_master && t->once_ms == 0 && t->ifs == 0;
         op.has_transactions = command->flags & COMMAND_BLOCKING && resp_crosses_slots(c);
         if (command->flags & COMMAND_RANDOM) op.random = env_random_u64(c->door->env);
         if (!join_slot(c, command, argv, argc)) return;

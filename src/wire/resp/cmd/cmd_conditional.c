@@ -330,14 +330,14 @@ BUILD(build_increx)
     return parse_increx(argv, argc, out, &x) == ST_OK ? command_program(out, "INCREX", run_increx, true) : ST_INVALID;
 }
 
-#define WRITE     (COMMAND_WRITE | COMMAND_VERSION_2)
+#define WRITE     (COMMAND_WRITE | COMMAND_WHOLE_KEYS)
 #define GROWS     (WRITE | COMMAND_GROWS)
 #define ROW_GROUP GROUP_STRING
 
 const struct command commands_conditional[] = {
     DATA_ROW("delex", -2, ONE_SLOT, WRITE, KEYS(1, 1, 1, RW | DELETE), EVENT(GENERIC, "del"), NO_PARTS, build_delex),
     DATA_ROW("delifeq", 3, ONE_SLOT, WRITE, KEYS(1, 1, 1, RW | DELETE), EVENT(GENERIC, "del"), NO_PARTS, build_delifeq),
-    DATA_ROW("digest", 2, ONE_SLOT, COMMAND_READONLY | COMMAND_VERSION_2, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT,
+    DATA_ROW("digest", 2, ONE_SLOT, COMMAND_READONLY | COMMAND_WHOLE_KEYS, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT,
              NO_PARTS, build_digest),
     DATA_ROW("increx", -2, ONE_SLOT, GROWS, KEYS(1, 1, 1, RW | ACCESS | UPDATE), EVENT_VARIES(STRING), NO_PARTS,
              build_increx),

@@ -410,8 +410,8 @@ BUILD(build_search)
     return command_program(out, "a geo command", run_search, s.store != NULL);
 }
 
-#define READ      (COMMAND_VERSION_2 | COMMAND_READONLY)
-#define GROWS     (COMMAND_VERSION_2 | COMMAND_WRITE | COMMAND_GROWS)
+#define READ      (COMMAND_WHOLE_KEYS | COMMAND_READONLY)
+#define GROWS     (COMMAND_WHOLE_KEYS | COMMAND_WRITE | COMMAND_GROWS)
 #define ROW_GROUP GROUP_GEO
 
 const struct command commands_geo[] = {

@@ -106,7 +106,6 @@ BUILD(build_hscan)
     if (command_cursor(out, argv[2], &cursor) != ST_OK) return ST_INVALID;
     if (command_scan_options(argv, argc, 3, out, &pattern, &count, NULL, &no_values) != ST_OK)
         return command_refuse(out, &argv[1], 1, KV_HASH, KV_ABSENT_SCAN, "");
-    if (no_values && command_needs_version_3(out, BYTES_LIT("NOVALUES")) != ST_OK) return ST_INVALID;
     kv_build_hscan(out->body, argv[1], cursor, count, pattern);
     return command_is(out, no_values ? KV_HSCAN_FIELDS : KV_HSCAN, OP_READ);
 }
@@ -115,7 +114,7 @@ BUILD(build_hscan)
 #define WRITE     COMMAND_WRITE
 #define GROWS     (COMMAND_WRITE | COMMAND_GROWS)
 #define FAST      COMMAND_FAST
-#define EXPIRY    (COMMAND_FAST | COMMAND_VERSION_2)
+#define EXPIRY    (COMMAND_FAST | COMMAND_WHOLE_KEYS)
 #define ROW_GROUP GROUP_HASH
 
 const struct command commands_hash[] = {

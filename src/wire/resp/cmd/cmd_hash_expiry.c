@@ -18,7 +18,6 @@ static enum status check_fields(const struct bytes *argv, size_t argc, size_t at
                                 struct command_op *out)
 {
     int64_t count;
-    if (command_needs_version_3(out, argv[0]) != ST_OK) return ST_INVALID;
     if (at + 2 > argc || !command_word(argv[at], "fields")) return command_fail(out, "%s", error);
     if (command_i64(out, argv[at + 1], &count) != ST_OK) return ST_INVALID;
     bool fits = count > 0 && (uint64_t)count <= argc && (size_t)count * width == argc - at - 2;

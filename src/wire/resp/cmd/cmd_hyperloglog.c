@@ -22,8 +22,8 @@ BUILD(build_pfmerge)
     return command_is(out, KV_PFMERGE, 0);
 }
 
-#define READ      (COMMAND_VERSION_2 | COMMAND_READONLY)
-#define GROWS     (COMMAND_VERSION_2 | COMMAND_WRITE | COMMAND_GROWS)
+#define READ      (COMMAND_WHOLE_KEYS | COMMAND_READONLY)
+#define GROWS     (COMMAND_WHOLE_KEYS | COMMAND_WRITE | COMMAND_GROWS)
 #define ROW_GROUP GROUP_HYPERLOGLOG
 
 const struct command commands_hyperloglog[] = {

@@ -3,7 +3,6 @@
 #include <ctype.h>
 #include <stdio.h>
 
-#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/release.h"
 #include "data/projects.h"
@@ -219,7 +218,7 @@ static void on_stats(void *ctx, struct bytes stats)
     buf_deinit(&info->names);
     mem_free(info);
     if (find_keyspace(buf_view(&text)) != NULL && d->of_default->config.count_keys != NULL &&
-        gate_cluster_version(d->gate) >= CLUSTER_VERSION_3) {
+        gate_catalog(d->gate) != NULL) {
         resp_keyspace_count(cmd, buf_view(&text), reply_counted);
     } else {
         resp_put_verbatim(&cmd->reply, cmd->proto, buf_view(&text));

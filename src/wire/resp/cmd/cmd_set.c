@@ -54,7 +54,7 @@ BUILD(build_spop)
     if (argc > 3) return command_fail(out, ERROR_SYNTAX);
     if (argc == 3 && (!bytes_to_i64(argv[2], &count) || count < 0))
         return command_fail(out, "ERR value is out of range, must be positive");
-    uint8_t flags = (uint8_t)((argc == 3 ? KV_RAND_COUNT : 0) | (out->first_version ? 0 : KV_RAND_DRAW));
+    uint8_t flags = (uint8_t)((argc == 3 ? KV_RAND_COUNT : 0) | KV_RAND_DRAW);
     kv_build_hrandfield(out->body, argv[1], out->random, flags, count);
     return command_is(out, KV_SPOP, 0);
 }

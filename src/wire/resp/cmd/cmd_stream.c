@@ -143,7 +143,7 @@ static enum status take_add(const struct bytes *argv, size_t argc, struct comman
         } else if (xadd && command_word(argv[i], "nomkstream")) {
             a->nomkstream = true;
         } else if (xadd && parse_id(argv[i], 0, &a->id, &part)) {
-            a->how = !part ? KV_ID_GIVEN : out->first_version ? KV_ID_PART : KV_ID_IN_MS;
+            a->how = part ? KV_ID_IN_MS : KV_ID_GIVEN;
             break;
         } else {
             st = command_fail(out, xadd ? ERROR_ID : ERROR_SYNTAX);
@@ -215,7 +215,7 @@ BUILD(build_xadd)
         return command_program(out, "XADD with DELREF or ACKED", run_trim_referenced, true);
     bool exact = a.trim.mode != KV_TRIM_NONE && !(a.trim.mode & KV_TRIM_ABOUT);
     uint8_t flags = a.nomkstream ? KV_XADD_NOMKSTREAM : 0;
-    if (exact && out->third_version && !dealt) flags |= KV_XADD_TRIM_ALL;
+    if (exact && !dealt) flags |= KV_XADD_TRIM_ALL;
     kv_build_xadd(out->body, argv[1], flags, a.how, a.id, &a.trim, argv + at, (argc - at) / 2);
     return command_is(out, KV_XADD, 0);
 }
@@ -401,9 +401,9 @@ static enum status build_read(const struct bytes *argv, size_t argc, struct comm
         out->wait.asked = false; /* a read of pending entries always answers */
         return command_program(out, "XREADGROUP", command_xreadgroup_program, true);
     }
-    if (st == ST_OK && groups && out->third_version && !is_dealt(out->by) && needs_pages(&read, keys, out->wait.asked))
+    if (st == ST_OK && groups && !out->is_paged && !is_dealt(out->by) && needs_pages(&read, keys, out->wait.asked))
         read.flags |= KV_READ_ALL;
-    if (groups && out->third_version && !is_dealt(out->by)) read.flags |= KV_READ_UNWATCHED;
+    if (groups && !is_dealt(out->by)) read.flags |= KV_READ_UNWATCHED;
     if (st == ST_OK && out->wait.asked) set_wait(out, &read, keys, groups);
     if (st == ST_OK)
         kv_build_xread(out->body, read.flags, read.count > 0 ? (uint64_t)read.count : 0,
@@ -456,7 +456,7 @@ static enum status build_group(const struct bytes *argv, size_t argc, struct com
                      : create              ? take_id(out, argv[4], &id)
                                            : take_any_id(out, argv[4], 0, &id);
     if (st != ST_OK) return st;
-    if (create && out->third_version && !is_dealt(out->by)) flags |= KV_GROUP_UNWATCHED;
+    if (create && !is_dealt(out->by)) flags |= KV_GROUP_UNWATCHED;
     kv_build_xgroup(out->body, argv[2], argv[3], flags, id, entries_read);
     return command_is(out, create ? KV_XGROUP_CREATE : KV_XGROUP_SETID, 0);
 }
@@ -619,7 +619,7 @@ BUILD(build_xinfo_consumers)
 const struct command commands_stream[] = {
     DATA_ROW("xack", -4, ONE_SLOT, WRITE | FAST, KEYS(1, 1, 1, RW | UPDATE), NO_EVENT, PARTS(DEALT, SUM, 3),
              build_xack),
-    DATA_ROW("xackdel", -6, ONE_SLOT, WRITE | COMMAND_VERSION_2, KEYS(1, 1, 1, RW | UPDATE | DELETE),
+    DATA_ROW("xackdel", -6, ONE_SLOT, WRITE | COMMAND_WHOLE_KEYS, KEYS(1, 1, 1, RW | UPDATE | DELETE),
              EVENT(STREAM, "xdel"), NO_PARTS, command_build_xackdel),
     DATA_ROW("xadd", -5, ONE_SLOT, GROWS | FAST,
              KEYS_NOTED(1, 1, 1, RW | UPDATE, "UPDATE instead of INSERT because of the optional trimming feature"),
@@ -630,7 +630,7 @@ const struct command commands_stream[] = {
              PARTS(DEALT, BY_ID, 5), build_xclaim),
     DATA_ROW("xdel", -3, ONE_SLOT, WRITE | FAST, KEYS(1, 1, 1, RW | DELETE), EVENT(STREAM, "xdel"),
              PARTS(DEALT, SUM, 2), build_xdel),
-    DATA_ROW("xdelex", -5, ONE_SLOT, WRITE | COMMAND_VERSION_2, KEYS(1, 1, 1, RW | DELETE), EVENT(STREAM, "xdel"),
+    DATA_ROW("xdelex", -5, ONE_SLOT, WRITE | COMMAND_WHOLE_KEYS, KEYS(1, 1, 1, RW | DELETE), EVENT(STREAM, "xdel"),
              NO_PARTS, command_build_xdelex),
     DATA_ROW("xgroup|create", -5, ONE_SLOT, GROWS, KEYS(2, 2, 1, RW | INSERT), EVENT(STREAM, "xgroup-create"),
              PARTS(DEALT, OK, 0), build_xgroup_create),

@@ -108,7 +108,8 @@ enum status command_xreadgroup_program(struct resp_program *p, const struct byte
     struct buf body = {0}, first = {0}, all = {0};
     struct command_op op = p->context;
     op.body = op.error = &body;
-    op.has_transactions = op.third_version = false; /* so that it is built as one bounded op */
+    op.has_transactions = false; /* so that it is built as an op */
+    op.is_paged = true;
     enum status st = command->build(argv, argc, &op);
     ASSERT(st == ST_OK && op.program == NULL);
     st = resp_program_result(p, command, &op);

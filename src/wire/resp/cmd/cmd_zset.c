@@ -74,7 +74,6 @@ static enum status rank(const struct bytes *argv, size_t argc, struct command_op
 {
     if (argc > 4) return command_fail_arity(out, reverse ? "zrevrank" : "zrank");
     if (argc == 4 && !command_word(argv[3], "withscore")) return command_fail(out, ERROR_SYNTAX);
-    if (argc == 4 && command_needs_version_3(out, argv[3]) != ST_OK) return ST_INVALID;
     kv_build_key_u8(out->body, argv[1], reverse);
     buf_put_bytes(out->body, argv[2]);
     return command_is(out, argc == 4 ? KV_ZRANK_SCORE : KV_ZRANK, OP_READ);
@@ -343,8 +342,8 @@ COMBINE_BUILD(zinterstore, KV_INTER, COMBINE_STORES)
 COMBINE_BUILD(zdiffstore, KV_DIFF, COMBINE_STORES)
 COMBINE_BUILD(zintercard, KV_INTER, COMBINE_COUNTS)
 
-#define READ      (COMMAND_VERSION_2 | COMMAND_READONLY)
-#define WRITE     (COMMAND_VERSION_2 | COMMAND_WRITE)
+#define READ      (COMMAND_WHOLE_KEYS | COMMAND_READONLY)
+#define WRITE     (COMMAND_WHOLE_KEYS | COMMAND_WRITE)
 #define GROWS     (WRITE | COMMAND_GROWS)
 #define FAST      COMMAND_FAST
 #define BLOCKS    COMMAND_BLOCKING

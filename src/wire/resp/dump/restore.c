@@ -147,8 +147,7 @@ static enum status write_group(struct restore *r, struct reader *in)
 {
     struct bytes name = reader_lp(in);
     struct kv_id last = kv_take_id(in);
-    kv_build_xgroup(&r->body, r->key, name, r->program->context.third_version ? KV_GROUP_UNWATCHED : 0, last,
-                    (int64_t)reader_u64(in));
+    kv_build_xgroup(&r->body, r->key, name, KV_GROUP_UNWATCHED, last, (int64_t)reader_u64(in));
     enum status st = run_body(r, KV_XGROUP_CREATE);
     for (uint64_t left = reader_varint(in); st == ST_OK && left != 0; left--) st = write_consumer(r, name, in);
     return st;
@@ -217,9 +216,7 @@ static const char *refusal_of(const struct restore *r)
                "idempotent producers or returned entries";
     case RDB_OK: break;
     }
-    return r->value.has_deadlines && !r->program->context.third_version
-               ? "ERR not executed: fields that expire: not until all nodes are upgraded"
-               : NULL;
+    return NULL;
 }
 
 static enum status restore(struct restore *r, struct buf *out)

@@ -1,6 +1,5 @@
 /* cmd_json.c - the JSON commands, as programs: each reads a document's text, has json_apply.c work on it, and writes it back.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "base/cluster_version.h"
 #include "data/memory_pressure.h"
 #include "model/kv/types/kv_json.h"
 #include "wire/resp/command_build.h"
@@ -149,11 +148,6 @@ static enum status run_mset(struct resp_program *p, const struct command *comman
 static enum status run_json(struct resp_program *p, const struct bytes *argv, size_t argc, struct buf *out)
 {
     const struct command *command = command_find(argv[0]);
-    struct error err;
-    if (gate_require_version(p->door->gate, FEATURE_JSON_KEYS, command->name, &err) != ST_OK) {
-        resp_put_status(out, true, err.status, err.text);
-        return ST_OK;
-    }
     return (command->key_last == 1           ? run_on_key
             : command->flags & COMMAND_WRITE ? run_mset
                                              : run_mget)(p, command, argv, argc, out);
@@ -166,8 +160,8 @@ BUILD(build_json)
     return command_program(out, "a JSON command", run_json, command->flags & COMMAND_WRITE);
 }
 
-#define READ      (COMMAND_READONLY | COMMAND_VERSION_2)
-#define WRITE     (COMMAND_WRITE | COMMAND_VERSION_2)
+#define READ      (COMMAND_READONLY | COMMAND_WHOLE_KEYS)
+#define WRITE     (COMMAND_WRITE | COMMAND_WHOLE_KEYS)
 #define GROWS     (WRITE | COMMAND_GROWS)
 #define ROW_GROUP GROUP_JSON
 #define READ_ROW(name, arity) \

@@ -1,7 +1,7 @@
 /* function_store.c - see function_store.h.
  * SPDX-License-Identifier: Apache-2.0
  *
- * The internal table FUNCTION_TABLE has these rows, from cluster version 6:
+ * The internal table FUNCTION_TABLE has these rows:
  *   "libraries"     for each library: name lp, SHA-1 of its code (40 hexadecimal digits), bytes of its code varint, lp of its entries
  *                   an entry: name lp, flags u8 (enum script_flags), has description u8, description lp
  *   "code/" SHA-1   a library's code
@@ -12,7 +12,6 @@
 
 #include <strings.h>
 
-#include "base/cluster_version.h"
 #include "model/kv/kv_functions.h"
 #include "wire/resp/dump/rdb_file.h"
 #include "wire/resp/script/script_internal.h"
@@ -34,9 +33,6 @@ enum status function_store_open(struct function_store *store, struct resp_progra
 {
     struct data_value list;
     *store = (struct function_store){p};
-    if (!gate_has_feature(p->door->gate, FEATURE_REDIS_FUNCTIONS))
-        return use == FUNCTIONS_ADD ? gate_require_version(p->door->gate, FEATURE_REDIS_FUNCTIONS, "functions", &p->err)
-                                    : ST_OK;
     enum status st = data_authorize(p->session, (struct access_object){ON_CLUSTER}, 0, &p->err);
     if (st == ST_OK)
         st = (use == FUNCTIONS_ADD ? data_internal_table : data_internal_table_open)(p->session, FUNCTION_TABLE,

@@ -322,7 +322,7 @@ BUILD(build_eval) { return build(argv, argc, out, run_eval); }
 BUILD(build_evalsha) { return build(argv, argc, out, run_evalsha); }
 BUILD(build_fcall) { return build(argv, argc, out, run_fcall); }
 
-#define SCRIPT    (COMMAND_VERSION_2 | COMMAND_KEY_COUNT_SECOND | COMMAND_NO_SCRIPT | COMMAND_RUNS_SCRIPT)
+#define SCRIPT    (COMMAND_WHOLE_KEYS | COMMAND_KEY_COUNT_SECOND | COMMAND_NO_SCRIPT | COMMAND_RUNS_SCRIPT)
 #define ROW_GROUP GROUP_SCRIPTING
 
 const struct command commands_script[] = {

@@ -101,8 +101,8 @@ static bool may_turn_on(struct resp_conn *c, const struct change *change, struct
 {
     struct error err;
     const struct catalog_table *table = gate_table(c->door->gate, c->table);
-    enum status st = gate_require_version(c->door->gate, FEATURE_CLIENT_TRACKING, "CLIENT TRACKING", &err);
-    if (st == ST_OK && table != NULL && is_dealt(table->is.by))
+    enum status st = ST_OK;
+    if (table != NULL && is_dealt(table->is.by))
         st = error_set(&err, ST_UNSUPPORTED, "round-robin, salted and multi-master tables do not have CLIENT TRACKING");
     if (st != ST_OK) resp_put_status(out, true, st, err.text);
     return st == ST_OK && check_prefixes(change, c->tracker, out);

@@ -76,7 +76,7 @@ bool tracking_hides_own_writes(const struct resp_conn *c) { return c->tracker->m
 static bool prepare_to_turn_on(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     bool broadcasts = false;
-    if (!bytes_equal_nocase(argv[2], "on") || !gate_has_feature(c->door->gate, FEATURE_CLIENT_TRACKING)) return true;
+    if (!bytes_equal_nocase(argv[2], "on") || gate_catalog(c->door->gate) == NULL) return true;
     for (size_t i = 3; i < argc; i++) broadcasts = broadcasts || bytes_equal_nocase(argv[i], "bcast");
     return tables_prepare(c, broadcasts);
 }
