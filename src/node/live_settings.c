@@ -300,11 +300,6 @@ enum status live_settings_store(struct data_session *session, const char *name, 
         if (st != ST_OK) return st;
         setting_format(row, number, text, sizeof text);
     }
-    /* The version may have risen a moment ago, through another node. */
-    struct gate *gate = data_gate(data_of(session));
-    if (gate_cluster_version(gate) < FEATURE_CLUSTER_SETTINGS) st = data_catch_up_settings(session, err);
-    if (st == ST_OK) st = gate_require_version(gate, FEATURE_CLUSTER_SETTINGS, "cluster settings", err);
-    if (st != ST_OK) return st;
     bool has_key = cluster_setting_key(bytes_str(row->name), key);
     ASSERT(has_key);
     st = data_set_setting(session, key, text, err);

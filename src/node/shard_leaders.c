@@ -43,7 +43,7 @@ static void report_database(struct shard *s, struct replica *r, struct plan_repo
 static void report_saturation(struct shard *s, struct replica *r, bool ordered, struct plan_report *report)
 {
     uint64_t bound_us = s->options.databases.split.busy_us;
-    if (s->catalog == NULL || s->catalog->cluster_version < FEATURE_STORE_MOVES) return;
+    if (s->catalog == NULL) return;
     if (bound_us == 0 || report->load == 0 || report->busy < bound_us / 8) return;
     report->thread_permille = s->busy_permille;
     bool splits_anyway = s->options.split_load != 0 && report->load > s->options.split_load;

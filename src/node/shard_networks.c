@@ -3,7 +3,6 @@
  *
  * The node compares its setting with the catalog for as long as it runs. That also mends a proposal that was lost, one of an
  * earlier start that was applied late, and a catalog that was recovered from the past. */
-#include "base/cluster_version.h"
 #include "base/mutation.h"
 #include "model/catalog/catalog_networks.h"
 #include "node/shard_internal.h"
@@ -20,7 +19,7 @@ static void propose(struct shard *s, const char *network, const char *address)
 void shard_publish_networks(struct shard *s)
 {
     ASSERT(s->index == 0);
-    if (s->catalog == NULL || s->catalog->cluster_version < FEATURE_CLIENT_NETWORKS) return;
+    if (s->catalog == NULL) return;
     const struct networks *wanted = port_networks(s->port);
     bool is_published[NETWORKS_MAX] = {false};
     const char *name, *address;

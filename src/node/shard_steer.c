@@ -122,8 +122,7 @@ static enum proof_upkeep proof_upkeep_of(const struct shard *s, const struct cat
 {
     const struct catalog_node *self = catalog_node(s->catalog, gate_self(s->gate));
     if (t->is.home.read_replicas == READ_REPLICAS_GLOBAL) return PROOF_FOR_GLOBAL;
-    if (self == NULL || self->site.region[0] == 0 || definition_replication(&t->is) != REPLICATION_RAFT ||
-        gate_cluster_version(s->gate) < CLUSTER_VERSION_3)
+    if (self == NULL || self->site.region[0] == 0 || definition_replication(&t->is) != REPLICATION_RAFT)
         return PROOF_ON_DEMAND;
     struct catalog_regions regions;
     struct home home = catalog_table_home(s->catalog, t);

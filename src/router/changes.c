@@ -250,7 +250,7 @@ static bool take_answer(struct changes *c, struct part *p, const struct request 
     p->more = more.number != 0;
     p->count = list.count / 3;
     struct result watermark;
-    bool told = c->upto == 0 && list.count == 0 && result_next(&in, &watermark); /* older versions do not */
+    bool told = c->upto == 0 && list.count == 0 && result_next(&in, &watermark);
     p->kept_from = floor.number < 0 ? UINT64_MAX : told ? (hlc_t)watermark.number : 0;
     buf_clear(&p->list);
     buf_put(&p->list, in.p, reader_left(&in));

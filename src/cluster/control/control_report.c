@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * MESH_REPORT:  node u64 | catalog epoch u64 | how far it follows meta's list: run u64, at u64 | varint count, (partition u64, replica u64)
- *               of what is freed | changes of what it leads | from FEATURE_STORE_MOVES, if it is not 0: room on its disk, varint
+ *               of what is freed | changes of what it leads | if it is not 0: room on its disk, varint
  * MESH_CATALOG: epoch u64 | lp delta (empty: nothing newer) | how far the node's list is followed: run u64, at u64 | changes of
  *               meta's list
  *
@@ -108,7 +108,6 @@ void control_led(struct control *c, store_addr_t store, bool led, const struct p
 /* Only the three highest bits count, so that a node whose disk fills slowly seldom has to report. */
 void control_disk_room(struct control *c, uint64_t bytes)
 {
-    if (c->catalog->cluster_version < FEATURE_STORE_MOVES) return;
     unsigned dropped_bits = bytes < 8 ? 0 : 61 - (unsigned)__builtin_clzll(bytes);
     c->room_bytes.now = bytes >> dropped_bits << dropped_bits;
 }

@@ -7,7 +7,7 @@
  * a majority, and `began` the last before the leader's term; otherwise both are 0. `copies` is 1 while the leader sends
  * rows to a member.
  *
- * From FEATURE_DATABASE_GROUPS, the report of a database's partition has these before the configuration, whose first byte is
+ * The report of a database's partition has these before the configuration, whose first byte is
  * never 0x80:  0x80 | loading u8 | varints: history bytes, thread permille, clients' node, clients' seconds, commits, prepares */
 #include "cluster/control/leads.h"
 

@@ -13,21 +13,15 @@
 #define IDLE_US     2000u /* a second */
 #define ROOM_COPIES 3     /* a clone that leaves needs room for itself and for a compaction, and spares as much again */
 
-static bool has_shared_rebuilds(const struct planning *p)
-{
-    return p->in->catalog->cluster_version >= FEATURE_SHARED_REBUILDS;
-}
-
 static bool has_room(const struct planning *p, const struct use_node *n, double bytes)
 {
     return p->in->room_bytes == NULL || (double)p->in->room_bytes(p->in->ctx, n->id) >= bytes;
 }
 
-/* Nodes report their room from the same cluster version on. */
 static bool has_room_beside_parent(const struct step *s, const struct use_node *n)
 {
     uint64_t own_bytes = s->r != NULL ? s->r->bytes - s->tie->shared_bytes : 0;
-    return !has_shared_rebuilds(s->p) || has_room(s->p, n, (double)own_bytes);
+    return has_room(s->p, n, (double)own_bytes);
 }
 
 static bool find_parent(const struct step *s, struct catalog_partition *out)
@@ -110,8 +104,7 @@ bool clone_store_on(const struct step *s, uint64_t node_id, uint16_t *out)
 bool clone_may_go_to(const struct planning *p, uint64_t partition_id, struct use_weight w, const struct use_node *to)
 {
     const struct clone_tie *tie = families_tie(&p->use.families, partition_id);
-    if (tie != NULL) return tie->is_busy && has_room(p, to, ROOM_COPIES * (w.size + (double)tie->shared_bytes));
-    return has_shared_rebuilds(p) || map_get(&p->use.clones, partition_id) == NULL;
+    return tie == NULL || (tie->is_busy && has_room(p, to, ROOM_COPIES * (w.size + (double)tie->shared_bytes)));
 }
 
 static bool may_return(const struct step *s, const struct catalog_replica *own, const struct catalog_replica *parents)
@@ -149,7 +142,7 @@ bool clone_join_parent(struct step *s)
 {
     struct planning *p = s->p;
     struct catalog_partition parent;
-    if (!find_parent(s, &parent) || s->tie->is_busy || s->held || p->joins || !has_shared_rebuilds(p)) return false;
+    if (!find_parent(s, &parent) || s->tie->is_busy || s->held || p->joins) return false;
     if (!plan_at_rest(&s->to, s->r) || !plan_all_there(p->in, &s->to) || s->to.count == RAFT_MEMBERS_MAX) return false;
     for (const struct catalog_replica *m = parent.replicas; m < parent.replicas + parent.count; m++) {
         struct catalog_replica *stray = find_stray(s, &parent, m);

@@ -268,15 +268,6 @@ static void test_a_small_base_keeps_its_colocated_clone_in_place(void **state)
     end();
 }
 
-static void test_units_stay_until_all_nodes_can_share(void **state)
-{
-    begin(6, 1);
-    bed.catalog->cluster_version = FEATURE_SHARED_REBUILDS - 1;
-    for (unsigned i = 1; i <= 3; i++) add_family(NOT_RECORDED, i * GIB);
-    assert_int_equal(come_to_rest(), 0);
-    end();
-}
-
 static void test_any_families_come_to_rest(void **state)
 {
     for (uint64_t seed = 0; seed < by_tier(40, 400); seed++) {
@@ -316,7 +307,6 @@ int main(void)
         cmocka_unit_test(test_branches_wait_for_all_other_tables),
         cmocka_unit_test(test_stuck_branches_hold_back_no_other_table),
         cmocka_unit_test(test_a_small_base_keeps_its_colocated_clone_in_place),
-        cmocka_unit_test(test_units_stay_until_all_nodes_can_share),
         cmocka_unit_test(test_any_families_come_to_rest),
         cmocka_unit_test(test_many_small_tables_spread),
     };

@@ -168,10 +168,9 @@ static void count_stores(const struct planning *p, struct store_plan *plan)
 
 struct store_plan *store_plan_new(const struct planning *p)
 {
-    const struct catalog *c = p->in->catalog;
     bool any = false;
     for (size_t i = 0; i < p->use.count; i++) any = any || p->use.nodes[i].stores > 1;
-    if (!any || p->in->room_bytes == NULL || c->cluster_version < FEATURE_STORE_MOVES) return NULL;
+    if (!any || p->in->room_bytes == NULL) return NULL;
     struct store_plan *plan = mem_zalloc(sizeof *plan);
     plan->node_count = p->use.count;
     plan->nodes = mem_zalloc(plan->node_count * sizeof *plan->nodes);

@@ -198,9 +198,6 @@ static void test_what_prevents_moves(void **state)
     add_table(&b, "small", 4, 40 << 20, 3000);
     assert_int_equal(come_to_rest(&b), 0);
     add_table(&b, "keys", 8, GIB, BUSY_US);
-    b.catalog->cluster_version = CLUSTER_VERSION_4;
-    assert_int_equal(come_to_rest(&b), 0);
-    b.catalog->cluster_version = CLUSTER_VERSION_NEWEST;
     b.silent_node = 3;
     assert_int_equal(come_to_rest(&b), 0);
     b.silent_node = 0;

@@ -5,7 +5,6 @@
  * could not be asked. Another user of the default project is told by "without_projects" why it gets none. */
 #include <stdio.h>
 
-#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "data/access/key_privacy.h"
 #include "data/access/project.h"
@@ -78,7 +77,7 @@ static enum status check_oversight(const struct lock_page *page, struct error *e
     const struct shard *s = page->shard;
     if (access_check(s->access, page->principal, (struct access_object){ON_CLUSTER}, MAY_ADMINISTER, err) != ST_OK)
         return error_set(err, ST_DENIED, "only an administrator sees the locks of projects");
-    return gate_require_version(s->gate, FEATURE_PROJECT_OVERSIGHT, "listing the locks of projects", err);
+    return ST_OK;
 }
 
 static void put_locks_of_projects(struct lock_page *page)

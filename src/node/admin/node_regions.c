@@ -108,8 +108,7 @@ void note_round_trips(struct shard *s)
     const struct catalog_node *self = catalog_node(c, s->node_id);
     struct catalog_regions regions;
     struct swim_health health;
-    if (self == NULL || self->state != NODE_UP || self->site.region[0] == 0 || c->cluster_version < CLUSTER_VERSION_3)
-        return;
+    if (self == NULL || self->state != NODE_UP || self->site.region[0] == 0) return;
     for (const struct catalog_node *n = c->nodes; n < self; n++)
         if (is_up_in(s, n, self->site.region, &health)) return;
     catalog_regions(c, 0, &regions);

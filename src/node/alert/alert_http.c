@@ -42,12 +42,7 @@ void alerts_get(struct shard *s, struct http_exchange *x, const struct http_requ
 
 static void change_setting(struct shard *s, struct http_exchange *x, const char *name, const char *value)
 {
-    struct error err;
     struct buf op = {0}, answer = {0};
-    if (gate_require_version(s->gate, CLUSTER_VERSION_2, "settings of alerts", &err) != ST_OK) {
-        answer_error(x, 409, err.text);
-        return;
-    }
     catalog_op_setting(&op, name, value);
     buf_printf(&answer, "{}");
     change_catalog(s, x, CATALOG_SETTING, &op, &answer);

@@ -232,10 +232,9 @@ static void publish(struct alerts *alerts)
     struct shard *s = alerts->shard;
     char name[ALERT_SETTING_NAME_BYTES], value[48];
     int length = snprintf(value, sizeof value, "%u %" PRIu64, alerts->faults, alerts->laggard);
-    if (alerts->long_transaction_project != PROJECT_DEFAULT && s->catalog->cluster_version >= FEATURE_PROJECT_OVERSIGHT)
+    if (alerts->long_transaction_project != PROJECT_DEFAULT)
         snprintf(value + length, sizeof value - (size_t)length, " %u", alerts->long_transaction_project);
-    if (s->catalog->cluster_version < CLUSTER_VERSION_2 || strcmp(value, published(s->catalog, s->node_id, name)) == 0)
-        return;
+    if (strcmp(value, published(s->catalog, s->node_id, name)) == 0) return;
     struct buf op = {0};
     catalog_op_setting(&op, name, value);
     shard_propose(s, CATALOG_SETTING, buf_view(&op), NS_PER_S);

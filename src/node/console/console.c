@@ -10,7 +10,6 @@
 #include <stdio.h>
 
 #include "backup/http_wait.h"
-#include "base/cluster_version.h"
 #include "data/access/external.h"
 #include "data/access/project.h"
 #include "node/admin/node_pages.h"
@@ -136,9 +135,6 @@ static int fetch_page(struct shard *s, const struct http_head *head, struct prin
     } else if (principal.role_id != 0) {
         const struct role *role = access_role_of(s->access, principal);
         const char *user = role != NULL ? role->login_name : NULL;
-        if (gate_require_version(s->gate, FEATURE_OUTSIDE_LOGINS, "reading another node's page by a certificate",
-                                 err) != ST_OK)
-            return 503;
         buf_printf(&header, "Authorization: " FORWARDED_USER_SCHEME " %s\r\n", user != NULL ? user : "");
     }
     buf_put_u8(&header, 0);

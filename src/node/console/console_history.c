@@ -195,7 +195,7 @@ static void record(void *ctx)
         if (data_offload(session, measure_disk, history, &err) != ST_OK) break;
         sample.free_bytes = history->free_bytes;
         history->samples[history->taken++ % SAMPLES_MAX] = sample;
-        history->unsaved_steps += gate_has_feature(s->gate, FEATURE_CONSOLE_HISTORY);
+        history->unsaved_steps++;
         collect_statements(s, history);
         bool is_due = history->unsaved_steps >
                       MIN(history->saved_bytes / SAVED_BYTES_PER_STEP, (size_t)UNSAVED_STEPS_MAX - 1);

@@ -4,7 +4,6 @@
 
 #include <stdio.h>
 
-#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/access/project_life.h"
@@ -12,7 +11,6 @@
 #include "data/clock.h"
 #include "data/read_only.h"
 #include "node/project/ending.h"
-#include "router/gate/gate.h"
 
 struct edit {
     struct data *data;
@@ -76,9 +74,7 @@ static enum status change_limits(const struct edit *edit, struct project *projec
         return error_set(err, ST_INVALID,
                          "'%s' is a branch: set the limit of branches on the project that it descends from",
                          project->name);
-    if ((limits->connections | limits->spill_bytes | limits->branch_stored_bytes) == 0) return ST_OK;
-    return gate_require_version(data_gate(edit->data), FEATURE_PROJECT_LIMITS,
-                                "limits on connections, temporary files and branches", err);
+    return ST_OK;
 }
 
 /* While a project is open, a client can lock a version that has already been read. So one that can have locks is closed first. */

@@ -2,7 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "node/project/project_pages.h"
 
-#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "data/access/key_privacy.h"
 #include "data/access/project.h"
@@ -166,8 +165,5 @@ static void on_report(void *ctx, struct shard *s, const struct node_report *repo
 void project_hot_get(struct shard *s, struct http_exchange *x, const struct http_request *r)
 {
     struct hot_request request = {x, r->principal.project, access_sees_values(node_http_access(x), r->principal)};
-    struct error err;
-    if (gate_require_version(s->gate, FEATURE_PROJECT_OVERSIGHT, "the hot keys of a project", &err) != ST_OK)
-        answer_error(x, accounts_http_status(err.status), err.text);
-    else node_report(s, REPORT_LOADS, on_report, mem_copy(&request, sizeof request));
+    node_report(s, REPORT_LOADS, on_report, mem_copy(&request, sizeof request));
 }

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "base/buf_array.h"
-#include "base/cluster_version.h"
 #include "base/diag.h"
 #include "base/mutation.h"
 #include "blob/rows.h"
@@ -181,9 +180,8 @@ static void publish(struct keeper *k)
 static bool is_needed(const struct shard *s)
 {
     const struct node *n = s->node;
-    return s->catalog->cluster_version >= FEATURE_PROJECT_SPACE && users_of(s)->project_count != 0 &&
-           n->opened == n->shard_count && n->disk.free_bytes != 0 && disk_is_short(&n->disk) &&
-           sweeper_may_run(s->data) && !MUTATION("project_fills_disk");
+    return users_of(s)->project_count != 0 && n->opened == n->shard_count && n->disk.free_bytes != 0 &&
+           disk_is_short(&n->disk) && sweeper_may_run(s->data) && !MUTATION("project_fills_disk");
 }
 
 static void run(void *shard)

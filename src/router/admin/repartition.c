@@ -33,7 +33,6 @@
  * The takers of a round-robin table are its places, and each has its share of every record (model/kv_deal.h). */
 #include "router/admin/repartition.h"
 
-#include "base/cluster_version.h"
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
@@ -120,7 +119,6 @@ struct table_keys {
     uint32_t table, successor, givers_rows, takers_rows;
     struct partitioner from, by; /* the givers', the takers' */
     bool registers;              /* conflicts paxos */
-    bool transacts;              /* the partitions can serve transactions meanwhile: from cluster version 3 */
     bool shown_all;              /* siblings: no value may be left out */
     uint64_t term, run;
     enum step step;
@@ -225,7 +223,7 @@ static void round_answered(struct request *r)
 
 static enum handover_transactions transactions_in(const struct table_keys *k, uint32_t rows, enum handover_state state)
 {
-    if (!k->transacts || is_dealt(rows == k->givers_rows ? k->from : k->by)) return HANDOVER_TXN_REFUSED;
+    if (is_dealt(rows == k->givers_rows ? k->from : k->by)) return HANDOVER_TXN_REFUSED;
     if (k->step == STEP_DRAIN && !MUTATION("giver_closes_with_records")) return HANDOVER_TXN_DRAINED;
     bool serves = state <= HANDOVER_GIVEN || state == HANDOVER_OPEN;
     return serves && k->step != STEP_PAUSE ? HANDOVER_TXN_SERVED : HANDOVER_TXN_PAUSED;
@@ -744,7 +742,7 @@ static enum step judge_rehearsal(struct table_keys *k)
     uint64_t before = k->catch_up_ns;
     k->catch_up_ns = now_of(k) - k->entered_ns;
     k->needed_ns = 2 * MAX(k->catch_up_ns + k->probe_ns, FINAL_COMMITS * k->probe_ns);
-    if (k->needed_ns <= k->driver->pause_max_ns) return k->transacts && !is_dealt(k->from) ? STEP_PAUSE : STEP_CLOSE;
+    if (k->needed_ns <= k->driver->pause_max_ns) return is_dealt(k->from) ? STEP_CLOSE : STEP_PAUSE;
     if (k->catch_up_ns < before - before / 4) return STEP_PROBE; /* the backlog shrinks */
     put_off(k);
     return STEP_COPY;
@@ -914,7 +912,6 @@ static void begin(struct repartitioner *d, const struct catalog *c, const struct
     k->by = taker->is.by;
     k->registers = definition_agrees(&giver->is);
     k->shown_all = giver->is.conflicts == CONFLICTS_SIBLINGS;
-    k->transacts = gate_cluster_version(d->gate) >= CLUSTER_VERSION_3;
     k->term = d->term;
     next_run(k);
     env_timer_init(gate_loop(d->gate), &k->deadline, on_deadline);

@@ -316,15 +316,12 @@ static enum status check_writable(const struct table_change *t, struct error *er
     return cluster_role_check_writable(gate_role(t->gate), err);
 }
 
-/* True: the options need a newer cluster version, the default project, or a cluster that takes writes. The change then ends. */
+/* True: the options need the default project, or a cluster that takes writes. The change then ends. */
 static bool refuse_options(struct table_change *t)
 {
     t->status = check_writable(t, &t->err);
     if (t->status == ST_OK) t->status = check_fits_project(t, &t->err);
     if (t->status == ST_OK) t->status = check_keeps_default(t, &t->err);
-    if (t->status == ST_OK && (t->verb == TABLE_CREATE || t->verb == TABLE_ALTER || t->verb == TABLE_REPARTITION))
-        t->status = gate_require_version(t->gate, definition_cluster_version(&t->definition), "this table option",
-                                         &t->err);
     if (t->status == ST_OK) return false;
     table_change_refuse(t->gate, t);
     return true;

@@ -65,10 +65,9 @@ struct table_change {
     struct salt salt;           /* SALT, UNSALT: its key; see table_change_key */
     struct partitioner parts;   /* SALT: of the parts; kind 0: by the type that the key has */
     uint64_t if_epoch;          /* all but CREATE: only if the table is at this epoch still; 0: whatever it is */
-    const char
-        *former_name; /* ALTER of a hidden table: it gets the definition's name and number. FEATURE_SWAPPED_RESETS */
-    struct table_guard guard; /* DROP; ALTER: who asks the other nodes */
-    bool passes_read_only;    /* it keeps a standby's tables like the primary's */
+    const char *former_name;    /* ALTER of a hidden table: it gets the definition's name and number */
+    struct table_guard guard;   /* DROP; ALTER: who asks the other nodes */
+    bool passes_read_only;      /* it keeps a standby's tables like the primary's */
     void (*done)(struct table_change *t);
 
     /* set before done */

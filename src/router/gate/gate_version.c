@@ -26,7 +26,7 @@ struct op_need gate_unmet_need(const struct gate *g, const struct request *r)
     return need.version > known ? need : none;
 }
 
-/* A leader whose binary is older than this read answers an integer. That node holds the cluster below version 5. */
+/* 0 if the answer is malformed. */
 static uint32_t version_in(struct bytes answer)
 {
     struct reader in = reader_of(answer);

@@ -264,7 +264,7 @@ static void send(struct seat *s, unsigned member, const struct paxos_message *m)
     *p = (struct part){.seat = s, .member = member};
     *r = multi_set_request(&s->set, member, reads ? REQUEST_READ : REQUEST_WRITE,
                            reads ? KV_REGISTER_READ : KV_REGISTER, on_part);
-    if (!adds_data(first_of(s))) multi_set_frees_space(a->gate, r);
+    if (!adds_data(first_of(s))) multi_set_frees_space(r);
     p->forgets = forgets(s, member);
     paxos_message_encode(m, &encoded);
     kv_build_key_rest(&r->body, buf_view(&s->key), buf_view(&encoded));

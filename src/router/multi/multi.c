@@ -148,8 +148,7 @@ static void ask(struct flight *f, unsigned place, uint16_t opcode, struct bytes 
     p->round = f->rereads;
     *r = multi_set_request(&f->set, place, opcode == KV_GET ? REQUEST_READ : REQUEST_WRITE, opcode, on_done);
     if (opcode == KV_MERGE_WRITE) r->consistency.after = f->after;
-    if (f->only_removes || (opcode == KV_MERGE && crdt_is_deleted(buf_view(&f->value))))
-        multi_set_frees_space(f->m->gate, r);
+    if (f->only_removes || (opcode == KV_MERGE && crdt_is_deleted(buf_view(&f->value)))) multi_set_frees_space(r);
     buf_put_bytes(&r->body, body);
     f->running++;
     f->m->running++;

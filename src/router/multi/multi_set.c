@@ -83,9 +83,9 @@ struct request multi_set_request(const struct multi_set *s, unsigned replica, en
                             .done = done};
 }
 
-void multi_set_frees_space(struct gate *g, struct request *r)
+void multi_set_frees_space(struct request *r)
 {
-    if (r->kind == REQUEST_WRITE && gate_has_feature(g, FEATURE_FULL_DISKS)) r->op_flags |= OP_FREES_SPACE;
+    if (r->kind == REQUEST_WRITE) r->op_flags |= OP_FREES_SPACE;
 }
 
 bool multi_set_handed_over(const struct request *r) { return r->status == ST_MOVED; }

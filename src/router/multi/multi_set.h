@@ -40,7 +40,7 @@ void multi_set_members(struct gate *g, const struct multi_set *s, struct quorum_
 struct request multi_set_request(const struct multi_set *s, unsigned replica, enum request_kind kind, uint16_t opcode,
                                  void (*done)(struct request *r));
 /* A replica sees only a whole value, or a message of Paxos. So the coordinator says that a write adds no data, and a full disk takes it. */
-void multi_set_frees_space(struct gate *g, struct request *r);
+void multi_set_frees_space(struct request *r);
 /* Was it answered that the set has been handed over? Then it was not executed, and the gate knows the table as it is now. */
 bool multi_set_handed_over(const struct request *r);
 
