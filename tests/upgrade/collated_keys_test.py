@@ -1,9 +1,8 @@
 #!/usr/bin/python3
 """Indexes of cluster version 3 that ignore a collation give right answers, and rows that break a domain are named.
 
-    collated_keys_test.py CAIRN                 restores testdata/collated_keys.tar.xz, a backup of such tables
-    collated_keys_test.py CAIRN OLD             has the binary OLD write them, and starts CAIRN on its directory
-    collated_keys_test.py CAIRN OLD --record    also writes the backup again
+    collated_keys_test.py CAIRN           restores testdata/collated_keys.tar.xz, a backup of such tables
+    collated_keys_test.py --record OLD    has the binary OLD write that backup. It is never written again
 """
 # SPDX-License-Identifier: Apache-2.0
 import json
@@ -14,7 +13,7 @@ from pathlib import Path
 
 import psycopg2
 
-from cluster import Cluster, wait_until
+from cluster import Cluster
 from fixture import without_owner
 from steps import must_run
 
@@ -108,29 +107,25 @@ def check_repair(node):
     assert findings(node) == []
 
 
-def main(binary, old=None, record=None):
-    with Cluster(old or binary, 1) as cluster:
+def record(old):
+    with Cluster(old, 1) as cluster:
         node = cluster.nodes[0]
-        if old is None:
-            with tarfile.open(BACKUP) as archive:
-                archive.extractall(cluster.directory)
-            must_run(node, "cairn backup restore --address $address --from backup")
-        else:
-            must_run(node, 'cairn sql --address $address "CREATE DATABASE old"')
-            assert sql(node, *OLD_OBJECTS.split(";")) is None
-            if record:
-                must_run(node, "cairn backup create --address $address --to backup")
-                with tarfile.open(BACKUP, "w:xz") as archive:
-                    archive.add(cluster.directory / "backup", "backup", filter=without_owner)
-            node.stop()
-            node.binary = Path(binary).resolve()
-            node.start()
-            cluster.wait_healthy()
-            wait_until(lambda: sql(node, "BEGIN", "CREATE TABLE probe (a text[] COLLATE ci UNIQUE)") is None,
-                       "the cluster version has risen")
+        must_run(node, 'cairn sql --address $address "CREATE DATABASE old"')
+        assert sql(node, *OLD_OBJECTS.split(";")) is None
+        must_run(node, "cairn backup create --address $address --to backup")
+        with tarfile.open(BACKUP, "x:xz") as archive:
+            archive.add(cluster.directory / "backup", "backup", filter=without_owner)
+
+
+def main(binary):
+    with Cluster(binary, 1) as cluster:
+        node = cluster.nodes[0]
+        with tarfile.open(BACKUP) as archive:
+            archive.extractall(cluster.directory)
+        must_run(node, "cairn backup restore --address $address --from backup")
         check_old_indexes(node)
         check_domains(node)
         check_repair(node)
 
 
-main(*sys.argv[1:])
+record(sys.argv[2]) if sys.argv[1] == "--record" else main(sys.argv[1])

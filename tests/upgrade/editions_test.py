@@ -1,9 +1,8 @@
 #!/usr/bin/python3
 """What 0.3.0 has stored by its classes of regular expressions stays right, and its indexes are rebuilt by themselves.
 
-    editions_test.py CAIRN                 restores testdata/editions.tar.xz, a backup of such tables
-    editions_test.py CAIRN OLD             has three nodes of the binary OLD write them, and upgrades one after another
-    editions_test.py CAIRN OLD --record    also writes the backup again
+    editions_test.py CAIRN           restores testdata/editions.tar.xz, a backup of such tables
+    editions_test.py --record OLD    has the binary OLD write that backup. It is never written again
 
 Removing \\W made दनय of दुनिया, and kept the ² of a².
 """
@@ -64,19 +63,18 @@ OLD_OBJECTS = rf"""
     CREATE MATERIALIZED VIEW counts WITH (continuous) AS \
         SELECT {SLUG} AS k, slug(s) AS r, count(*) FROM words GROUP BY 1, 2"""
 
-# An index, a query that it serves, and the answers before and after the correction.
+# An index, a query that it serves, and its answer.
 QUERIES = [
-    ("by_slug", f"SELECT id FROM words WHERE {SLUG} = 'दुनिया'", [], [1]),
-    ("by_slug", f"SELECT id FROM words WHERE {SLUG} = 'दनय'", [1], []),
-    ("by_routine", "SELECT id FROM words WHERE slug(s) = 'b'", [], [2]),
-    ("partial", r"SELECT id FROM words WHERE length(s) = 6 AND s ~ '^\w+$'", [], [1]),
-    ("by_constant", r"SELECT id FROM words WHERE length(s) = 6 AND s = regexp_replace('दुनिया', '\W', '', 'g')",
-     [], [1]),
-    ("by_parts", r"SELECT id FROM words WHERE regexp_split_to_array(s, '\W') @> '{दुनिया}'", [], [1]),
-    ("by_trigrams", f"SELECT id FROM words WHERE {SLUG} LIKE '%दुनिया%'", [], [1]),
-    ("by_citext", r"SELECT id FROM words WHERE (s::citext ~ '^\w+$') IN (SELECT true) AND s <> 'plain'", [], [1]),
-    ("ranged_slug", f"SELECT id FROM ranged WHERE {SLUG} = 'दुनिया'", [], [1, 11]),
-    ("twins_slug", "SELECT id FROM twins WHERE slug(s) = 'दुनिया'", [], [3]),
+    ("by_slug", f"SELECT id FROM words WHERE {SLUG} = 'दुनिया'", [1]),
+    ("by_slug", f"SELECT id FROM words WHERE {SLUG} = 'दनय'", []),
+    ("by_routine", "SELECT id FROM words WHERE slug(s) = 'b'", [2]),
+    ("partial", r"SELECT id FROM words WHERE length(s) = 6 AND s ~ '^\w+$'", [1]),
+    ("by_constant", r"SELECT id FROM words WHERE length(s) = 6 AND s = regexp_replace('दुनिया', '\W', '', 'g')", [1]),
+    ("by_parts", r"SELECT id FROM words WHERE regexp_split_to_array(s, '\W') @> '{दुनिया}'", [1]),
+    ("by_trigrams", f"SELECT id FROM words WHERE {SLUG} LIKE '%दुनिया%'", [1]),
+    ("by_citext", r"SELECT id FROM words WHERE (s::citext ~ '^\w+$') IN (SELECT true) AND s <> 'plain'", [1]),
+    ("ranged_slug", f"SELECT id FROM ranged WHERE {SLUG} = 'दुनिया'", [1, 11]),
+    ("twins_slug", "SELECT id FROM twins WHERE slug(s) = 'दुनिया'", [3]),
 ]
 REBUILT = {"by_slug", "by_routine", "partial", "by_constant", "by_parts", "by_trigrams", "by_citext", "by_path",
            "by_zone"}
@@ -113,21 +111,10 @@ def logged(cluster, event):
     return {line.split("index=")[1].split()[0].split(".")[-1].strip('"') for line in lines}
 
 
-def check_answers(cursor, corrected):
-    for _, query, before, after in QUERIES:
+def check_answers(cursor):
+    for _, query, rows in QUERIES:
         found = run(cursor, query)
-        assert found == (after if corrected else before), (query, found)
-
-
-def check_mixed(cluster):
-    """Old and new nodes compute alike, and remove each other's entries."""
-    cursors = [connect(node) for node in cluster.nodes]
-    for cursor, other in zip(cursors, cursors[1:] + cursors[:1]):
-        check_answers(cursor, corrected=False)
-        assert run(cursor, "INSERT INTO words VALUES (9, 'किताब')") is None
-        assert run(other, f"DELETE FROM words WHERE {SLUG} = 'कतब' RETURNING id") == [9]
-    assert run(cursors[0], "REINDEX INDEX by_slug", "CREATE TABLE meanwhile (s text CHECK (s <> ''))",
-               "DROP TABLE meanwhile") is None
+        assert found == rows, (query, found)
 
 
 def replace_binary(cluster, node, binary):
@@ -137,31 +124,19 @@ def replace_binary(cluster, node, binary):
     cluster.wait_healthy()
 
 
-def upgrade(cluster, binary):
-    for node in cluster.nodes:
-        check_mixed(cluster)
-        if node is cluster.nodes[-1]:
-            held = connect(cluster.nodes[0])
-            assert run(held, f"PREPARE held AS {QUERIES[0][1]}", "EXECUTE held") == []
-        replace_binary(cluster, node, binary)
-    for cursor in map(connect, cluster.nodes):
-        wait_until(lambda: run(cursor, r"SELECT 'दु' ~ '^\w+$'") == [True], "the cluster version has risen")
-    assert run(held, "EXECUTE held") == [1]
-
-
 def check_rebuilding(cluster):
     node = cluster.nodes[0]
     cursor = connect(node)
 
     def has_settled():
-        check_answers(cursor, corrected=True)
+        check_answers(cursor)
         assert run(cursor, "INSERT INTO words VALUES (9, 'किताब')", "DELETE FROM words WHERE id = 9") is None
         rebuilt = logged(cluster, "sql.index_rebuilt")
         return logged(cluster, "sql.index_not_rebuilt") and len(rebuilt) >= len(REBUILT) + 2
     wait_until(has_settled, "the indexes are rebuilt")
-    check_answers(cursor, corrected=True)
+    check_answers(cursor)
     assert {name for name in logged(cluster, "sql.index_rebuilt") if not name.startswith("ranged_")} == REBUILT
-    for index, query, _, _ in QUERIES:
+    for index, query, _ in QUERIES:
         plan = str(run(cursor, "EXPLAIN " + query))
         assert (index in plan) == (index != "twins_slug") or index in ("by_citext", "by_constant"), plan
     plan = run(cursor, "EXPLAIN SELECT id FROM words WHERE regexp_replace(s, '[aeiou]', '', 'g') = ''")
@@ -234,12 +209,13 @@ def restore_or_write(cluster, backup, objects, record):
             archive.add(cluster.directory / "backup", "backup", filter=without_owner)
 
 
-def main(binary, old=None, record=None):
-    with Cluster(old or binary, 3 if old else 1) as cluster:
+def main():
+    records = sys.argv[1] == "--record"
+    with Cluster(sys.argv[-1], 1) as cluster:
         node = cluster.nodes[0]
-        restore_or_write(cluster, BACKUP, OLD_OBJECTS if old else None, record)
-        if old:
-            upgrade(cluster, binary)
+        restore_or_write(cluster, BACKUP, OLD_OBJECTS if records else None, records)
+        if records:
+            return
         check_rebuilding(cluster)
         check_leftovers(connect(node))
         check_duplicates(connect(node))
@@ -248,4 +224,4 @@ def main(binary, old=None, record=None):
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    main()

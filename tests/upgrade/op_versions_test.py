@@ -12,8 +12,11 @@ import subprocess
 import sys
 from pathlib import Path
 
-from released import RELEASE_COMMITS
+from released import RELEASED_COMMIT, RELEASED_VERSION
 
+# By cluster version. Only their source is read.
+RELEASE_COMMITS = {1: "c9b2dbe4", 2: "07b2f0bd", 3: "2156bafc", 4: "e1803af2", 5: "28657e19",
+                   RELEASED_VERSION: RELEASED_COMMIT}
 OPCODE = "(KV|TXN_OP|CATALOG)_[A-Z_0-9]+"
 FIRST_VERSIONS = {"CATALOG_RAISE_VERSION": 1}  # it ends version 1, once every node knows it
 

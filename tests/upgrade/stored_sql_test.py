@@ -1,9 +1,8 @@
 #!/usr/bin/python3
 """Views, checks and indexes that cluster version 2 stored mean one thing in every session, also after later DDL.
 
-    stored_sql_test.py CAIRN                 restores testdata/stored_sql.tar.xz, a backup of such objects
-    stored_sql_test.py CAIRN OLD             has the binary OLD write them, and starts CAIRN on its directory
-    stored_sql_test.py CAIRN OLD --record    also writes the backup again
+    stored_sql_test.py CAIRN           restores testdata/stored_sql.tar.xz, a backup of such objects
+    stored_sql_test.py --record OLD    has the binary OLD write that backup. It is never written again
 """
 # SPDX-License-Identifier: Apache-2.0
 import json
@@ -68,24 +67,22 @@ def check_meaning(node):
     assert isinstance(sql(node, "INSERT INTO app.broken (at) VALUES (now())"), str)
 
 
-def main(binary, old=None, record=None):
-    with Cluster(old or binary, 1) as cluster:
+def record(old):
+    with Cluster(old, 1) as cluster:
         node = cluster.nodes[0]
-        if old is None:
-            with tarfile.open(BACKUP) as archive:
-                archive.extractall(cluster.directory)
-            must_run(node, "cairn backup restore --address $address --from backup")
-        else:
-            must_run(node, 'cairn sql --address $address "CREATE DATABASE old"')
-            assert sql(node, "SET TIME ZONE 'UTC'", *OLD_OBJECTS.split(";")) is None
-            if record:
-                must_run(node, "cairn backup create --address $address --to backup")
-                with tarfile.open(BACKUP, "w:xz") as archive:
-                    archive.add(cluster.directory / "backup", "backup", filter=without_owner)
-            node.stop()
-            node.binary = Path(binary).resolve()
-            node.start()
-            cluster.wait_healthy()
+        must_run(node, 'cairn sql --address $address "CREATE DATABASE old"')
+        assert sql(node, "SET TIME ZONE 'UTC'", *OLD_OBJECTS.split(";")) is None
+        must_run(node, "cairn backup create --address $address --to backup")
+        with tarfile.open(BACKUP, "x:xz") as archive:
+            archive.add(cluster.directory / "backup", "backup", filter=without_owner)
+
+
+def main(binary):
+    with Cluster(binary, 1) as cluster:
+        node = cluster.nodes[0]
+        with tarfile.open(BACKUP) as archive:
+            archive.extractall(cluster.directory)
+        must_run(node, "cairn backup restore --address $address --from backup")
         check_meaning(node)
         found = findings(node)
         assert [(item["object"], item["problem"]) for item in found] == [("zoned", "not valid")], found
@@ -100,4 +97,4 @@ def main(binary, old=None, record=None):
         assert findings(node) == []
 
 
-main(*sys.argv[1:])
+record(sys.argv[2]) if sys.argv[1] == "--record" else main(sys.argv[1])

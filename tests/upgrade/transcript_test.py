@@ -1,4 +1,4 @@
-"""Programs that were written against the first release keep working: every fact of transcript.txt still holds."""
+"""Programs that were written against the last release keep working: every fact of transcript.txt still holds."""
 # SPDX-License-Identifier: Apache-2.0
 # test-retry: no, it checks invariants or a model
 # test-tier: quick

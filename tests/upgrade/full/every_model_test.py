@@ -10,12 +10,11 @@ from pathlib import Path
 sys.path[:0] = [str(Path(__file__).resolve().parents[2] / area) for area in ("upgrade", "soak")]
 from cluster import PATIENCE_SECONDS, PATIENT, Cluster, wait_until  # noqa: E402
 from fixture import answer_of  # noqa: E402
-from released import RELEASE_COMMITS, released_binary  # noqa: E402
+from released import RELEASED_VERSION as VERSION, released_binary  # noqa: E402
 from soak import Run  # noqa: E402
 from steps import must_run  # noqa: E402
 from workload import all_workloads  # noqa: E402
 
-VERSION = max(RELEASE_COMMITS)
 WORKLOADS = [workload for workload in all_workloads()
              if workload.cluster_version <= VERSION and not workload.needs_regions]
 ACCOUNTS = 2000
@@ -68,7 +67,7 @@ class Upgrade(Run):
         must_run(first, "cairn sql --address $address 'REINDEX INDEX CONCURRENTLY flagged_round_idx'")
 
 
-with Cluster(released_binary(RELEASE_COMMITS[VERSION]), 3, PATIENT) as cluster:
+with Cluster(released_binary(), 3, PATIENT) as cluster:
     upgrade = Upgrade(cluster)
     upgrade.run(0)
     assert not upgrade.failures, upgrade.failures[0]

@@ -20,11 +20,11 @@ def main(binary, operation, names):
     import operations  # not at the top: --cases is asked before the packages are installed
     from cluster import PATIENT, Cluster
     from fixture import OPTIONS
-    from released import RELEASE_COMMITS, released_binary
+    from released import released_binary
     from trial import Trial, found_with_users
 
     is_upgrade = operation == "upgrade"
-    first_binary = released_binary(RELEASE_COMMITS[max(RELEASE_COMMITS)]) if is_upgrade else binary
+    first_binary = released_binary() if is_upgrade else binary
     # With the fixtures' few stores and partitions, and no busy polling, five nodes with all workloads fit on two cores.
     with Cluster(first_binary, 0, [*OPTIONS, *PATIENT, "--idle-poll", "0s"]) as cluster:
         found_with_users(cluster)

@@ -3,7 +3,8 @@
 The converted indexes then serve a copy of the database, and a restored backup.
 """
 # SPDX-License-Identifier: Apache-2.0
-# test-rotation: no, it builds an earlier release
+# test-build: release faults_preload
+# test-sanitizer: no, as its runtime refuses to start behind another preloaded library
 import sys
 from pathlib import Path
 
@@ -11,8 +12,8 @@ from cluster import Cluster, wait_until
 
 AREA = Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(AREA), str(AREA.parent / "queries")]
+from old_directory import opened, record_if_asked  # noqa: E402
 from oracle import ask, connect  # noqa: E402
-from released import RELEASE_COMMITS, released_binary  # noqa: E402
 from steps import must_run  # noqa: E402
 
 SCHEMA = """
@@ -50,23 +51,18 @@ def check(node, converted, database="cairn"):
 
 
 def main():
-    new = Path(sys.argv[1]).resolve()
-    with Cluster(released_binary(RELEASE_COMMITS[4]), aged=False) as cluster, Cluster(new, aged=False) as other:
-        node, = cluster.nodes
-        sql(node, SCHEMA)
-        node.stop()
-        node.binary = new
-        node.start()
-        cluster.wait_healthy()
-        wait_until(lambda: node.status()["cluster_version"] >= 5, "the cluster version has risen")
+    record_if_asked("extents", lambda node: sql(node, SCHEMA))
+    with opened("extents") as (node, _), Cluster(sys.argv[1], aged=False) as other:
+        wait_until(lambda: node.status().get("cluster_version", 0) >= 6, "the cluster version has risen")
+        node.wait_ready()
         for table in "early", "CONCURRENTLY stays", "CONCURRENTLY parted":
             check(node, False)
             sql(node, f"REINDEX TABLE {table}")
         check(node, True)
         sql(node, "CREATE DATABASE copied TEMPLATE cairn")
         check(node, True, "copied")
-        must_run(node, f"cairn backup create --address $address --to {cluster.directory}/backup")
-        must_run(other.nodes[0], f"cairn backup restore --address $address --from {cluster.directory}/backup")
+        must_run(node, f"cairn backup create --address $address --to {other.directory}/backup")
+        must_run(other.nodes[0], f"cairn backup restore --address $address --from {other.directory}/backup")
         check(other.nodes[0], True)
 
 

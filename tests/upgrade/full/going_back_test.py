@@ -22,13 +22,12 @@ if sys.argv[1] == "--cases":
 sys.path[:0] = [str(Path(__file__).resolve().parents[2] / area) for area in ("upgrade", "soak")]
 from cluster import PATIENCE_SECONDS, PATIENT, Cluster, wait_until  # noqa: E402
 from fixture import answer_of  # noqa: E402
-from released import RELEASE_COMMITS, released_binary  # noqa: E402
+from released import RELEASED_VERSION as VERSION, released_binary  # noqa: E402
 from soak import Run  # noqa: E402
 from steps import must_run, run_step  # noqa: E402
 from workload import all_workloads  # noqa: E402
 
-VERSION = max(RELEASE_COMMITS)
-OLD, NEW = released_binary(RELEASE_COMMITS[VERSION]), Path(sys.argv[1]).resolve()
+OLD, NEW = released_binary(), Path(sys.argv[1]).resolve()
 WORKLOADS = [each for each in all_workloads() if not each.needs_regions]
 RELEASED_WORKLOADS = [each for each in WORKLOADS if each.cluster_version <= VERSION]
 DATA_CENTER = 'cql "SELECT data_center FROM system.local"'

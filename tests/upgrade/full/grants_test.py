@@ -1,9 +1,10 @@
 #!/usr/bin/python3
 """The grants that 0.3.0 keeps with the users move into SQL's catalog, after an upgrade and after a restore.
 
-They allow the same before, during and after the move, which a kill and a locked table interrupt."""
+They allow the same as in that release during and after the move, which a kill and a locked table interrupt."""
 # SPDX-License-Identifier: Apache-2.0
-# test-rotation: no, it builds an earlier release
+# test-build: release faults_preload
+# test-sanitizer: no, as its runtime refuses to start behind another preloaded library
 import json
 import re
 import sys
@@ -16,9 +17,8 @@ from statements import connect, fails, run
 
 sys.path += [str(Path(__file__).resolve().parents[2] / folder) for folder in ("backup", "upgrade")]
 from backup_client import cairn  # noqa: E402
-from released import RELEASE_COMMITS, released_binary  # noqa: E402
+from old_directory import opened, record_if_asked  # noqa: E402
 
-NEW = Path(sys.argv[1]).resolve()
 PASSWORD = "a password"
 AS_ROOT = {"CAIRN_USER": "root", "CAIRN_PASSWORD": PASSWORD}
 PROBES = ["TABLE s.t", "TABLE s.u", "INSERT INTO s.t VALUES (1)", "DELETE FROM s.t WHERE false", "TABLE s.v",
@@ -39,16 +39,16 @@ def outcomes(node, user):
 
 
 def state(node):
+    """In the form that JSON keeps."""
     with closing(login(node, "root")) as root:
         acls = run(root, "SELECT relname, unnest(relacl)::text FROM pg_class WHERE oid >= 16384 ORDER BY 1, 2")
-    return {user: outcomes(node, user) for user in ("ann", "bob", "cy")}, acls, \
-        json.loads(cairn(node, "user", "list", "--json", **AS_ROOT))
+    return [{user: outcomes(node, user) for user in ("ann", "bob", "cy")}, list(map(list, acls)),
+            json.loads(cairn(node, "user", "list", "--json", **AS_ROOT))]
 
 
-def entries_left(cluster):
+def entries_left(node):
     """How many each pass of the move has found."""
-    return [int(count) for node in cluster.nodes for count in re.findall(r"grants\.moving .*=shop entries=(\d+)",
-                                                                         node.log.read_text())]
+    return [int(count) for count in re.findall(r"grants\.moving .*=shop entries=(\d+)", node.log.read_text())]
 
 
 def answers(node):
@@ -57,16 +57,6 @@ def answers(node):
             return fails(root, "TABLE s.t") is None
     except psycopg2.OperationalError:
         return False
-
-
-def restart(cluster, nodes):
-    """On the new binary."""
-    for node in nodes:
-        node.kill()
-    for node in nodes:
-        node.binary = NEW
-        node.start()
-    wait_until(lambda: all(answers(node) for node in cluster.nodes), "all nodes answer")
 
 
 def fill(node):
@@ -86,6 +76,9 @@ def fill(node):
     run(connect(node.port, "reports", "root", password=PASSWORD),
         "CREATE TABLE t (); GRANT SELECT ON t TO ann; ALTER DATABASE reports SET cairn.as_of = '-1s';"
         "ALTER DATABASE reports SET statement_timeout = 1")
+    run(root, "GRANT DELETE ON s.t TO ann; GRANT SELECT ON s.t TO cy; REVOKE SELECT ON s.t FROM cy")
+    cairn(node, "backup", "create", "--to", node.directory.with_name("backup"), **AS_ROOT)
+    return state(node)
 
 
 def check_moved(node):
@@ -99,43 +92,36 @@ def check_moved(node):
     wait_until(lambda: outcomes(node, "bob") is None, "bob's CONNECT has ended with his last grant")
 
 
-def check_late_move(cluster, node):
+def check_late_move(node):
     """The entry of a dropped table waits for undo. The move then waits for the table's lock, and so does no harm."""
-    root, passes = login(node, "root"), len(entries_left(cluster))
+    root, passes = login(node, "root"), len(entries_left(node))
     run(root, "BEGIN; CALL cairn.undo('s.gone'); COMMIT; BEGIN; LOCK s.gone")
-    wait_until(lambda: len(entries_left(cluster)) >= passes + 2, "two passes have found the entry")
+    wait_until(lambda: len(entries_left(node)) >= passes + 2, "two passes have found the entry")
     assert run(login(node, "dan"), "SELECT has_table_privilege('s.gone', 'SELECT')") == [(True,)]
     run(root, "REVOKE SELECT ON s.gone FROM dan; COMMIT")
     wait_until(lambda: outcomes(node, "dan") is None, "his entry has left the policy, and with it his CONNECT")
 
 
-with Cluster(released_binary(RELEASE_COMMITS[4]), 2) as cluster:
-    first, second = cluster.nodes
-    fill(first)
-    restart(cluster, [first])
-    root = login(first, "root")
-    run(root, "GRANT DELETE ON s.t TO ann; GRANT SELECT ON s.t TO cy; REVOKE SELECT ON s.t FROM cy")
-    before = state(first)
+record_if_asked("grants", fill)
+with opened("grants") as (node, before):
     assert before[0]["ann"] == [None, "42501", None, None, "42501", None, None, "42501", "42501"], before
     assert before[0]["bob"][1] is None and before[0]["cy"] is None
-    wait_until(lambda: state(second) == before, "the old node agrees")
-    backup = cluster.directory / "backup"
-    cairn(first, "backup", "create", "--to", backup, **AS_ROOT)
-    assert entries_left(cluster) == []
-
-    restart(cluster, [second])
-    assert state(first) == before
-    wait_until(lambda: entries_left(cluster), "the move has begun")
-    restart(cluster, cluster.nodes)  # most likely before the entries have left the policy
-    assert state(second) == before
-    check_moved(first)
-    check_late_move(cluster, first)
-    wait_until(lambda: any("grants.moving database=reports" in node.log.read_text() for node in cluster.nodes),
+    wait_until(lambda: answers(node), "the node answers")
+    assert state(node) == before, (state(node), before)
+    wait_until(lambda: entries_left(node), "the move has begun")
+    node.kill()  # most likely before the entries have left the policy
+    node.start()
+    wait_until(lambda: answers(node), "the node answers again")
+    assert state(node) == before
+    check_moved(node)
+    check_late_move(node)
+    wait_until(lambda: "grants.moving database=reports" in node.log.read_text(),
                "the settings of a database's clients do not stop the move")
 
-    with Cluster(NEW, 1) as restored:
-        cairn(restored.nodes[0], "backup", "restore", "--from", backup)
-        assert state(restored.nodes[0]) == before
+    with Cluster(sys.argv[1], 1) as cluster:
+        restored, = cluster.nodes
+        cairn(restored, "backup", "restore", "--from", node.directory.with_name("backup"))
+        assert state(restored) == before
         wait_until(lambda: entries_left(restored)[1:], "the restored grants have moved, and left the policy")
-        assert entries_left(restored)[0] == 4 and state(restored.nodes[0]) == before
-        check_moved(restored.nodes[0])
+        assert entries_left(restored)[0] == 4 and state(restored) == before
+        check_moved(restored)

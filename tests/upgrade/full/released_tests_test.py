@@ -21,18 +21,18 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT / "tests" / "upgrade"))
 from differences import problem_of, read_differences  # noqa: E402
-from released import RELEASE_COMMITS, extract_tree  # noqa: E402
+from released import extract_tree  # noqa: E402
 
 # Into how many cases each area of the release is divided, so that one takes a minute or two.
 PARTS = {"backup": 4, "branches": 1, "changes": 2, "cli": 1, "clients": 1, "console": 1, "cql": 1, "docs": 2,
          "dynamo": 1, "faults": 1, "files": 1, "import": 1, "jobs": 1, "kafka": 1, "load": 1, "models": 1, "mongo": 2,
          "node": 1, "portable": 1, "projects": 2, "queries": 4, "reach": 1, "redis": 1, "regions": 1, "sql": 3,
-         "sql_catalog": 1, "sql_values": 1, "stalls": 1, "streams": 2, "transactions": 1, "upgrade": 2, "users": 2}
+         "sql_catalog": 1, "sql_values": 1, "stalls": 1, "streams": 2, "transactions": 1, "users": 2}
 CASES = {area if count == 1 else f"{area}-{part + 1}": (area, part)
          for area, count in PARTS.items() for part in range(count)}
 # These areas are no clients of the binary: they check the source, the runner, or the simulator inside the binary,
-# or that the release's faults are still there.
-NOT_PROGRAMS = {"known_faults", "lint", "runner", "sim"}
+# that the release's faults are still there, or the upgrade to the release. This tree's tests open the same old data.
+NOT_PROGRAMS = {"known_faults", "lint", "runner", "sim", "upgrade"}
 
 EXIT_SKIPPED = 77
 UNRECORDED_SECONDS = 4
@@ -94,7 +94,7 @@ def main(binary: Path, case: str) -> None:
     (ROOT / "build").mkdir(exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="released-tests-", dir=ROOT / "build") as directory:
         tree = Path(directory)  # its own, because differences edit it
-        extract_tree(RELEASE_COMMITS[max(RELEASE_COMMITS)], tree)
+        extract_tree(tree)
         commands = commands_of(tree)
         unknown = {name for each in differences for name in each.tests} - set(commands)
         assert not unknown, f"differences are listed for tests that do not run: {unknown}"

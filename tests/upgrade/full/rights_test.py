@@ -13,7 +13,7 @@ from statements import connect, fails, run
 
 sys.path += [str(Path(__file__).resolve().parents[2] / folder) for folder in ("backup", "upgrade")]
 from backup_client import cairn  # noqa: E402
-from released import RELEASE_COMMITS, released_binary  # noqa: E402
+from released import released_binary  # noqa: E402
 
 NEW = Path(sys.argv[1]).resolve()
 PASSWORD = "a password"
@@ -93,7 +93,7 @@ def check_remedies(node):
         client.shop.items.insert_one({})
 
 
-with Cluster(released_binary(RELEASE_COMMITS[6]), 3, ["--shards", "1"]) as cluster:
+with Cluster(released_binary(), 3, ["--shards", "1"]) as cluster:
     first = cluster.nodes[0]
     fill(first)
     before = dict.fromkeys(USERS, [(3,)]) | {"reader": [(1,)]}

@@ -1,8 +1,7 @@
-"""Three nodes of each release are upgraded one by one under a checked load, and no acknowledged write is lost."""
+"""Three nodes of the last release are upgraded one by one under a checked load, and no acknowledged write is lost."""
 # SPDX-License-Identifier: Apache-2.0
 # test-rotation: no, it builds an earlier release
 # test-build: release faults_load
-# test-cases: yes
 import signal
 import subprocess
 import sys
@@ -12,7 +11,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from cluster import PATIENCE_SECONDS, Cluster, wait_until  # noqa: E402
 from fixture import answer_of  # noqa: E402
-from released import RELEASE_COMMITS, released_binary  # noqa: E402
+from released import RELEASED_VERSION, released_binary  # noqa: E402
 from steps import must_run, run_step  # noqa: E402
 from workload import all_workloads  # noqa: E402
 
@@ -57,7 +56,7 @@ def restart(cluster, load, node, binary, orderly=True):
 
 
 def versions(cluster):
-    return {node.status().get("cluster_version", 1) for node in cluster.nodes}
+    return {node.status()["cluster_version"] for node in cluster.nodes}
 
 
 def check_new_features_wait(cluster, node, version):
@@ -75,42 +74,6 @@ def check_new_features_wait(cluster, node, version):
                 wrong[workload.name] = outcomes
     assert not wrong, wrong
     cluster.wait_healthy()
-
-
-def check_schedule_waits(node, version):
-    """An older node could neither take a schedule of backups over, nor raise its alerts."""
-    if version < 5:
-        done = subprocess.run([node.binary, "backup", "schedule", "set", "--to", "/backups", "--every", "1h",
-                               "--address", node.address], capture_output=True, text=True)
-        assert done.returncode == 1 and "not until all nodes are upgraded" in done.stderr, done
-
-
-def check_stop_is_not_stored(node):
-    """Readers are warned by a row of version 3, which a new node that runs the view must not write yet."""
-    def sql(text):
-        return subprocess.run([node.binary, "sql", "--address", node.address, "--csv", text], capture_output=True,
-                              text=True, check=True, timeout=PATIENCE_SECONDS)
-
-    sql("CREATE TABLE zeros AS SELECT 1 AS n")
-    sql("CREATE MATERIALIZED VIEW by_zero WITH (continuous) AS SELECT 1 / n AS q FROM zeros")
-    sql("INSERT INTO zeros VALUES (0)")
-    wait_until(lambda: "division by zero" in sql("SELECT error FROM cairn.jobs").stdout, "the view has stopped")
-    assert "has stopped" not in sql("TABLE by_zero").stderr
-
-
-def check_partial_answers_warn(node, other):
-    """Nodes don't ask each other about their sessions yet."""
-    import psycopg2  # not at the top: --cases is asked before the packages are installed
-    here, there = (psycopg2.connect(host=n.host, port=n.port, user="cairn", dbname="cairn") for n in (node, other))
-    cursor = here.cursor()
-    for statement in ("TABLE pg_stat_activity", "TABLE pg_locks",
-                      f"SELECT pg_cancel_backend({there.get_backend_pid()})"):
-        here.notices.clear()
-        cursor.execute(statement)
-        assert "only this node until all nodes are upgraded" in "".join(here.notices), (statement, here.notices)
-    assert cursor.fetchall() == [(False,)] and "on the nodes that answered" in here.notices[-1], here.notices
-    here.close()
-    there.close()
 
 
 def write_released_workloads(writer, reader, version):
@@ -150,10 +113,6 @@ def upgrade(cluster, load, old, new, version):
     check_new_features_wait(cluster, first, version)
     # Newer workloads that run in their old formats may have added roles.
     answers |= {step: answer_of(third, step) for step in answers if step.startswith("cairn user list")}
-    check_schedule_waits(first, version)
-    if version == 2:
-        check_stop_is_not_stored(first)
-        check_partial_answers_warn(first, second)
 
     # Until the version rises a node can go back, and the older binary reads all that the newer one has written.
     restart(cluster, load, first, old)
@@ -179,18 +138,15 @@ def upgrade(cluster, load, old, new, version):
     check_answers(third, answers)
 
 
-def main(version):
-    old, new = released_binary(RELEASE_COMMITS[version]), Path(sys.argv[1]).resolve()
+def main():
+    old, new = released_binary(), Path(sys.argv[1]).resolve()
     with Cluster(old, nodes=3) as cluster:
         load = Load(new.with_name("faults_load"), cluster)
         try:
-            upgrade(cluster, load, old, new, version)
+            upgrade(cluster, load, old, new, RELEASED_VERSION)
             load.finish()
         finally:
             load.process.kill()
 
 
-if sys.argv[1] == "--cases":
-    print(*(f"version-{version}" for version in RELEASE_COMMITS))
-else:
-    main(int(sys.argv[2].removeprefix("version-")))
+main()
