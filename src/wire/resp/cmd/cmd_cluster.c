@@ -197,30 +197,6 @@ static void put_node_line(struct buf *out, const struct resp_topology *t, const 
     }
 }
 
-/* Shows an equal share of the slots on each living node; without redirects, any node serves them. `shares` holds the new map. */
-static void deal_slots(struct resp_topology *t, struct buf *shares)
-{
-    unsigned living = 0, dealt = 0;
-    for (size_t i = 0; i < t->map.node_count; i++) living += t->map.nodes[i].up;
-    for (size_t i = 0; dealt < living; i++) {
-        if (!t->map.nodes[i].up) continue;
-        struct gate_partition share = {.lo = point_of_slot(dealt * SLOTS / living),
-                                       .hi = point_of_slot((dealt + 1) * SLOTS / living),
-                                       .leader_node = t->map.nodes[i].node_id};
-        buf_put(shares, &share, sizeof share);
-        dealt++;
-    }
-    t->map.partitions = (const void *)shares->p;
-    t->map.partition_count = dealt;
-}
-
-/* redis-benchmark --cluster refuses a cluster with one master, and has to keep working. It does not introduce itself, as libraries
- * do. */
-static bool may_be_benchmark(const struct resp_conn *c)
-{
-    return c->proto == 2 && c->name == NULL && c->lib_name == NULL;
-}
-
 static bool splits_are_due(const struct resp_door *d)
 {
     return d == d->of_default &&
@@ -233,35 +209,28 @@ void resp_cluster_tick(struct resp_door *d)
     else if (d->spread_until_ns == 0 && splits_are_due(d)) d->spread_until_ns = env_now_ns(d->env) + SPREAD_WAIT_NS;
 }
 
-/* It waits for all masters, as redis-benchmark also fails if one appears while it runs. */
+/* A client may read the masters only once, so the answer waits until the splits have made all of them. */
 bool resp_cluster_awaits_masters(struct resp_conn *c)
 {
     struct resp_door *d = c->door;
     resp_cluster_tick(d);
-    if (!may_be_benchmark(c) || c->txn != NULL || env_now_ns(d->env) >= d->spread_until_ns) return false;
+    if (c->txn != NULL || env_now_ns(d->env) >= d->spread_until_ns) return false;
     struct resp_topology t = topology_of(c);
     if (t.map.node_count == 1 || (!splits_are_due(d) && resp_topology_is_spread(&t))) return false;
     d->awaits_catalog = true;
     return true;
 }
 
-/* Without redirects, redis-benchmark is shown the leaders, or all nodes if the table is automatic and so may have only one. */
 void cmd_cluster_nodes(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     struct resp_topology t = topology_of(c);
-    struct buf text = {0}, shares = {0};
-    if (t.sole_master != 0 && may_be_benchmark(c)) {
-        const struct catalog_table *table = gate_table(c->door->gate, c->door->config.table);
-        t.sole_master = 0;
-        if (table != NULL && definition_is_automatic(&table->is)) deal_slots(&t, &shares);
-    }
+    struct buf text = {0};
     for (size_t i = 0; i < t.map.node_count; i++) {
         put_node_line(&text, &t, &t.map.nodes[i]);
         buf_put_u8(&text, '\n');
     }
     resp_put_verbatim(resp_conn_out(c), c->proto, buf_view(&text));
     buf_deinit(&text);
-    buf_deinit(&shares);
 }
 
 void cmd_cluster_replicas(struct resp_conn *c, const struct bytes *argv, size_t argc)
