@@ -18,10 +18,7 @@ const OF_ALL_PROJECTS = sessionsOf('cairn.all_sessions()', "project, client_host
 
 async function querySessions() {
   if (!overseesProjects()) return { ...await query(OF_OWN_PROJECT), scope: 'all nodes' };
-  return query(OF_ALL_PROJECTS).then(answer => ({ ...answer, scope: 'all nodes and projects', hasProjects: true }), async error => {
-    if (error.code !== '0A000') throw error;
-    return { ...await query(OF_OWN_PROJECT), scope: 'only the default project, until all nodes are upgraded' };
-  });
+  return { ...await query(OF_ALL_PROJECTS), scope: 'all nodes and projects', hasProjects: true };
 }
 
 /** How many sessions wait for this one, directly or behind others. */

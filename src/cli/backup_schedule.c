@@ -150,10 +150,7 @@ static int show(void)
     const json_t *backups = json_object_get(cluster.seen, "backups"), *schedule = json_object_get(backups, "schedule");
     size_t i;
     json_t *problem;
-    if (backups == NULL) {
-        cli_error("the node at %s keeps no record of backups: it runs an earlier release", options.address);
-        code = EXIT_FAILED;
-    } else if (options.json) {
+    if (options.json) {
         json_dumpf(backups, stdout, JSON_COMPACT);
         putchar('\n');
     } else {

@@ -139,9 +139,8 @@ static void check_grants(struct check *check, struct sql_client *client, const c
 {
     struct error err = {0};
     json_t *rows = ask(check, client, "SELECT role, object, problem, remedy FROM cairn.check_grants()", &err);
-    const char *state = sql_client_sqlstate(client);
-    /* A node of an earlier release lacks the function, and a missing grant was reported for each table. */
-    if (rows == NULL && (check->lost || (strcmp(state, "42883") != 0 && strcmp(state, "42501") != 0)))
+    /* A missing grant was reported for each table. */
+    if (rows == NULL && (check->lost || strcmp(sql_client_sqlstate(client), "42501") != 0))
         not_checked(check, database, &err);
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const json_t *row = json_array_get(rows, i);

@@ -1,12 +1,12 @@
 /* init.c - cairn init: founds the cluster of empty nodes.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "cli/escape.h"
 #include "cli/readiness.h"
 #include "env/real.h"
+#include "node/removed_settings.h"
 
 #define ANSWER_NS (10 * NS_PER_S)
 #define READY_NS  (30 * NS_PER_S)
@@ -23,8 +23,7 @@ static const struct cli_option option_table[] = {
      "address of the first node, or of one in the --join list [" DEFAULT_ADDRESS "]"},
     {"wait", CLI_DURATION, &options.wait_ns, "TIME", "how long to wait for nodes that do not answer yet [10s]"},
     {"if-needed", CLI_FLAG, &options.if_needed, NULL, "also succeeds if the node serves in a cluster that exists"},
-    {"found-only", CLI_FLAG, &options.found_only, NULL,
-     "does not wait until the other nodes vote; also by CAIRN_FOUND_ONLY=yes"},
+    {"found-only", CLI_FLAG, &options.found_only, NULL, "does not wait until the other nodes vote"},
 };
 
 void init_help(void)
@@ -80,26 +79,23 @@ static bool await_voters(struct env *env, uint64_t nodes)
     if (!formed)
         cli_error(
             "the cluster exists, but would not survive the loss of the node at %s: %s. The other nodes keep trying to join: "
-            "see their logs, and cairn status. With --found-only or CAIRN_FOUND_ONLY=yes, cairn init does not wait for them",
+            "see their logs, and cairn status. With --found-only, cairn init does not wait for them",
             options.address, err.text);
     return formed;
-}
-
-/* Scripts for 0.3.0 take success to mean "founded", and those for 0.4.0 "survives its founder". While the others have not joined, no
- * exit code suits both. The default is the one that loses no data, and the variable serves a script that can't be changed. */
-static bool only_founds(void)
-{
-    const char *variable = getenv("CAIRN_FOUND_ONLY");
-    return options.found_only || (variable != NULL && strcmp(variable, "yes") == 0);
 }
 
 int init_main(int argc, char **argv)
 {
     if (!cli_options(option_table, ARRAY_COUNT(option_table), &argc, argv, 0)) return EXIT_USAGE;
+    struct error err = {0};
+    if (removed_settings_refuse_variables(environ, &err) != ST_OK) {
+        cli_error("%s", err.text);
+        return EXIT_USAGE;
+    }
     struct env *env = env_real_new();
     uint64_t nodes = 0;
     int status = ask(env, "POST", "/api/init", options.wait_ns, &nodes);
-    bool awaits_voters = status == 200 && !only_founds();
+    bool awaits_voters = status == 200 && !options.found_only;
     if (status == 200)
         printf("founded the cluster at %s: %s\n", options.address,
                awaits_voters ? "waiting until the other nodes have joined, and vote"

@@ -146,8 +146,7 @@ static const char *network_of(const json_t *nodes, const char *address)
     return NULL;
 }
 
-/* An address that is no node's is that of a load balancer or a tunnel, behind which the nodes may be out of reach. It then stands alone,
- * as it does if the node has an earlier release. */
+/* An address that is no node's is that of a load balancer or a tunnel, behind which the nodes may be out of reach. It then stands alone. */
 static void find_nodes(struct environment *e)
 {
     struct buf body = {0};

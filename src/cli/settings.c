@@ -1,7 +1,7 @@
 /* settings.c - cairn settings: shows the live settings of all nodes, and changes them.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Each node tells only of its own values, so nodes are compared here. One of an earlier release tells of none. */
+ * Each node tells only of its own values, so nodes are compared here. */
 #include "cli/settings.h"
 
 #include <inttypes.h>
@@ -160,14 +160,9 @@ static int show(void)
     struct cluster c;
     int code = ask_nodes(&c);
     if (code != EXIT_OK) return code;
-    if (json_object_get(c.seen, "settings") == NULL) {
-        cli_error("the node at %s runs a release without cluster settings: ask an upgraded node", options.address);
-        code = EXIT_FAILED;
-    } else {
-        if (options.json) print_json(&c);
-        else print_table(&c);
-        code = report_refusals(&c);
-    }
+    if (options.json) print_json(&c);
+    else print_table(&c);
+    code = report_refusals(&c);
     free_cluster(&c);
     return code;
 }

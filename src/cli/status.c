@@ -940,7 +940,7 @@ static size_t print_problems(const struct cluster *c)
     return and_more(n, few, "partitions have too few replicas");
 }
 
-/* A difference is not among the problems, because a rolling upgrade passes through it. Earlier releases report no rules. */
+/* A difference is not among the problems, because a rolling upgrade passes through it. */
 static void print_time_zone_rules(const struct cluster *c)
 {
     const char *newest = "";
@@ -953,7 +953,7 @@ static void print_time_zone_rules(const struct cluster *c)
         const char *rules = text(c->nodes[i].status, "time_zone_rules");
         if (c->nodes[i].status == NULL || strcmp(rules, newest) == 0) continue;
         printf("%s %" PRIu64 " (%s)", older++ == 0 ? "; local times may differ on these nodes:" : ",", c->nodes[i].id,
-               rules[0] != 0 ? rules : "unknown");
+               rules);
     }
     printf("\n");
 }

@@ -145,26 +145,14 @@ static bool oversees_projects(void)
     return has_some;
 }
 
-/* The node has an earlier release, without a function that the listing calls; or some other node has. */
-static bool lacks_function(const struct sql_client *client)
-{
-    return strcmp(sql_client_sqlstate(client), "42883") == 0 || strcmp(sql_client_sqlstate(client), "0A000") == 0;
-}
-
 static enum status print_listings(struct sql_client *client, struct error *err)
 {
     const struct listing *activity = oversees_projects() ? of_all_projects : of_own_project;
     enum status st = print_listing(client, &activity[0], err);
-    if (st != ST_OK && activity == of_all_projects && lacks_function(client)) {
-        cli_error("this covers only the default project until all nodes are upgraded");
-        activity = of_own_project;
-        st = print_listing(client, &activity[0], err);
-    }
     const struct listing *further[] = {&activity[1], &shares, activity == of_all_projects ? &slots : NULL};
     for (size_t i = 0; st == ST_OK && i < ARRAY_COUNT(further) && further[i] != NULL; i++) {
         printf("\n");
         st = print_listing(client, further[i], err);
-        if (st != ST_OK && further[i] == &shares && lacks_function(client)) st = ST_OK;
     }
     return st == ST_OK && fflush(stdout) != 0 ? error_set(err, ST_IO, "the output can't be written") : st;
 }

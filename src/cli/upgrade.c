@@ -22,11 +22,10 @@ void upgrade_help(void) { cli_options_help(option_table, ARRAY_COUNT(option_tabl
 
 static bool is_member(const json_t *node) { return strcmp(text(node, "state"), "removed") != 0; }
 
-/* Nodes of the first release report no versions, which means version 1. */
 static json_t *state_of(const json_t *status)
 {
     json_t *nodes = json_object_get(status, "nodes"), *node, *waiting = json_array();
-    uint64_t version = MAX(num(status, "cluster_version"), 1), newest = version;
+    uint64_t version = num(status, "cluster_version"), newest = version;
     size_t i;
     json_array_foreach(nodes, i, node)
     {
@@ -83,11 +82,7 @@ static int change(const char *verb)
     struct error err = {0};
     snprintf(path, sizeof path, "/api/upgrade/%s", verb);
     int status = cli_http(options.address, "POST", path, (struct bytes){0}, 30 * NS_PER_S, &reply, &err);
-    if (status == 404)
-        cli_error("the node at %s runs a release that can't hold an upgrade. Ask an upgraded node, or start the first "
-                  "one with CAIRN_HOLD_UPGRADE=yes",
-                  options.address);
-    else if (status != 200) cli_refusal(options.address, status, buf_view(&reply), &err);
+    if (status != 200) cli_refusal(options.address, status, buf_view(&reply), &err);
     buf_deinit(&reply);
     return status == 200 ? show() : EXIT_FAILED;
 }

@@ -31,8 +31,7 @@ for count in by_tier([3], [3, 5]):
         wait_until(lambda: "OK" in cairn(other, "query", "MSET", *keys).stdout, "the partitions take writes")
 
 # A listed node answers that it is empty, but can join only after the command. One that is not listed needs no option.
-for is_listed, flags, variables in [(True, ["--found-only"], {}), (True, [], {"CAIRN_FOUND_ONLY": "yes"}),
-                                    (False, [], {})]:
+for is_listed, flags in [(True, ["--found-only"]), (False, [])]:
     with Cluster(sys.argv[1], nodes=0) as cluster:
         first, second, third, nobody = (f"127.0.0.1:{free_port()}" for _ in range(4))
         listed = ",".join([first, second, third] if is_listed else [first, second])
@@ -40,7 +39,9 @@ for is_listed, flags, variables in [(True, ["--found-only"], {}), (True, [], {"C
             cluster.nodes.append(Node(cluster.binary, cluster.directory / f"node-{number}", ["--join", join], address))
             cluster.nodes[-1].start()
         founder, _, late = cluster.nodes
-        done = cairn(founder, "init", "--wait", "60s", *flags, **variables)
+        done = cairn(founder, "init", CAIRN_FOUND_ONLY="yes")
+        assert done.returncode == 2 and "--found-only" in done.stderr, done
+        done = cairn(founder, "init", "--wait", "60s", *flags)
         assert done.returncode == 0 and ("join by themselves" in done.stdout) == is_listed, done
         assert "OK" in cairn(founder, "query", "SET", "key", "early").stdout
         late.kill()

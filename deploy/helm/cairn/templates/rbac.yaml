@@ -6,24 +6,6 @@ metadata:
   {{- with (.Values.serviceAccount | default dict).annotations }}
   annotations: {{ toJson . }}
   {{- end }}
----
-# `helm rollback` runs the shrink hook of the older chart. That of 0.3.0 reads the number of pods with this account.
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  name: {{ .Release.Name }}
-  labels: {{- include "cairn.labels" . | nindent 4 }}
-rules:
-  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ .Release.Name }}], verbs: [get]}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  name: {{ .Release.Name }}
-  labels: {{- include "cairn.labels" . | nindent 4 }}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ .Release.Name }}}
-subjects:
-  - {kind: ServiceAccount, name: {{ .Release.Name }}, namespace: {{ quote .Release.Namespace }}}
 {{- if or .Values.zoneLabel .Values.regionLabel }}
 {{- $name := printf "cairn:%s:%s" .Release.Namespace .Release.Name | quote }}
 ---
