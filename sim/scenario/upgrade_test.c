@@ -13,7 +13,7 @@ static void found_old_cluster(struct rig *rig, uint64_t seed)
 {
     *rig = (struct rig){.w = world_new(seed)};
     struct sim_cluster_options options = {
-        .nodes = 3, .shards = 1 + seed % 2, .partitions = 1, .newest_cluster_version = CLUSTER_VERSION_1};
+        .nodes = 3, .shards = 1 + seed % 2, .partitions = 1, .newest_cluster_version = CLUSTER_VERSION_6};
     rig->c = sim_cluster_new(rig->w, &options);
     struct sim_clients_options clients = {.count = 3,
                                           .addresses = sim_cluster_addresses(rig->c),
@@ -41,10 +41,10 @@ static uint32_t cluster_version(struct rig *rig) { return cluster_catalog(rig->c
 /* Every node has run the newer binary at some time, but the first has gone back. */
 static void upgrade_all_and_roll_one_back(struct rig *rig, unsigned first)
 {
-    restart_as(rig, first, CLUSTER_VERSION_2);
-    restart_as(rig, (first + 1) % 3, CLUSTER_VERSION_2);
-    restart_as(rig, first, CLUSTER_VERSION_1);
-    restart_as(rig, (first + 2) % 3, CLUSTER_VERSION_2);
+    restart_as(rig, first, CLUSTER_VERSION_7);
+    restart_as(rig, (first + 1) % 3, CLUSTER_VERSION_7);
+    restart_as(rig, first, CLUSTER_VERSION_6);
+    restart_as(rig, (first + 2) % 3, CLUSTER_VERSION_7);
 }
 
 static void test_the_version_rises_with_the_last_node(void **state)
@@ -53,10 +53,10 @@ static void test_the_version_rises_with_the_last_node(void **state)
         struct rig rig;
         found_old_cluster(&rig, 1 + first);
         upgrade_all_and_roll_one_back(&rig, first);
-        assert_int_equal(cluster_version(&rig), CLUSTER_VERSION_1);
-        restart_as(&rig, first, CLUSTER_VERSION_2);
+        assert_int_equal(cluster_version(&rig), CLUSTER_VERSION_6);
+        restart_as(&rig, first, CLUSTER_VERSION_7);
         for (unsigned i = 0; i < 3; i++)
-            assert_int_equal(gate_cluster_version(rig.c->servers[i].node->shards[0].gate), CLUSTER_VERSION_2);
+            assert_int_equal(gate_cluster_version(rig.c->servers[i].node->shards[0].gate), CLUSTER_VERSION_7);
         assert_true(ends_well(&rig));
         rig_deinit(&rig);
     }
@@ -66,9 +66,9 @@ static void test_an_older_binary_is_refused_afterwards(void **state)
 {
     struct rig rig;
     found_old_cluster(&rig, 4);
-    for (unsigned i = 0; i < 3; i++) restart_as(&rig, i, CLUSTER_VERSION_2);
-    assert_int_equal(cluster_version(&rig), CLUSTER_VERSION_2);
-    restart_as(&rig, 1, CLUSTER_VERSION_1);
+    for (unsigned i = 0; i < 3; i++) restart_as(&rig, i, CLUSTER_VERSION_7);
+    assert_int_equal(cluster_version(&rig), CLUSTER_VERSION_7);
+    restart_as(&rig, 1, CLUSTER_VERSION_6);
     assert_false(rig.c->servers[1].ready);
     assert_non_null(sim_cluster_finding(rig.c));
     assert_non_null(strstr(sim_cluster_finding(rig.c), "use a newer cairn"));
@@ -83,7 +83,7 @@ static void test_a_stale_announcement_would_be_noticed(void **state)
     mutation_set("announcement_outlives_restart");
     found_old_cluster(&rig, 1);
     upgrade_all_and_roll_one_back(&rig, 0);
-    assert_int_equal(cluster_version(&rig), CLUSTER_VERSION_2);
+    assert_int_equal(cluster_version(&rig), CLUSTER_VERSION_7);
     rig_deinit(&rig);
     mutation_set(NULL);
 #else
@@ -120,18 +120,18 @@ static bool hold_lasts_until_finish(uint64_t seed)
     found_old_cluster(&rig, seed);
     for (unsigned i = 0; i < 3; i++) {
         rig.c->base.hold_upgrade = i == seed % 3;
-        restart_as(&rig, i, CLUSTER_VERSION_2);
+        restart_as(&rig, i, CLUSTER_VERSION_7);
     }
     rig.c->base.hold_upgrade = false;
-    bool good = cluster_version(&rig) == CLUSTER_VERSION_1;
+    bool good = cluster_version(&rig) == CLUSTER_VERSION_6;
     if (good) {
-        restart_as(&rig, seed % 3, CLUSTER_VERSION_1);
+        restart_as(&rig, seed % 3, CLUSTER_VERSION_6);
         assert_int_equal(finish(&rig, (seed + 1) % 3), ST_UNSUPPORTED);
-        restart_as(&rig, seed % 3, CLUSTER_VERSION_2);
-        assert_int_equal(cluster_version(&rig), CLUSTER_VERSION_1);
+        restart_as(&rig, seed % 3, CLUSTER_VERSION_7);
+        assert_int_equal(cluster_version(&rig), CLUSTER_VERSION_6);
         assert_int_equal(finish(&rig, (seed + 1) % 3), ST_OK);
         world_run(rig.w, NS_PER_S);
-        assert_int_equal(cluster_version(&rig), CLUSTER_VERSION_2);
+        assert_int_equal(cluster_version(&rig), CLUSTER_VERSION_7);
         assert_false(catalog_version_is_held(cluster_catalog(rig.c)));
         good = ends_well(&rig);
     }
@@ -149,24 +149,24 @@ static void test_a_hold_lasts_until_the_upgrade_is_finished(void **state)
 
 static void on_answer(struct request *r) { buf_deinit(&r->body); }
 
-/* Sends an op of version 2 past the checks of the front ends, by itself or in a MULTI. */
-static enum status add_to_hyperloglog(struct rig *rig, unsigned server, bool nested)
+/* Sends a read whose opcode is newer than version 6 past the front ends, by itself or in a MULTI. Does the router hold it back? */
+static bool new_op_is_refused(struct rig *rig, unsigned server, bool nested)
 {
-    struct buf add = {0};
-    struct request r = {.kind = REQUEST_WRITE,
+    enum { NEW_OPCODE = OPCODE_CATALOG - 1 };
+    struct gate *gate = rig->c->servers[server].node->shards[0].gate;
+    struct request r = {.kind = REQUEST_READ,
                         .table = TABLE_DEFAULT,
-                        .opcode = nested ? KV_MULTI : KV_PFADD,
+                        .opcode = nested ? KV_MULTI : NEW_OPCODE,
+                        .op_flags = OP_READ,
                         .status = ST_NOT_READY,
                         .done = on_answer};
-    place_of(gate_table(rig->c->servers[server].node->shards[0].gate, TABLE_DEFAULT)->is.by, BYTES_LIT("seen"), &r.at);
-    buf_put_lp(&add, BYTES_LIT("seen"));
+    place_of(gate_table(gate, TABLE_DEFAULT)->is.by, BYTES_LIT("seen"), &r.at);
     if (nested) kv_build_multi(&r.body, NULL, 0, 1);
-    if (nested) kv_build_multi_op(&r.body, KV_PFADD, 0, buf_view(&add));
-    else buf_put_bytes(&r.body, buf_view(&add));
-    buf_deinit(&add);
-    gate_submit(rig->c->servers[server].node->shards[0].gate, &r);
+    if (nested) kv_build_multi_op(&r.body, NEW_OPCODE, OP_READ, (struct bytes){0});
+    gate_submit(gate, &r);
     for (unsigned i = 0; i < 600 && r.status == ST_NOT_READY; i++) world_run(rig->w, 100 * NS_PER_MS);
-    return r.status;
+    assert_int_not_equal(r.status, ST_NOT_READY);
+    return r.status == ST_UNSUPPORTED && strstr(r.err.text, "not until all nodes are upgraded") != NULL;
 }
 
 static void test_an_op_waits_for_its_version(void **state)
@@ -174,20 +174,19 @@ static void test_an_op_waits_for_its_version(void **state)
     struct rig rig;
     found_old_cluster(&rig, 2);
     for (unsigned i = 0; i < 3; i++) {
-        for (int nested = 0; nested < 2; nested++)
-            assert_int_equal(add_to_hyperloglog(&rig, 0, nested), ST_UNSUPPORTED);
-        restart_as(&rig, i, CLUSTER_VERSION_2);
+        for (int nested = 0; nested < 2; nested++) assert_true(new_op_is_refused(&rig, 0, nested));
+        restart_as(&rig, i, CLUSTER_VERSION_7);
     }
-    assert_int_equal(add_to_hyperloglog(&rig, 0, true), ST_OK);
+    assert_false(new_op_is_refused(&rig, 0, true));
 
     /* A router whose catalog lags learns the version from the metadata leader. */
     struct gate *gate = rig.c->servers[1].node->shards[0].gate;
     struct catalog *lagging = catalog_copy(gate_catalog(gate));
-    lagging->cluster_version = CLUSTER_VERSION_1;
+    lagging->cluster_version = CLUSTER_VERSION_6;
     gate_set_catalog(gate, lagging);
     catalog_unref(lagging);
-    assert_int_equal(add_to_hyperloglog(&rig, 1, false), ST_OK);
-    assert_int_equal(gate_cluster_version(gate), CLUSTER_VERSION_1);
+    assert_false(new_op_is_refused(&rig, 1, false));
+    assert_int_equal(gate_cluster_version(gate), CLUSTER_VERSION_6);
     assert_true(ends_well(&rig));
     rig_deinit(&rig);
 }
@@ -198,9 +197,9 @@ static void test_an_op_that_passes_too_early_would_be_noticed(void **state)
     struct rig rig;
     found_old_cluster(&rig, 2);
     mutation_set("op_version_ignored");
-    assert_int_equal(add_to_hyperloglog(&rig, 0, false), ST_OK);
+    assert_false(new_op_is_refused(&rig, 0, false));
     mutation_set("nested_op_version_ignored");
-    assert_int_equal(add_to_hyperloglog(&rig, 0, true), ST_OK);
+    assert_false(new_op_is_refused(&rig, 0, true));
     mutation_set(NULL);
     rig_deinit(&rig);
 #else

@@ -48,6 +48,7 @@ struct serve {
     struct env_loop **loops;
     struct env_thread **threads;
     struct node *node;
+    struct address_file_writer *addresses; /* NULL until the directory may be written to */
     struct env_timer stop_timer;
     uint64_t started_ns;
     uint64_t stop_ns; /* when it was told to stop; 0: it was not */
@@ -334,6 +335,13 @@ static void follow_parent(void)
     if ((uint64_t)getppid() != pid) raise(SIGTERM); /* it has ended before this could be asked for */
 }
 
+static void on_writes_directory(void *ctx)
+{
+    struct serve *s = ctx;
+    make_ballast(s->settings.dir);
+    s->addresses = address_file_writer_new(s->loops[0], s->settings.dir);
+}
+
 static void on_ready(void *ctx)
 {
     struct serve *s = ctx;
@@ -435,6 +443,7 @@ int serve_main(int argc, char **argv)
     env_timer_init(s.loops[0], &s.stop_timer, on_stop_timer);
     s.settings.node.alerts = true;
     s.settings.node.loop_busy_permille = env_real_loop_busy_permille;
+    s.settings.node.writes_directory = on_writes_directory;
     s.settings.node.ready = on_ready;
     s.settings.node.failed = on_failed;
     s.settings.node.stopped = on_stopped;
@@ -445,15 +454,12 @@ int serve_main(int argc, char **argv)
     struct env_audit_file *audit = NULL;
     enum status st = open_encryption(s.env, &s.settings, &err);
     if (st == ST_OK && s.settings.audit_log[0] != 0) st = env_real_audit_open(s.settings.audit_log, &audit, &err);
-    struct address_file_writer *addresses = NULL;
     if (st == ST_OK) address_file_read(s.env, s.settings.dir);
     if (st == ST_OK) st = node_start(s.env, s.loops, count, &s.settings.node, &s.node, &err);
     if (st == ST_OK) {
         env_real_on_signal(s.loops[0], on_signal, &s);
-        make_ballast(s.settings.dir);
-        addresses = address_file_writer_new(s.loops[0], s.settings.dir);
         run(&s);
-        address_file_writer_stop(addresses);
+        address_file_writer_stop(s.addresses);
         node_free(s.node);
     } else {
         cli_error("can't start: %s%s", err.text,
@@ -465,7 +471,7 @@ int serve_main(int argc, char **argv)
     certificate_watch_stop(certificates);
     for (uint16_t i = 0; i < count; i++) env_real_loop_free(s.loops[i]);
     certificate_watch_free(certificates);
-    address_file_writer_free(addresses);
+    address_file_writer_free(s.addresses);
     tls_use_for_connections(NULL);
     close_credentials(&s.settings);
     mem_free(s.loops);

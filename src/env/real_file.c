@@ -298,11 +298,9 @@ bool real_exists(struct env *env, const char *path)
 
 static enum status lock_busy(int fd, const char *dir, const char *path, struct error *err)
 {
-    char text[24] = "";
-    ssize_t n = pread(fd, text, sizeof text - 1, 0);
-    uint64_t pid = 0;
-    if (n > 0 && text[n - 1] == '\n') n--;
-    if (n <= 0 || !bytes_to_u64(bytes_of(text, (size_t)n), &pid))
+    struct flock holder = {.l_type = F_WRLCK};
+    uint64_t pid = fcntl(fd, F_OFD_GETLK, &holder) == 0 && holder.l_type != F_UNLCK ? (uint64_t)holder.l_start : 0;
+    if (pid == 0)
         return error_set(err, ST_BUSY,
                          "directory '%s' is in use by another process (it holds '%s'): stop that process, or use "
                          "another directory",
@@ -313,10 +311,11 @@ static enum status lock_busy(int fd, const char *dir, const char *path, struct e
                      dir, pid, path);
 }
 
-/* The lock is the kernel's and goes with the process; the file stays, and only says who. */
+/* The lock is the kernel's and goes with the process. The file is never written to, so that a refused directory stays as it was: the holder
+ * tells its process id by also locking the byte at that offset. */
 enum status real_dir_lock(struct env *env, const char *dir, struct env_file **out, struct error *err)
 {
-    char path[PATH_MAX], text[24];
+    char path[PATH_MAX];
     int n = snprintf(path, sizeof path, "%s/LOCK", dir);
     if (n < 0 || (size_t)n >= sizeof path) return fail(err, ENAMETOOLONG, "lock", dir);
     int fd = open_retry(path, O_RDWR | O_CREAT);
@@ -330,13 +329,9 @@ enum status real_dir_lock(struct env *env, const char *dir, struct env_file **ou
         close(fd);
         return st;
     }
-    struct env_file *f = file_new(env, fd, path);
-    n = snprintf(text, sizeof text, "%ld\n", (long)getpid());
-    enum status st = real_file_truncate(f, 0, err);
-    if (st == ST_OK) st = real_file_write(f, 0, text, (size_t)n, err);
-    if (st == ST_OK) *out = f;
-    else real_file_close(f);
-    return st;
+    (void)fcntl(fd, F_OFD_SETLK, &(struct flock){.l_type = F_WRLCK, .l_start = getpid(), .l_len = 1});
+    *out = file_new(env, fd, path);
+    return ST_OK;
 }
 
 enum status real_disk_free(struct env *env, const char *path, uint64_t *out_bytes, struct error *err)

@@ -253,10 +253,10 @@ static void test_dir_lock(void **state)
 
     int fd = open(in_scratch("LOCK"), O_RDWR | O_CLOEXEC); /* as another process would hold it */
     assert_int_equal(flock(fd, LOCK_EX), 0);
-    assert_int_equal(ftruncate(fd, 0), 0);
+    assert_int_equal(lseek(fd, 0, SEEK_END), 0);
     assert_int_equal(env_dir_lock(other, scratch, &second, &err), ST_BUSY);
     assert_non_null(strstr(err.text, "in use by another process"));
-    assert_int_equal(pwrite(fd, "4242\n", 5, 0), 5);
+    assert_int_equal(fcntl(fd, F_OFD_SETLK, &(struct flock){.l_type = F_WRLCK, .l_start = 4242, .l_len = 1}), 0);
     assert_int_equal(env_dir_lock(other, scratch, &second, &err), ST_BUSY);
     assert_non_null(strstr(err.text, "in use by process 4242 "));
     close(fd);

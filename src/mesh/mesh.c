@@ -157,7 +157,6 @@ void mesh_hello_of(const struct mesh *m, uint8_t lane, uint64_t to_node, struct 
     *out = (struct mesh_hello){
         .format = MESH_FORMAT,
         .lane = lane,
-        /* A call from an older binary is let in, so that it can be told why it may not start. */
         .semantics_oldest = MAX(m->o.semantics_oldest, lane != MESH_LANE_CALL ? m->cluster_version : 0),
         .semantics_newest = m->o.semantics_newest,
         .from_node = m->o.node_id,
@@ -167,6 +166,20 @@ void mesh_hello_of(const struct mesh *m, uint8_t lane, uint64_t to_node, struct 
     };
     if (m->o.node_id != 0) out->lineage = m->lineage;
     memcpy(out->cluster_id, m->o.cluster_id, sizeof out->cluster_id);
+}
+
+/* A peer offers no version below its cluster's, nor one that its binary does not run. While the cluster is below what this binary runs, a
+ * peer that offers such a version would act on it. */
+enum status mesh_check_peer(const struct mesh *m, const struct mesh_hello *mine, const struct mesh_hello *theirs,
+                            const char *address, struct error *err)
+{
+    enum status st = mesh_hello_check(mine, theirs, address, err);
+    bool is_migrating = m->cluster_version != 0 && m->cluster_version < m->o.semantics_oldest;
+    if (st != ST_OK || !is_migrating || theirs->lane == MESH_LANE_CALL ||
+        theirs->semantics_oldest >= m->o.semantics_oldest)
+        return st;
+    return error_set(err, ST_VERSION, "the cluster is being migrated to cluster version %u, and %s runs version %u",
+                     m->o.semantics_oldest, address, theirs->semantics_oldest);
 }
 
 static enum status send_body(struct mesh *m, uint64_t node_id, uint16_t endpoint, enum mesh_lane lane,

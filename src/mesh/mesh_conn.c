@@ -178,7 +178,9 @@ static bool on_hello(struct mesh_conn *c, struct mesh_frame *f)
     }
     if (st == ST_OK) {
         mesh_hello_of(m, c->hello.lane, 0, &mine);
-        st = mesh_hello_check(&mine, &c->hello, env_stream_peer(c->stream), &err);
+        /* A call from an older binary is let in, so that it can be told why it may not start. */
+        if (c->hello.lane == MESH_LANE_CALL && m->o.outdated_call != NULL) mine.semantics_oldest = 1;
+        st = mesh_check_peer(m, &mine, &c->hello, env_stream_peer(c->stream), &err);
         if (stranger) {
             m->mistaken_for = c->hello.to_node;
             m->mistaken_ns = c->heard_ns;

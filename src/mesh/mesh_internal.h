@@ -153,6 +153,8 @@ bool mesh_shard_of(const struct mesh *m, uint16_t endpoint, uint16_t *out);
 void mesh_deliver(struct mesh *m, const struct mesh_frame *f); /* on the shard it is for */
 void mesh_magic_put(const struct mesh *m, struct buf *out);    /* how an outgoing connection begins */
 void mesh_hello_of(const struct mesh *m, uint8_t lane, uint64_t to_node, struct mesh_hello *out);
+enum status mesh_check_peer(const struct mesh *m, const struct mesh_hello *mine, const struct mesh_hello *theirs,
+                            const char *address, struct error *err);
 
 /* mesh_peer.c */
 struct mesh_peer *mesh_peer_new(struct mesh *m, uint64_t node_id, const char *address);

@@ -251,7 +251,7 @@ static bool on_frame(void *ctx, struct mesh_frame *f)
         struct mesh_hello mine, theirs;
         mesh_hello_of(l->peer->mesh, (uint8_t)l->lane, l->peer->node_id, &mine);
         enum status st = mesh_hello_decode(f->body, &theirs, &err);
-        if (st == ST_OK) st = mesh_hello_check(&mine, &theirs, l->peer->address, &err);
+        if (st == ST_OK) st = mesh_check_peer(m, &mine, &theirs, l->peer->address, &err);
         if (st != ST_OK) {
             link_fail(l, st != ST_CORRUPT, err.text);
             return false;

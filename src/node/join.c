@@ -4,7 +4,7 @@
  * MESH_JOIN:       format u8 | uuid 16 | stores u16 | lp address | lineage | site (model/catalog.h)
  *                  Format 2 adds enum join_disk (u8). It is sent only to a cluster that has asked for it with ST_UNSUPPORTED.
  * MESH_JOIN_REPLY: status u8 | lp text (if not ok) | wall ms u64 | cluster id 16 | node id u64 | lp catalog from 0
- * MESH_WHO:        format u8 | cluster id 16 | node id u64 | lineage
+ * MESH_WHO:        format u8 | cluster id 16 | node id u64 | lineage. Format 2 is the migration's (migrate/barrier.h).
  * MESH_WHO_REPLY:  status u8 (ok; denied: by the catalog it must not start, ever; exists: it must not now, for another process
  *                  answered in its name; busy: another incarnation is heard still, or can't be told from a copy's; stale: the one
  *                  asked is of another cluster, at an address that one of this cluster may have had; not ready: the
@@ -20,6 +20,7 @@
 #include "model/catalog/catalog_version.h"
 #include "model/result.h"
 #include "node/init.h"
+#include "node/migrate/migrate.h"
 #include "node/node_internal.h"
 #include "node/replace.h"
 #include "table/place.h"
@@ -128,6 +129,15 @@ static void joined(struct node *n, struct reader *r)
         catalog_unref(c);
         node_fail(n, ST_CORRUPT,
                   "the answer to the request to join can't be read: is the other node of another version?");
+        return;
+    }
+    if (migration_is_needed(&n->options, c)) { /* only 0.5.0 takes a call from this binary at such a version */
+        error_set(&err, ST_VERSION,
+                  "the cluster is at cluster version %u, and this binary joins none below %u. It has listed this "
+                  "directory as node %llu: start that with 0.5.0, or remove it with 'cairn node decommission'",
+                  c->cluster_version, migration_target(&n->options), (unsigned long long)id);
+        catalog_unref(c);
+        node_fail(n, err.status, err.text);
         return;
     }
     bool again = n->identity.node_id != 0; /* it asked for the catalog only */
@@ -324,7 +334,7 @@ static bool knows_directory(const struct catalog *c, const uint8_t uuid[16])
 static enum status admit_disk(const struct catalog *c, enum join_disk disk, struct error *err)
 {
     uint64_t member = 0;
-    if (c->cluster_version < FEATURE_REQUIRED_KEYS || !data_key_in_use()) return ST_OK;
+    if (!data_key_in_use()) return ST_OK;
     enum disk_encryption members = catalog_encryption(c, &member);
     if (members == DISKS_PLAIN || disk == JOIN_DISK_ENCRYPTED || disk == JOIN_DISK_PLAIN_ON_PURPOSE) return ST_OK;
     if (disk == JOIN_DISK_UNSTATED) return error_set(err, ST_UNSUPPORTED, "a new node must say whether it has a key");
@@ -361,14 +371,13 @@ void node_on_join(struct shard *s, const struct mesh_frame *f)
         refuse(s, conn, st, err.text);
         return;
     }
-    bool may_replace = s->catalog->cluster_version >= CLUSTER_VERSION_2 && is_new;
-    const struct catalog_node *member = may_replace ? catalog_member_at(s->catalog, address) : NULL;
+    const struct catalog_node *member = is_new ? catalog_member_at(s->catalog, address) : NULL;
     if (member != NULL) {
         replace_make_room(s, member, uuid, refuse, conn);
         return;
     }
     struct joining *j = mem_zalloc(sizeof *j);
-    *j = (struct joining){.shard = s, .conn = conn, .may_replace = may_replace};
+    *j = (struct joining){.shard = s, .conn = conn, .may_replace = is_new};
     j->request = (struct request){.kind = REQUEST_WRITE,
                                   .table = TABLE_CATALOG,
                                   .opcode = CATALOG_JOIN,
@@ -414,7 +423,7 @@ static void proposal_done(struct request *r)
     struct proposal *p = CONTAINER_OF(r, struct proposal, request);
     struct reader in = reader_of(r->result);
     struct result result;
-    bool joins = r->opcode == CATALOG_JOIN || r->opcode == CATALOG_REJOIN;
+    bool joins = r->opcode == CATALOG_REJOIN;
     p->node->init_proposed = r->status == ST_OK && !joins;
     if (r->status != ST_OK) /* once more: an op that was applied after all is answered EXISTS */
         diag(DIAG_WARN, "node.proposal_failed status=%s why=\"%s\"", status_name(r->status), r->err.text);
@@ -442,13 +451,10 @@ static struct request *proposal_new(struct node *n, uint16_t opcode, uint64_t ti
 
 static void propose_init(struct node *n)
 {
-    uint32_t version = n->options.newest_cluster_version;
-    struct request *r = proposal_new(n, version > CLUSTER_VERSION_1 ? CATALOG_FOUND : CATALOG_INIT, NS_PER_S);
-    uint32_t partitions = n->options.partitions; /* 0: automatic */
-    if (partitions == 0 && version < FEATURE_REDIS_GROUPS) partitions = TABLE_PARTITIONS_USUAL;
-    if (r->opcode == CATALOG_FOUND) catalog_op_found(&r->body, version);
+    struct request *r = proposal_new(n, CATALOG_FOUND, NS_PER_S);
+    catalog_op_found(&r->body, n->options.newest_cluster_version);
     catalog_op_init(&r->body, n->identity.cluster_id, n->identity.uuid, n->advertise, n->identity.stores,
-                    &n->identity.lineage, &n->options.site, partitions, n->options.replicas,
+                    &n->identity.lineage, &n->options.site, n->options.partitions, n->options.replicas,
                     n->options.retention_ns / NS_PER_MS);
     gate_submit(n->shards[0].gate, r);
 }
@@ -456,8 +462,7 @@ static void propose_init(struct node *n)
 /* This start; address, zone, region and capacity may be others than before. */
 static void propose_start(struct node *n)
 {
-    bool may_rejoin = control_catalog(n->control)->cluster_version >= CLUSTER_VERSION_2;
-    struct request *r = proposal_new(n, may_rejoin ? CATALOG_REJOIN : CATALOG_JOIN, 5 * NS_PER_S);
+    struct request *r = proposal_new(n, CATALOG_REJOIN, 5 * NS_PER_S);
     catalog_op_join(&r->body, n->identity.uuid, n->advertise, n->identity.stores, &n->identity.lineage,
                     &n->options.site);
     gate_submit(n->shards[0].gate, r);
@@ -484,7 +489,7 @@ static void on_found_timer(struct env_timer *timer)
         return;
     bool moved = self != NULL && strcmp(self->address, n->advertise) != 0;
     if (moved || env_now_ns(n->env) > n->started_ns + UNHEARD_NS) peers_exchange_addresses(n->peers);
-    if (!n->init_proposed) {
+    if (!n->init_proposed && !migration_is_needed(&n->options, c)) {
         n->init_proposed = true;
         propose_start(n);
     }
@@ -779,6 +784,7 @@ static void who_here(struct shard *s, void *arg)
 
 void node_on_who(struct shard *s, const struct mesh_frame *f)
 {
+    if (migration_on_question(s->node, f)) return;
     struct reader r = reader_of(f->body);
     struct who w = {0};
     uint8_t format = reader_u8(&r);
@@ -807,6 +813,11 @@ void node_on_outdated_call(void *shard, const struct mesh_frame *f, uint16_t cal
 {
     struct shard *s = shard;
     char why[300];
+    if (s->catalog == NULL) { /* the migration is under way, and the caller is refused as a peer */
+        if (f->kind == MESH_JOIN) refuse(s, f->conn, ST_UNAVAILABLE, "this node is not part of a cluster yet");
+        else if (f->kind == MESH_WHO) answer_who(s, f->conn, ST_NOT_READY, "this node has no catalog yet");
+        return;
+    }
     snprintf(why, sizeof why,
              "the cluster is at cluster version %u, and this binary knows only version %u: use a newer cairn",
              s->catalog->cluster_version, callers_version);
@@ -816,6 +827,12 @@ void node_on_outdated_call(void *shard, const struct mesh_frame *f, uint16_t cal
         bool ours = f->body.n > sizeof s->cluster_id && memcmp(f->body.p + 1, s->cluster_id, sizeof s->cluster_id) == 0;
         answer_who(s, f->conn, ours ? ST_VERSION : ST_STALE, ours ? why : "this node is of another cluster");
     }
+}
+
+static void barrier_passed(struct node *n)
+{
+    node_begin_writing(n);
+    ask_others(n);
 }
 
 void node_found_or_join(struct node *n)
@@ -829,6 +846,8 @@ void node_found_or_join(struct node *n)
     if (MUTATION("listed_node_founds") && strncmp(n->join, n->advertise, strlen(n->advertise)) == 0) joins = false;
     if (n->options.keep_new_cluster) n->identity.mistaken = false;
     enum status st = n->identity.node_id == 0 && joins ? ST_NOT_FOUND : control_load(n->env, n->dir, &c, &err);
+    bool migrates = c != NULL && migration_is_needed(&n->options, c);
+    if (!migrates && (st == ST_OK || st == ST_NOT_FOUND)) node_begin_writing(n);
     const struct catalog_node *self = c != NULL ? catalog_node(c, n->identity.node_id) : NULL;
     if (self != NULL) lineage_trim(&n->identity.lineage, self->incarnation);
     if (st == ST_OK || st == ST_NOT_FOUND) {
@@ -861,6 +880,7 @@ void node_found_or_join(struct node *n)
     for (uint16_t i = 0; i < n->shard_count; i++) shard_set_access(&n->shards[i], c); /* before any loop runs */
     n->ask_catalog = c;
     if (c->epoch == 0) come_back(n);
+    else if (migrates) migration_begin(n, c, barrier_passed);
     else ask_others(n);
 }
 

@@ -14,6 +14,7 @@
 #include "node/init.h"
 #include "node/job_hooks.h"
 #include "node/memory/node_memory.h"
+#include "node/migrate/migrate.h"
 #include "node/node_internal.h"
 #include "node/recover/checkpoint.h"
 #include "replica/shared/shared_reads.h"
@@ -144,11 +145,20 @@ static struct replica *meta_replica(void *ctx)
     return shard_replica(&((struct node *)ctx)->shards[0], PARTITION_META);
 }
 
+static void set_peers_only(struct shard *s, void *catalog)
+{
+    shard_set_peers(s, catalog, 0);
+    catalog_unref(catalog);
+}
+
+/* During the migration the shards get no catalog, so they route nothing and open no replica. */
 static void publish(void *ctx, struct catalog *c)
 {
     struct node *n = ctx;
     init_refuse_if_mistaken(n);
-    for (uint16_t i = 0; i < n->shard_count; i++) node_on_shard(n, i, shard_set_catalog, catalog_ref(c));
+    bool is_too_old = migration_is_needed(&n->options, c);
+    for (uint16_t i = 0; i < n->shard_count; i++)
+        node_on_shard(n, i, is_too_old ? set_peers_only : shard_set_catalog, catalog_ref(c));
     peers_on_catalog(n->peers, c);
 }
 
@@ -156,6 +166,10 @@ static void saved(void *ctx, struct catalog *c)
 {
     struct node *n = ctx;
     node_catalog_saved(n);
+    if (migration_is_needed(&n->options, c)) {
+        migration_catalog_saved(n, c);
+        return;
+    }
     for (uint16_t i = 0; i < n->shard_count; i++) node_on_shard(n, i, shard_catalog_saved, catalog_ref(c));
 }
 
@@ -243,7 +257,8 @@ void shard_propose(struct shard *s, uint16_t opcode, struct bytes body, uint64_t
 static void propose(void *ctx, uint16_t opcode, struct bytes body)
 {
     struct node *n = ctx;
-    shard_propose(&n->shards[0], opcode, body, NS_PER_S);
+    if (!migration_is_needed(&n->options, control_catalog(n->control)))
+        shard_propose(&n->shards[0], opcode, body, NS_PER_S);
 }
 
 void node_make_control(struct node *n, struct catalog *first)
@@ -340,11 +355,17 @@ static enum status open_directory(struct node *n, struct error *err)
 {
     enum status st = env_dir_create(n->env, n->dir, err);
     if (st == ST_OK) st = env_dir_lock(n->env, n->dir, &n->lock, err);
-    struct error half = {0};
-    if (st == ST_OK && checkpoint_clean(n->env, n->dir, &half) != ST_OK)
-        diag(DIAG_WARN, "checkpoint.half_left dir=\"%s\" why=\"%s\"", n->dir, half.text);
     if (st == ST_OK) st = identity_open(n->env, n->dir, n->options.stores, &n->identity, err);
     return st;
+}
+
+void node_begin_writing(struct node *n)
+{
+    struct error half = {0};
+    if (checkpoint_clean(n->env, n->dir, &half) != ST_OK)
+        diag(DIAG_WARN, "checkpoint.half_left dir=\"%s\" why=\"%s\"", n->dir, half.text);
+    if (n->options.alerts) console_start_history(&n->shards[0]);
+    if (n->options.writes_directory != NULL) n->options.writes_directory(n->options.ctx);
 }
 
 static void set_advertise(struct node *n)
@@ -412,7 +433,6 @@ enum status node_start(struct env *env, struct env_loop *const *loops, uint16_t 
         env_timer_start(&n->ready_timer, NS_PER_MS);
         node_found_or_join(n);
         if (options->alerts) alerts_start(&n->shards[0]);
-        if (options->alerts) console_start_history(&n->shards[0]);
         *out = n;
     } else {
         n->shard_count = made;
@@ -478,6 +498,7 @@ static void close_shard(struct shard *s, void *unused)
         salter_stop(s->node->salter);
         env_timer_stop(&s->node->ready_timer);
         node_stop_joining(s->node);
+        migration_stop(s->node->migration);
         node_memory_stop(s->node->memory);
     }
     shard_close(s);
@@ -589,6 +610,7 @@ void node_free(struct node *n)
     column_cache_free(n->column_cache);
     shared_reads_free(n->shared_reads);
     peers_free(n->peers);
+    migration_free(n->migration);
     node_memory_free(n->memory);
     budget_free(n->budget);
     env_file_close(n->lock);

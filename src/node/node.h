@@ -26,19 +26,20 @@ enum { NODE_SETTINGS_MAX = 128 }; /* rows of node/settings.c */
 
 struct node_options {
     const char *dir;
-    const char *listen;    /* "host:port"; port 0: any free one */
-    const char *advertise; /* the address told to others; NULL: listen, with the port taken */
-    const char *join;      /* addresses of other nodes (address_list.h), or NULL */
-    bool awaits_init;      /* without `join` too, an empty node founds no cluster before `cairn init` */
-    bool keep_new_cluster; /* it serves even if it seems to have founded its cluster by mistake */
-    bool join_unencrypted; /* without a key, it joins even a cluster whose nodes all encrypt their disks */
-    bool hold_upgrade;     /* the cluster version does not rise to this binary's before `cairn upgrade finish` */
-    uint16_t stores;       /* when the directory is new; later what is there counts */
-    uint32_t partitions;   /* of the default table, when founding */
-    uint8_t replicas;      /* wanted copies of the default table's partitions, when founding */
-    uint64_t retention_ns; /* how long the default table keeps what is superseded, when founding; 0: not */
-    uint64_t split_keys;   /* a partition with more keys is split; 0: none is for that */
-    uint64_t split_load;   /* one that is asked for more is, in reads a second; 0: none is for that */
+    const char *listen;     /* "host:port"; port 0: any free one */
+    const char *advertise;  /* the address told to others; NULL: listen, with the port taken */
+    const char *join;       /* addresses of other nodes (address_list.h), or NULL */
+    bool awaits_init;       /* without `join` too, an empty node founds no cluster before `cairn init` */
+    bool keep_new_cluster;  /* it serves even if it seems to have founded its cluster by mistake */
+    bool join_unencrypted;  /* without a key, it joins even a cluster whose nodes all encrypt their disks */
+    bool hold_upgrade;      /* the cluster version does not rise to this binary's before `cairn upgrade finish` */
+    char lost_members[200]; /* ids, separated by commas, of the nodes that the migration does not wait for */
+    uint16_t stores;        /* when the directory is new; later what is there counts */
+    uint32_t partitions;    /* of the default table, when founding */
+    uint8_t replicas;       /* wanted copies of the default table's partitions, when founding */
+    uint64_t retention_ns;  /* how long the default table keeps what is superseded, when founding; 0: not */
+    uint64_t split_keys;    /* a partition with more keys is split; 0: none is for that */
+    uint64_t split_load;    /* one that is asked for more is, in reads a second; 0: none is for that */
     uint64_t
         merge_after_ns; /* neighbours that together had less than half of each bound for so long are merged; 0: by hand only */
     struct plan_databases
@@ -98,6 +99,8 @@ struct node_options {
     char password_dir[1024];        /* holds the files that subscriptions may take their passwords from */
     char extension_dir[1024];       /* holds the control files and scripts of extensions */
     struct storage *backup_storage; /* the simulator's; NULL: real ones */
+    /* From now on the directory may be written to: it is not one that must be left as it is. Once. May be NULL. */
+    void (*writes_directory)(void *ctx);
     /* All partitions of the default table have a leader and this node can serve. Once. May be NULL. */
     void (*ready)(void *ctx);
     /* The node can't go on: the process should end with this text. */

@@ -151,6 +151,7 @@ struct node {
     struct alerts *alerts;                   /* likewise; NULL while they are not watched for */
     struct console_history *console_history; /* likewise; NULL while none is kept */
     struct upgrade upgrade;                  /* likewise */
+    struct migration *migration;             /* likewise; NULL unless the node has started with old data */
     struct peers *peers;                     /* likewise */
     uint16_t port;
     uint64_t started_ns, started_unix_ms;
@@ -212,9 +213,10 @@ enum status shard_replaceable(void *shard, uint16_t store, struct error *err); /
 void shard_open_stores(struct shard *s, void *unused);                         /* once the node has its id */
 void shard_go(struct shard *s,
               void *unused); /* once all stores are open, and the identity says so: opens the replicas */
-void shard_set_access(struct shard *s, const struct catalog *c); /* the users of a catalog alone */
-void shard_set_catalog(struct shard *s, void *arg);              /* takes the reference to a catalog over */
-void shard_catalog_saved(struct shard *s, void *arg);            /* likewise */
+void shard_set_access(struct shard *s, const struct catalog *c);                /* the users of a catalog alone */
+void shard_set_peers(struct shard *s, const struct catalog *c, uint64_t since); /* those changed after that epoch */
+void shard_set_catalog(struct shard *s, void *arg);   /* takes the reference to a catalog over */
+void shard_catalog_saved(struct shard *s, void *arg); /* likewise */
 /* A catalog op whose outcome is learned from the catalog. */
 void shard_propose(struct shard *s, uint16_t opcode, struct bytes body, uint64_t timeout_ns);
 void shard_copying(struct shard *s, void *arg); /* a uint32_t: how many partitions of the cluster copy rows */
@@ -231,7 +233,8 @@ void shard_tick_soon(struct shard *s);
 /* shard_replicas.c */
 void shard_replica_refused(void *shard, uint64_t partition_id); /* as host_options.refused */
 void shard_reconcile_replicas(struct shard *s); /* again with each tick, until `reconciled` and `freed` */
-void shard_clean_stores(struct shard *s);       /* of what a crash has left; likewise, until `cleaned` */
+void shard_open_metadata(struct shard *s, const struct catalog *saved); /* and no other replica; may be repeated */
+void shard_clean_stores(struct shard *s); /* of what a crash has left; likewise, until `cleaned` */
 
 /* shard_steer.c */
 void shard_steer(struct shard *s);          /* one step for some of the partitions in `steer` and `transfer` */
@@ -271,6 +274,7 @@ void node_stop_joining(struct node *n);
 /* node.c */
 size_t node_client_bytes(const struct node_options *o); /* the limit of the budget, and of the results */
 void node_make_control(struct node *n, struct catalog *first);
+void node_begin_writing(struct node *n); /* starts what writes to the directory beside the stores; once */
 
 /* node_users.c */
 void users_count(void *ctx, struct table_users *u); /* table_guard.count_users; ctx is the shard */

@@ -14,6 +14,7 @@
 #include "model/catalog/catalog_encryption.h"
 #include "node/init.h"
 #include "node/memory/node_memory.h"
+#include "node/migrate/migrate.h"
 #include "node/project/account_host.h"
 #include "node/project/served.h"
 #include "node/recover/salvage.h"
@@ -228,7 +229,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
     struct mesh_options mesh = {.loop = loop,
                                 .shard = index,
                                 .shard_count = n->shard_count,
-                                .semantics_oldest = CLUSTER_VERSION_1,
+                                .semantics_oldest = migration_target(&n->options),
                                 .semantics_newest = n->options.newest_cluster_version,
                                 .queue_bytes_max = {64 << 20, 64 << 20, 64 << 20},
                                 .frame_bytes_max = n->options.limits.pending_bytes_max +

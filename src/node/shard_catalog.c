@@ -10,6 +10,7 @@
 #include "data/bulk/transfer.h"
 #include "data/changes/dropped_tables.h"
 #include "data/changes/holds.h"
+#include "node/migrate/migrate.h"
 #include "node/project/account_host.h"
 #include "node/project/served.h"
 #include "node/redirect_splits.h"
@@ -122,9 +123,23 @@ static void follow_fence(struct shard *s, const struct catalog *c)
     if (s->index == 0) fence_watch(&node, c, &s->node->watches_fence);
 }
 
+void shard_set_peers(struct shard *s, const struct catalog *c, uint64_t since)
+{
+    /* Removed ones too: they have to be told. */
+    for (size_t i = 0; i < c->node_count; i++)
+        if (c->nodes[i].epoch > since && c->nodes[i].id != s->node_id) {
+            mesh_set_peer(s->mesh, c->nodes[i].id, c->nodes[i].address);
+            mesh_set_incarnation(s->mesh, c->nodes[i].id, c->nodes[i].incarnation);
+        }
+    mesh_set_cluster_version(s->mesh, (uint16_t)c->cluster_version);
+    s->clock.has_peers = node_has_peers(c, s->node_id);
+}
+
 void shard_set_catalog(struct shard *s, void *arg)
 {
     struct catalog *c = arg;
+    /* All work begins with a catalog that has passed here, so no code above asks for the features of versions 1 to 6. */
+    ASSERT(c->cluster_version >= migration_target(&s->node->options));
     uint64_t since = s->catalog != NULL ? catalog_since(c, s->catalog->epoch) : 0;
     follow_fence(s, c);
     if (s->index == 0) backup_watch_hold(s->data, s->catalog, c);
@@ -140,14 +155,7 @@ void shard_set_catalog(struct shard *s, void *arg)
     if (s->index == 0) data_watch_holds(s->data, c);
     for (size_t k = 0; k < s->host_count; k++) host_set_catalog(s->hosts[k], c);
     if (s->options.catalog_seen != NULL) s->options.catalog_seen(s->options.ctx, c);
-    /* Removed ones too: they have to be told. */
-    for (size_t i = 0; i < c->node_count; i++)
-        if (c->nodes[i].epoch > since && c->nodes[i].id != s->node_id) {
-            mesh_set_peer(s->mesh, c->nodes[i].id, c->nodes[i].address);
-            mesh_set_incarnation(s->mesh, c->nodes[i].id, c->nodes[i].incarnation);
-        }
-    mesh_set_cluster_version(s->mesh, (uint16_t)c->cluster_version);
-    s->clock.has_peers = node_has_peers(c, s->node_id);
+    shard_set_peers(s, c, since);
     gate_set_catalog(s->gate, c);
     shard_set_access(s, c);
     blob_service_set_catalog(s->blobs, c);

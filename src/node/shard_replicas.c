@@ -270,6 +270,15 @@ void shard_reconcile_replicas(struct shard *s)
     if (!s->reconciled || !s->freed) shard_tick_soon(s);
 }
 
+void shard_open_metadata(struct shard *s, const struct catalog *saved)
+{
+    ASSERT(s->index == 0 && s->opened);
+    struct catalog_partition p;
+    const struct catalog_replica *m = catalog_partition(saved, PARTITION_META, &p) ? wanted_replica(s, &p, s->hosts[0])
+                                                                                   : NULL;
+    if (m != NULL) open_wanted(s, s->hosts[0], saved, &p, m);
+}
+
 /* Ticks come soon until all that is wanted here is. */
 void shard_replica_refused(void *shard, uint64_t partition_id)
 {

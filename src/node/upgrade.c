@@ -39,6 +39,11 @@ static bool may_rise(const struct catalog *catalog)
 
 /* ---- what a node does by itself ---- */
 
+bool upgrade_must_keep_data_centers(const struct catalog *catalog)
+{
+    return !catalog_predates_version_3(catalog) && catalog_setting(catalog, CQL_REGIONS_SETTING)[0] == 0;
+}
+
 static enum upgrade_action next_action(const struct catalog *catalog, const struct catalog_node *self,
                                        const struct node_options *options)
 {
@@ -46,9 +51,7 @@ static enum upgrade_action next_action(const struct catalog *catalog, const stru
     if (catalog_node_version(catalog, self) >= options->newest_cluster_version)
         return may_rise(catalog) && (!is_held || MUTATION("upgrade_hold_ignored")) ? UPGRADE_RAISE : UPGRADE_WAIT;
     if (options->hold_upgrade && !is_held) return UPGRADE_HOLD;
-    /* Every binary takes an announcement for the sign of a cluster whose CQL drivers know only one data center. */
-    if (!catalog_predates_version_3(catalog) && catalog_setting(catalog, CQL_REGIONS_SETTING)[0] == 0)
-        return UPGRADE_KEEP_DATA_CENTERS;
+    if (upgrade_must_keep_data_centers(catalog)) return UPGRADE_KEEP_DATA_CENTERS;
     return UPGRADE_ANNOUNCE;
 }
 

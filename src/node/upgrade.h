@@ -9,10 +9,12 @@
 #ifndef CAIRN_NODE_UPGRADE_H
 #define CAIRN_NODE_UPGRADE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/status.h"
 
+struct catalog;
 struct data_session;
 struct shard;
 
@@ -26,6 +28,10 @@ struct upgrade {
 
 /* Takes the next step, if there is one. Call it on every tick and for every new catalog. */
 void upgrade_step(struct upgrade *upgrade, struct shard *shard);
+
+/* Must CQL_REGIONS_SETTING be stored before the first announcement? Without it, every binary takes an announcement for the sign of a
+ * cluster whose CQL drivers know only one data center. */
+bool upgrade_must_keep_data_centers(const struct catalog *catalog);
 
 /* Holds the present version, also ahead of an upgrade. ST_UNSUPPORTED: it has risen meanwhile. */
 enum status upgrade_hold(struct shard *shard, struct data_session *session, struct error *err);

@@ -2,38 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # test-retry: no, it compares with recorded answers
 # test-cases: yes
-import json
 import sys
-import tarfile
-import time
 
-from fixture import (ADDRESSES, FIXTURES, OPTIONS, ROUNDS, SPLIT_TABLE, add_nodes, answer_of, fixed_addresses,
-                     key_options, partitions_of)
-from cluster import Cluster, Node, wait_until
+from fixture import FIXTURES, ROUNDS, key_options
+from opened import check_reads, check_split, start_all, unpacked, version_of, wait_for_newest_version
+from cluster import Node, wait_until
 from steps import must_run
-
-HISTORY_SECONDS = 399 * 24 * 3600  # just under the longest retention that a table can have
-
-
-def check_reads(node, reads):
-    answers = [(read, answer_of(node, read["step"])) for read in reads]
-    wrong = [f"{read['step']}\n  was: {read['answer']}\n  now: {now}" for read, now in answers if now != read["answer"]]
-    assert not wrong, f"{len(wrong)} of {len(reads)} reads at {node.address} differ:\n" + "\n".join(wrong[:10])
-
-
-def start_all(cluster):
-    for node in cluster.nodes:
-        node.start()
-    cluster.wait_healthy()
-
-
-def wait_for_newest_version(node):
-    def risen():
-        status = node.status()
-        own = next(member for member in status["nodes"] if member["self"])
-        return status["cluster_version"] == own["supports_cluster_version"] > 1
-
-    wait_until(risen, "the cluster version has risen")
 
 
 def check_checkpoint(cluster, reads):
@@ -54,8 +28,7 @@ def check_directories(cluster, reads):
     first, second, third = cluster.nodes
     start_all(cluster)
     check_reads(first, reads)
-    wait_until(lambda: len(partitions_of(first, SPLIT_TABLE)) == 2, "the split that was under way has finished")
-    assert must_run(first, f"redis {SPLIT_TABLE} MGET apple melon zucchini") == ["1", "2", "3"]
+    check_split(first)
     for node in cluster.nodes:
         wait_for_newest_version(node)
     must_run(second, "redis default SET after-upgrade written")
@@ -96,25 +69,17 @@ def check_stored_file_view(node):
 
 
 def main(binary, name):
-    fixture = json.loads((FIXTURES / f"{name}.json").read_text())
-    reads = fixture["reads"]
-    if time.time() > fixture["written_at"] + HISTORY_SECONDS:
-        print("SKIP the fixture's history, which is older than any retention")
-        reads = [read for read in reads if read["verb"] != "history"]
-    with fixed_addresses(), Cluster(binary, nodes=0, options=OPTIONS) as cluster:
-        with tarfile.open(FIXTURES / f"{name}.tar.xz") as archive:
-            archive.extractall(cluster.directory)
-        in_regions = name.endswith("regions")
-        add_nodes(cluster, ADDRESSES, in_regions)
+    version, in_regions = version_of(name), name.endswith("regions")
+    with unpacked(binary, name) as (cluster, reads):
         check_checkpoint(cluster, reads)
         check_directories(cluster, reads)
-        if fixture["cluster_version"] >= 2 and not in_regions:
+        if version >= 2 and not in_regions:
             check_stored_view(cluster.nodes[0])
-        if fixture["cluster_version"] >= 3 and not in_regions:
+        if version >= 3 and not in_regions:
             check_stored_topic(cluster.nodes[0])
-        if 4 <= fixture["cluster_version"] <= 6 and not in_regions:
+        if 4 <= version <= 6 and not in_regions:
             check_stored_file_view(cluster.nodes[0])
-    print(f"{len(reads)} reads answer as they did at cluster version {fixture['cluster_version']}")
+    print(f"{len(reads)} reads answer as they did at cluster version {version}")
 
 
 if sys.argv[1] == "--cases":

@@ -20,6 +20,10 @@
 /* The format rises with the cluster version, so an older binary refuses the directory before it opens a store. */
 static uint32_t format_of(uint32_t cluster_version) { return 7 + cluster_version; }
 
+/* This binary saves a catalog below version 6 only in the migration. It then logs what such a cluster must not have, so no earlier release
+ * may open the directory before the version has risen. */
+#define MARKED_FORMAT format_of(CLUSTER_VERSION_7)
+
 static uint32_t sum(uint64_t at, const uint8_t *record, size_t size)
 {
     return crc32c(crc32c((uint32_t)at, record, 4), record + RECORD_BYTES, size);
@@ -60,7 +64,7 @@ static enum status save_whole(struct env *env, const char *dir, const struct cat
     snprintf(path, sizeof path, "%s/catalog", dir);
     snprintf(tmp, sizeof tmp, "%s/catalog.new", dir);
     buf_put_u32(&b, COPY_MAGIC);
-    buf_put_u32(&b, format_of(c->cluster_version));
+    buf_put_u32(&b, c->cluster_version < CLUSTER_VERSION_6 ? MARKED_FORMAT : format_of(c->cluster_version));
     put_record(c, 0, HEAD_BYTES, &b);
     enum status st = env_exists(env, tmp) ? env_unlink(env, tmp, err) : ST_OK;
     if (st == ST_OK) st = env_file_open(env, tmp, ENV_CREATE, &f, err);
@@ -137,6 +141,22 @@ static enum status read_records(struct bytes file, struct catalog *c)
     for (; st == ST_OK && read_record(file, at, &delta); at += RECORD_BYTES + delta.n)
         if (delta.n != 0) st = catalog_merge(c, delta);
     if (st == ST_OK && (at == HEAD_BYTES || sealed_after(file, at))) st = ST_CORRUPT;
+    return st;
+}
+
+enum status control_copy_is_marked(struct env *env, const char *dir, bool *out, struct error *err)
+{
+    char path[600];
+    uint8_t head[HEAD_BYTES];
+    struct env_file *f = NULL;
+    snprintf(path, sizeof path, "%s/catalog", dir);
+    enum status st = env_file_open(env, path, ENV_READ, &f, err);
+    if (st == ST_OK) st = env_file_read(f, 0, head, sizeof head, err);
+    env_file_close(f);
+    bool is_marked = st == ST_OK && get_u32(head + 4) >= MARKED_FORMAT;
+    /* A killed process may have renamed the file without syncing the directory. */
+    if (is_marked) st = env_dir_sync(env, dir, err);
+    if (st == ST_OK) *out = is_marked;
     return st;
 }
 

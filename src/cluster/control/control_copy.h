@@ -23,4 +23,7 @@ enum status control_copy_save(struct control_copy *k, struct env *env, const cha
                               struct error *err);
 void control_copy_close(struct control_copy *k);
 
+/* Of a copy below cluster version 6: has this binary saved it, so that earlier releases refuse it for good? */
+enum status control_copy_is_marked(struct env *env, const char *dir, bool *out, struct error *err);
+
 #endif

@@ -9,6 +9,7 @@
 #include "node/alert/alert.h"
 #include "node/init.h"
 #include "node/memory/node_memory.h"
+#include "node/migrate/migrate.h"
 #include "router/gate/gate_hold.h"
 #include "table/place.h"
 
@@ -201,6 +202,7 @@ static void fill_health(struct shard *s, char *out, size_t max)
 {
     struct node *n = s->node;
     if (n->draining || s->gate == NULL) snprintf(out, max, "the node is stopping");
+    else if (migration_explain(n->migration, out, max)) return;
     else if (n->identity.mistaken) snprintf(out, max, "%s", INIT_MISTAKEN_TEXT);
     else if (n->identity.node_id == 0 && n->join[0] == 0) snprintf(out, max, "%s", init_why_awaited(n));
     else if (n->control == NULL)

@@ -570,6 +570,12 @@ static void keep(void *ctx)
     struct env *env = store->files->options.env;
     struct data_session *session = data_session_open(store->data, PRINCIPAL_NODE);
     struct error stopping;
+    /* A node without a catalog may yet refuse its directory, and must then have changed nothing. */
+    while (gate_epoch(data_gate(store->data)) == 0) {
+        if (data_sleep(session, 20 * NS_PER_MS, &stopping) == ST_OK) continue;
+        data_session_close(session);
+        return;
+    }
     uint64_t probed_ns = env_now_ns(env), probes = 0;
     if (store->files->is_opening) open_directory(store);
     for (bool is_stopping = false; remove_unlisted(store, is_stopping);) {
