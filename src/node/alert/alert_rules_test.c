@@ -14,7 +14,7 @@
 static void one_fault_raises_one_alert(void **state)
 {
     static const struct {
-        unsigned second, third; /* the faults of these nodes */
+        uint64_t second, third; /* the faults of these nodes */
         size_t without_majority, short_of_replicas;
         bool lost_writes;
         enum alert_kind expected;
@@ -29,6 +29,7 @@ static void one_fault_raises_one_alert(void **state)
         {0, BIT(CLOCK_OFF) | BIT(CERTIFICATE_EXPIRING), 0, 0, false, ALERT_CLOCK_OFF},
         {0, BIT(REPLICA_DIVERGED) | BIT(REPLICA_LAGGING), 0, 0, false, ALERT_REPLICA_DIVERGED},
         {0, BIT(REPLICA_LAGGING), 0, 0, false, ALERT_REPLICA_LAGGING},
+        {0, BIT(DISK_SLOW) | ALERT_BIT(63), 0, 0, false, ALERT_DISK_SLOW}, /* a kind of a later release */
         {0, 0, 0, 0, true, ALERT_ASYNCHRONOUS_LOSS},
         {0, 0, 0, 2, false, ALERT_TOO_FEW_REPLICAS},
     };

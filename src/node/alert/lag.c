@@ -288,9 +288,9 @@ static const struct measurement *latest_late(const struct lags *lags)
     return of_projects->late_at_ms > own->late_at_ms ? of_projects : own;
 }
 
-unsigned lags_beyond(const struct lags *lags, uint64_t limit_ms)
+uint64_t lags_beyond(const struct lags *lags, uint64_t limit_ms)
 {
-    unsigned alerts = 0;
+    uint64_t alerts = 0;
     for (enum reader_kind kind = 0; kind < READER_KINDS; kind++)
         if (furthest_behind(lags, kind)->worst_ms > limit_ms) alerts |= ALERT_BIT(kinds[kind].alert);
     if (env_wall_ms(lags->env) < latest_late(lags)->late_at_ms + LATE_ALERT_MS) alerts |= ALERT_BIT(ALERT_LATE_ROWS);

@@ -16,7 +16,7 @@ void lags_free(struct lags *lags); /* blocks until a measurement has ended */
 void lags_step(struct lags *lags); /* starts a measurement if one is due */
 
 /* ALERT_BIT of each kind that has such a reader, and that of late rows if a view has had some lately. */
-unsigned lags_beyond(const struct lags *lags, uint64_t limit_ms);
+uint64_t lags_beyond(const struct lags *lags, uint64_t limit_ms);
 /* Names the reader that is furthest behind, or last had late rows. It writes nothing for an alert of another kind. */
 void lags_describe(const struct lags *lags, enum alert_kind kind, char *out, size_t size);
 void lags_put_metrics(const struct lags *lags, struct buf *out);

@@ -117,7 +117,7 @@ const struct alert_rule alert_rules[ALERT_KINDS] = {
 /* What a fault of a node explains of the same node's other faults. An earlier row takes a later one. */
 static const struct {
     enum alert_kind cause;
-    unsigned explains;
+    uint64_t explains;
 } explanations[] = {
     {ALERT_DISK_DAMAGED,
      ALERT_BIT(ALERT_DISK_SLOW) | ALERT_BIT(ALERT_REPLICA_DIVERGED) | ALERT_BIT(ALERT_REPLICA_LAGGING)},
@@ -129,7 +129,7 @@ static const struct {
     {ALERT_REPLICA_DIVERGED, ALERT_BIT(ALERT_REPLICA_LAGGING)},
 };
 
-static void add(struct buf *out, enum alert_kind kind, uint64_t node, unsigned consequences)
+static void add(struct buf *out, enum alert_kind kind, uint64_t node, uint64_t consequences)
 {
     struct finding finding = {kind, node, consequences};
     buf_put(out, &finding, sizeof finding);
@@ -137,7 +137,7 @@ static void add(struct buf *out, enum alert_kind kind, uint64_t node, unsigned c
 
 static void evaluate_node(const struct node_facts *node, struct buf *out)
 {
-    unsigned faults = node->faults, consequences[ALERT_KINDS] = {0};
+    uint64_t faults = node->faults, consequences[ALERT_KINDS] = {0};
     for (size_t i = 0; i < ARRAY_COUNT(explanations); i++) {
         if (!(faults & ALERT_BIT(explanations[i].cause))) continue;
         consequences[explanations[i].cause] = faults & explanations[i].explains;
@@ -149,9 +149,9 @@ static void evaluate_node(const struct node_facts *node, struct buf *out)
 
 void alert_evaluate(const struct cluster_facts *facts, struct buf *out_findings)
 {
-    unsigned of_outage = ALERT_BIT(ALERT_TOO_FEW_REPLICAS) |
+    uint64_t of_outage = ALERT_BIT(ALERT_TOO_FEW_REPLICAS) |
                          (facts->lost_writes ? ALERT_BIT(ALERT_ASYNCHRONOUS_LOSS) : 0);
-    unsigned anywhere = 0;
+    uint64_t anywhere = 0;
     for (size_t i = 0; i < facts->node_count; i++) {
         const struct node_facts *node = &facts->nodes[i];
         anywhere |= node->faults;

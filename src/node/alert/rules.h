@@ -8,7 +8,8 @@
 #include "base/bytes.h"
 #include "base/status.h"
 
-/* These numbers are stored, as bits. Append only. */
+/* These numbers are stored, as the bits of a set of 64. Append only. Cluster version 6 knows the first 32, and ignores the others when
+ * it reads a set, so a new kind needs no feature. */
 enum alert_kind {
     ALERT_MAJORITY_LOST,
     ALERT_NODE_DOWN,
@@ -44,8 +45,8 @@ enum alert_kind {
     ALERT_LATE_ROWS,
     ALERT_KINDS,
 };
-#define ALERT_BIT(kind) (1u << (kind))
-_Static_assert(ALERT_KINDS <= 32, "a set of alerts is an unsigned");
+#define ALERT_BIT(kind) (UINT64_C(1) << (kind))
+_Static_assert(ALERT_KINDS <= 64, "a set of alerts is a uint64_t");
 
 struct alert_rule {
     const char *name, *severity;
@@ -56,7 +57,7 @@ extern const struct alert_rule alert_rules[ALERT_KINDS];
 
 struct node_facts {
     uint64_t id;
-    unsigned faults; /* ALERT_BIT of each condition that holds there */
+    uint64_t faults; /* ALERT_BIT of each condition that holds there */
 };
 
 struct cluster_facts {
@@ -64,7 +65,7 @@ struct cluster_facts {
     size_t node_count;
     size_t without_majority, short_of_replicas; /* partitions */
     bool lost_writes;
-    unsigned lagging_readers; /* ALERT_BIT of each kind */
+    uint64_t lagging_readers; /* ALERT_BIT of each kind */
     bool backup_overdue, backup_failing, backup_damaged, archive_lagging, standby_lagging;
     bool jobs_failing;
     bool hold_growing;
@@ -74,7 +75,7 @@ struct cluster_facts {
 struct finding {
     enum alert_kind kind;
     uint64_t node;         /* 0: of the whole cluster */
-    unsigned consequences; /* ALERT_BIT of what is folded under it */
+    uint64_t consequences; /* ALERT_BIT of what is folded under it */
 };
 
 void alert_evaluate(const struct cluster_facts *facts, struct buf *out_findings); /* appends struct finding */

@@ -48,7 +48,7 @@ struct alerts {
     size_t resolved;
 
     /* What this node sees of itself, and of the followers of the partitions that it leads. */
-    unsigned faults;
+    uint64_t faults;
     uint64_t laggard;
     uint32_t long_transaction_project; /* of the oldest, while that is a fault */
     struct disk_reading {
@@ -230,8 +230,8 @@ static const char *published(const struct catalog *catalog, uint64_t node, char 
 static void publish(struct alerts *alerts)
 {
     struct shard *s = alerts->shard;
-    char name[ALERT_SETTING_NAME_BYTES], value[48];
-    int length = snprintf(value, sizeof value, "%u %" PRIu64, alerts->faults, alerts->laggard);
+    char name[ALERT_SETTING_NAME_BYTES], value[64];
+    int length = snprintf(value, sizeof value, "%" PRIu64 " %" PRIu64, alerts->faults, alerts->laggard);
     if (alerts->long_transaction_project != PROJECT_DEFAULT)
         snprintf(value + length, sizeof value - (size_t)length, " %u", alerts->long_transaction_project);
     if (strcmp(value, published(s->catalog, s->node_id, name)) == 0) return;
@@ -260,7 +260,7 @@ static void gather_nodes(struct alerts *alerts, struct node_facts *nodes)
         char name[ALERT_SETTING_NAME_BYTES], *rest = NULL;
         uint64_t id = nodes[i].id = s->catalog->nodes[i].id;
         if (s->catalog->nodes[i].state == NODE_REMOVED || !control_health(s->node->control, id, &health)) continue;
-        unsigned faults = (unsigned)strtoul(published(s->catalog, id, name), &rest, 10);
+        uint64_t faults = strtoull(published(s->catalog, id, name), &rest, 10);
         uint64_t laggard = id == s->node_id ? alerts->laggard : strtoull(rest, NULL, 10);
         nodes[i].faults |= health.state == SWIM_DOWN ? ALERT_BIT(ALERT_NODE_DOWN)
                            : id == s->node_id        ? alerts->faults

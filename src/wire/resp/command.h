@@ -19,6 +19,7 @@ enum command_scope {
     SCOPE_ALL,    /* every partition of the table: DBSIZE, KEYS, SCAN, RANDOMKEY, FLUSHDB */
 };
 enum command_merge { MERGE_NONE, MERGE_SUM, MERGE_OK, MERGE_BY_KEY /* MGET: an array in the order of the keys */ };
+/* These are not stored, and have 64 bits. From bit 31 on, write one as UINT64_C(1) << n. */
 enum command_flags {
     COMMAND_WRITE = 1,
     COMMAND_READONLY = 2,
@@ -169,7 +170,7 @@ struct command {
     const char *name; /* lower case; sub-commands as "client|setname" */
     int arity;        /* Redis's: counts the name; negative: at least */
     uint8_t scope, merge;
-    uint32_t flags;
+    uint64_t flags;                    /* enum command_flags */
     int key_first, key_last, key_step; /* Redis's key specification; 0: no keys */
     /* Parses arguments after the arity check. ST_OK, or ST_INVALID with the text. For SCOPE_FANOUT argv holds the name and
      * the group's keys (for MSET: pairs). */
