@@ -36,7 +36,7 @@ enum op_flags {
     OP_LIMITED = 32, /* the values in its result may come to `answer_mib` at most */
     OP_BACKGROUND =
         64, /* from cluster version 3: its store may hold it back for up to a second, for the sake of clients */
-    OP_FREES_SPACE = 128, /* FEATURE_FULL_DISKS: it carries a delete to a replica of a multi-master table */
+    OP_FREES_SPACE = 128, /* it carries a delete to a replica of a multi-master table */
 };
 
 /* Opcodes: the high byte is the model. */

@@ -7,22 +7,19 @@
 #include "model/op_list.h"
 #include "model/txn/txn_op.h"
 
-#define KV_ROW(opcode, run, effect_, keys_, timestamps_, prefetch_, shares_, version_, traits_) \
-    [opcode] = {.effect = EFFECT_##effect_,                                                     \
-                .keys = KEYS_##keys_,                                                           \
-                .timestamps = TIMESTAMPS_##timestamps_,                                         \
-                .prefetch = PREFETCH_##prefetch_,                                               \
-                .shares = SHARES_##shares_,                                                     \
-                .version = (version_),                                                          \
+#define KV_ROW(opcode, run, effect_, keys_, timestamps_, prefetch_, shares_, traits_) \
+    [opcode] = {.effect = EFFECT_##effect_,                                           \
+                .keys = KEYS_##keys_,                                                 \
+                .timestamps = TIMESTAMPS_##timestamps_,                               \
+                .prefetch = PREFETCH_##prefetch_,                                     \
+                .shares = SHARES_##shares_,                                           \
                 .traits = (traits_)},
-#define TXN_ROW(opcode, run, effect_, timestamps_, handover_, version_, traits_) \
-    [opcode] = {.effect = EFFECT_##effect_,                                      \
-                .timestamps = TIMESTAMPS_##timestamps_,                          \
-                .handover = TXN_HANDOVER_##handover_,                            \
-                .version = (version_),                                           \
+#define TXN_ROW(opcode, run, effect_, timestamps_, handover_, traits_) \
+    [opcode] = {.effect = EFFECT_##effect_,                            \
+                .timestamps = TIMESTAMPS_##timestamps_,                \
+                .handover = TXN_HANDOVER_##handover_,                  \
                 .traits = (traits_)},
-#define CATALOG_ROW(opcode, run, effect_, version_, traits_) \
-    [opcode] = {.effect = EFFECT_##effect_, .version = (version_), .traits = (traits_)},
+#define CATALOG_ROW(opcode, run, effect_, traits_) [opcode] = {.effect = EFFECT_##effect_, .traits = (traits_)},
 
 const struct op_row op_table[OPCODE_END] = {[OPCODE_WRITE_SET] = {.effect = EFFECT_GROWS},
                                             KV_OPS(KV_ROW) TXN_OPS(TXN_ROW) CATALOG_OPS(CATALOG_ROW)};

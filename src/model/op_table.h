@@ -114,7 +114,6 @@ struct op_row {
     uint8_t keys;       /* enum kv_keys */
     uint8_t prefetch;   /* enum kv_prefetch */
     uint8_t shares;     /* enum kv_shares */
-    uint8_t version;    /* the cluster version that it needs (op_version.h) */
     uint8_t handover;   /* enum txn_handover */
 };
 

@@ -30,8 +30,6 @@ static void test_rows_are_consistent(void **state)
         expect(op_writes(opcode) || row->timestamps == TIMESTAMPS_ONE, opcode, "a read takes no timestamps");
         expect(nests == (row->timestamps == TIMESTAMPS_SUB_OPS), opcode, "sub-ops take timestamps");
         expect(nests == (row->prefetch == PREFETCH_SUB_OPS), opcode, "the rows of sub-ops are fetched");
-        expect(opcode == OPCODE_WRITE_SET || (row->version >= 1 && row->version <= CLUSTER_VERSION_NEWEST), opcode,
-               "no such version");
         expect((row->effect == EFFECT_BY_BODY) == (nests || op_has(opcode, OP_HAS_ITEMS)), opcode,
                "a full disk can judge only items and sub-ops");
         expect((row->shares == SHARES_BY_BODY) == (opcode == KV_SET || opcode == KV_IF_THEN), opcode,

@@ -1,9 +1,10 @@
 /* op_version.h - the cluster version that an op needs, and the read that tells the cluster's.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   a replica stops at a logged op that its binary does not know, so no op may leave a node before the cluster has reached
- *            the version in its row (op_list.h). The router enforces that (router/gate/gate_version.c). Only opcodes and the kinds
- *            of a transaction's items count: whoever sets a new flag in an old op must check its feature.
+ * Purpose:   a replica stops at a logged op that its binary does not know, so no op that is new in cluster version 7 may leave a node
+ *            before the cluster has reached that version. The router enforces that (router/gate/gate_version.c). An op is new if its
+ *            opcode or that of a sub-op is, or if it has a flag in the second word of a transaction's header (txn/txn_flags.h).
+ *            Whoever sets any other new flag or field in an old op must check its feature.
  * Errors:    a malformed body needs the version of what can be read of it.
  * Threading: pure. */
 #ifndef CAIRN_MODEL_OP_VERSION_H
@@ -12,9 +13,16 @@
 #include "base/cluster_version.h"
 #include "model/op.h"
 
-/* Of the op itself, its sub-ops and its items, the one that needs the newest version. */
+/* Opcodes only grow. These are each model's last of cluster version 6, and tests/upgrade/op_versions_test.py checks them. */
+#define OPCODE_KV_RELEASED      (OPCODE_KV + 200)
+#define OPCODE_CATALOG_RELEASED (OPCODE_CATALOG + 0x23)
+#define OPCODE_TXN_RELEASED     (OPCODE_TXN + 0x58)
+#define OPCODE_IS_NEW(opcode)                                                                                \
+    ((opcode) > OPCODE_TXN_RELEASED || ((opcode) > OPCODE_CATALOG_RELEASED && (int)(opcode) < OPCODE_TXN) || \
+     ((opcode) > OPCODE_KV_RELEASED && (int)(opcode) < OPCODE_CATALOG))
+
 struct op_need {
-    uint32_t version;
+    uint32_t version; /* 0: every running cluster takes the op */
     const char *name; /* static */
 };
 struct op_need op_need_of(uint16_t opcode, struct bytes body);
@@ -31,11 +39,10 @@ enum status op_need_require(struct op_need need, uint32_t version, struct error 
 /* The same for a key-value op that a transaction runs on its own node. Other nodes get only the rows that it writes. */
 enum status op_require_for_rows(const struct op *op, uint32_t version, struct error *err);
 
-/* The opcode of the op or sub-op whose row has the highest version (kv/kv.c). 0 unless one of them is a key-value op. */
+/* The highest opcode of a key-value op and its sub-ops (kv/kv.c). 0 for an op of another model. */
 uint16_t kv_newest_opcode(const struct op *op);
 
-/* With this body, CATALOG_READ answers an array that holds the cluster version. Binaries before version 5 ignore the body, and
- * answer an integer. */
+/* With this body, CATALOG_READ answers an array that holds the cluster version. */
 #define CATALOG_READ_VERSION_BODY BYTES_LIT("v")
 
 #endif

@@ -8,7 +8,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "base/cluster_version.h"
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
@@ -55,8 +54,8 @@ void keep_point(struct kept_point *k, const struct point *p)
  *   81      …     the points (replica_encode_slots)
  *   then    16    only with format 2: retention ms, watermark; u64 each
  *   then    1     bits: 1 a configuration follows; 2 the last term in which this replica led follows before it, u64 (of
- *                 asynchronous tables); 4, from FEATURE_CHECKED_COPIES, it is a copy (repair/scrub_verdict.h); 8, from
- *                 FEATURE_UNCHANGED_PARTITIONS, its stamp follows that term, u64 (txn/write_stamp.h)
+ *                 asynchronous tables); 4 it is a copy (repair/scrub_verdict.h); 8 its stamp follows that term,
+ *                 u64 (txn/write_stamp.h)
  *   then    …     configuration as of the applied index */
 void replica_encode_applied(const struct replica *r, struct buf *out)
 {
@@ -79,8 +78,8 @@ void replica_encode_applied(const struct replica *r, struct buf *out)
     }
     /* A new member that is fed from the log's beginning has none until it applies its first one. */
     bool led = loss_keeps_led(r);
-    const struct catalog *catalog = r->host != NULL ? r->host->catalog : NULL;
-    bool has_stamp = catalog != NULL && catalog->cluster_version >= FEATURE_UNCHANGED_PARTITIONS;
+    bool has_stamp = r->host !=
+                     NULL; /* a row that is made for a snapshot or a restore has none, and is read as just written */
     buf_put_u8(out, (uint8_t)((r->applied_config.n != 0 ? APPLIED_CONFIG : 0) | (led ? APPLIED_LED : 0) |
                               (r->is_copy ? APPLIED_COPY : 0) | (has_stamp ? APPLIED_STAMP : 0)));
     if (led) buf_put_u64(out, r->led_last);

@@ -383,7 +383,6 @@ bool replica_read_now(struct replica *r, const struct op *op, struct consistency
     c->generation = replica_generation(r);
     if (op_has(op->opcode, OP_USES_LOCKS) || op->flags & OP_BACKGROUND || txn_leader_is_busy(r, op->opcode))
         return false;
-    if (txn_leader_stops_read(r, op)) return false;
     if (c->generation == HOST_STRANDED || loss_unknown_to_gate(r, c)) return false;
     if (c->level.kind != LEVEL_STRONG && read_near(r, op, c, out)) return true;
     follow_session(r, c);

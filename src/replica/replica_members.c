@@ -163,8 +163,6 @@ static void change_config(struct replica *r, const struct raft_view *view, const
 
 static enum raft_readiness readiness_of(struct replica *r, uint64_t replica_id)
 {
-    const struct catalog *c = r->host->catalog;
-    if (c == NULL || c->cluster_version < FEATURE_STORE_MOVES) return RAFT_READY; /* the member may be unable to say */
     enum raft_readiness readiness = raft_ask_readiness(r->raft, host_now(r->host), replica_id);
     if (readiness != RAFT_READY) host_wake(r); /* to send the question */
     return readiness;

@@ -388,8 +388,7 @@ static bool erase_history(struct replica *r, uint64_t neighbours, struct reader 
     struct result first;
     struct buf body = {0};
     if (neighbours < (h->env->simulated ? SIMULATED_NEIGHBOURS_MIN : NEIGHBOURS_MIN) || !place_ordered(r->by) ||
-        r->counters.handover.state != HANDOVER_NONE || h->catalog == NULL ||
-        h->catalog->cluster_version < CLUSTER_VERSION_3 || !result_next(&found, &first))
+        r->counters.handover.state != HANDOVER_NONE || !result_next(&found, &first))
         return false;
     txn_header_put(&(struct txn_header){.at = r->lo, .owner = 1}, &body);
     buf_put_varint(&body, h->env->simulated ? 64 : ERASE_ROWS_MAX);

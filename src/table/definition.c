@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/units.h"
 #include "table/notify.h"
@@ -853,17 +852,6 @@ static size_t count_extras(const struct table_definition *d)
     size_t count = 0;
     for (size_t i = 0; i < TABLE_EXTRA_COUNT; i++) count += d->extra[i] != 0;
     return count;
-}
-
-uint32_t definition_cluster_version(const struct table_definition *d)
-{
-    if (definition_project(d) != PROJECT_DEFAULT) return FEATURE_PROJECTS;
-    if (definition_is_automatic(d)) return FEATURE_REDIS_GROUPS;
-    if (d->extra[TABLE_EXTRA_FAMILY] != 0) return FEATURE_STORE_MOVES;
-    for (size_t i = TABLE_EXTRA_BRANCH; i <= TABLE_EXTRA_BESIDE; i++)
-        if (d->extra[i] != 0) return FEATURE_BRANCHES;
-    if (home_is_set(&d->home)) return CLUSTER_VERSION_3;
-    return count_extras(d) != 0 ? CLUSTER_VERSION_2 : CLUSTER_VERSION_1;
 }
 
 static void put_extras(const struct table_definition *d, struct buf *out)

@@ -48,13 +48,13 @@ enum table_extra {
     TABLE_EXTRA_INTERNAL,  /* 1: the table belongs to Cairn itself */
     TABLE_EXTRA_NOTIFY,    /* enum notify_class */
     TABLE_EXTRA_EVICTION,  /* enum table_eviction */
-    TABLE_EXTRA_BRANCH,    /* the id of the branch that it was made for. FEATURE_BRANCHES, as are the next */
+    TABLE_EXTRA_BRANCH,    /* the id of the branch that it was made for */
     TABLE_EXTRA_HIDDEN,    /* 1: it is still being filled. It has its name, but clients do not find it */
     TABLE_EXTRA_COPIED_AT, /* it is a copy, so its history and its change feed do not reach back to this timestamp */
     TABLE_EXTRA_BESIDE,    /* only in the op that creates it: the table on whose stores its partitions begin */
-    TABLE_EXTRA_FAMILY,    /* of a copy: with which tables it may share files (clone_family.h). FEATURE_STORE_MOVES */
-    TABLE_EXTRA_PROJECT,   /* the project in which it has its name and its number. FEATURE_PROJECTS */
-    TABLE_EXTRA_AUTOMATIC, /* 1: `partitions auto`. It begins with one, and splits as a database does. FEATURE_REDIS_GROUPS */
+    TABLE_EXTRA_FAMILY,    /* of a copy: with which tables it may share files (clone_family.h) */
+    TABLE_EXTRA_PROJECT,   /* the project in which it has its name and its number */
+    TABLE_EXTRA_AUTOMATIC, /* 1: `partitions auto`. It begins with one, and splits as a database does */
     TABLE_EXTRA_COUNT
 };
 
@@ -229,9 +229,6 @@ const char *definition_option(enum table_option o);
 void definition_show(const struct table_definition *d, enum table_option o, char *out, size_t max);
 /* What an option takes, for help. */
 const char *definition_help(enum table_option o);
-
-/* The oldest cluster version that can store this definition. */
-uint32_t definition_cluster_version(const struct table_definition *d);
 
 /* name lp | by u8, u16 | partitions u32 | database u8 | colocated lp | replicas u8 | acks u8 | acks_least u8 | conflicts u8 | retention_ms u64 | value_max u64 | consistency:
  * level u8, within ns u64, entries u32 | keys_max u64 | bytes_max u64 | quorums: prepare u8, accept u8, fast u8

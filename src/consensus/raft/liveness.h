@@ -69,7 +69,7 @@ struct liveness_beat {
     uint64_t catalog_epoch; /* of the sender's node; the driver's, not looked at here */
     bool asks;              /* request: false says "I am here, but my disk is stalled: give me no support" */
     bool clock_off;         /* request: "my clock is fenced: hand me no leadership" */
-    uint8_t room;           /* request, from FEATURE_FULL_DISKS: enum store_room */
+    uint8_t room;           /* request: enum store_room */
 };
 
 struct liveness_peer {

@@ -34,7 +34,6 @@
 #include "data/txn/fences.h"
 #include "data/txn/table_locks.h"
 #include "data/txn/waits.h"
-#include "model/txn/txn_ending.h"
 #include "model/txn/txn_new_key.h"
 #include "model/txn/txn_sorted.h"
 #include "model/txn/txn_tuples.h"
@@ -374,7 +373,6 @@ static struct txn_header header_for(const struct commit *c, const struct partici
     header.above = c->above;
     header.guard = fences_guard(c->txn, p->table.id, header.guard);
     header.flags |= tuples_flag_for(&p->table);
-    if (c->txn->commit.announces != 0) header.flags |= TXN_FLAG_CHANGES_GUARDED;
     if (frees_space(c->txn)) header.flags |= TXN_FLAG_FREES_SPACE;
     if (c->txn->locks.need_confirming) header.flags |= TXN_FLAG_CONFIRMS;
     header.flags |= TXN_FLAG_OWN_ROW;

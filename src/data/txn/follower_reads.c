@@ -278,7 +278,7 @@ static void attach_proof(struct follower_read *read)
     bool keeps_no_time = proof->flags & PROOF_HAS_RECORDS && !MUTATION("proof_ignores_records");
     if (parts.read_ts == 0 && !keeps_no_time) parts.read_ts = proof->time;
     parts.header.above = proof->applied_ts;
-    parts.header.flags = (parts.header.flags & ~(uint32_t)TXN_FLAG_TAKES_SNAPSHOT) | TXN_FLAG_PROOF;
+    parts.header.flags = (parts.header.flags & ~(uint64_t)TXN_FLAG_TAKES_SNAPSHOT) | TXN_FLAG_PROOF;
     read->own_body = r->body;
     read->own_consistency = r->consistency;
     r->body = (struct buf){0};

@@ -13,7 +13,6 @@
 #include "data/txn/long_lease.h"
 #include "data/txn/rounds.h"
 #include "data/txn/snapshot.h"
-#include "model/txn/txn_lease.h"
 #include "replica/txn/pins.h"
 
 #define HEARTBEAT_NS     (400 * NS_PER_MS)

@@ -14,7 +14,6 @@
 #include "base/mutation.h"
 #include "data/txn/regional_internal.h"
 #include "model/catalog/catalog_home.h"
-#include "model/txn/txn_time.h"
 #include "table/global.h"
 
 #define RECORDS_WAIT_NS (2 * NS_PER_S) /* longer than a commit that writes a global table */

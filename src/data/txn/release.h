@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   locks are released by requests that nobody waits for. That is enough where the leader knows that the transaction is
- *            ending (model/txn/txn_ending.h), which covers the partitions that a commit visits. A front end waits for the other
+ *            ending (replica/txn/holders.c), which covers the partitions that a commit visits. A front end waits for the other
  *            releases, such as those of a rollback, before it answers.
  * Threading: the session's shard. Only data_await_releases blocks, and needs a fiber. */
 #ifndef CAIRN_DATA_TXN_RELEASE_H

@@ -18,7 +18,6 @@
 #include "data/txn/snapshot.h"
 #include "data/txn/value_sizes.h"
 #include "data/txn/written.h"
-#include "model/txn/txn_sizes.h"
 #include "model/txn/txn_tuples.h"
 #include "table/global.h"
 

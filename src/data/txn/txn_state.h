@@ -24,7 +24,7 @@ struct site {
     uint64_t partition_id;
     struct point lo, hi; /* its bounds when the locks were taken: they follow their keys in a split */
     uint64_t savepoint;  /* it has no lock under a later one */
-    bool knows_of_end;   /* see model/txn/txn_ending.h */
+    bool knows_of_end;   /* see replica/txn/holders.c */
 };
 
 struct guard {

@@ -8,7 +8,7 @@
 
 bool catalog_has_sql_rows(const struct catalog *c, const struct catalog_table *table)
 {
-    if (c == NULL || table == NULL || c->cluster_version < FEATURE_DATABASE_GROUPS) return false;
+    if (c == NULL || table == NULL) return false;
     return definition_is_internal(&table->is) && strncmp(table->is.name, SQL_PREFIX, strlen(SQL_PREFIX)) == 0;
 }
 

@@ -13,8 +13,8 @@ struct catalog_table;
 #define CATALOG_RESTORE_SETTING     "restore-unfinished" /* has a value from the first write of a restore to its last */
 #define CATALOG_BACKUP_HOLD_SETTING "backup-hold" /* has a value while a backup runs, which begins with its number */
 
-/* Is it "_sql.OID", the table of a database's ordinary rows? Tables with partitions of their own are not. False below
- * FEATURE_DATABASE_GROUPS, and if either argument is NULL. */
+/* Is it "_sql.OID", the table of a database's ordinary rows? Tables with partitions of their own are not. False if
+ * either argument is NULL. */
 bool catalog_is_database(const struct catalog *c, const struct catalog_table *table);
 /* Likewise, but tables with partitions of their own count too. */
 bool catalog_has_sql_rows(const struct catalog *c, const struct catalog_table *table);

@@ -47,7 +47,7 @@ static bool has_any_announced(const struct catalog *c)
 
 bool catalog_op_announce_encryption(struct buf *out, const struct catalog *c, uint64_t node_id, bool encrypts)
 {
-    if (c->cluster_version < FEATURE_KNOWN_ENCRYPTION || (!encrypts && !has_any_announced(c))) return false;
+    if (!encrypts && !has_any_announced(c)) return false;
     const struct catalog_node *node = catalog_node(c, node_id);
     if (node == NULL || has_announced(c, node, encrypts)) return false;
     struct announcement a = announcement_of(node, encrypts);

@@ -219,7 +219,7 @@ void catalog_op_table_create(struct buf *out, const struct table_definition *d, 
     for (size_t i = 0; i < border_count; i++) point_put(&borders[i], out);
 }
 
-/* With nothing given, a hidden table gets the name and the number of `d` (FEATURE_SWAPPED_RESETS). */
+/* With nothing given, a hidden table gets the name and the number of `d`. */
 void catalog_op_table_alter(struct buf *out, struct bytes name, uint64_t epoch, uint32_t given,
                             const struct table_definition *d)
 {

@@ -377,7 +377,7 @@ enum status change_run_table_alter(struct change *c, struct reader *r)
     if (st != ST_OK) return st;
     const struct catalog_table *old = change_find_table(c, maps, name, epoch);
     bool detaches = given & 1u << TABLE_OPTION_COLOCATE_WITH;
-    if (old != NULL && given == 0) { /* FEATURE_SWAPPED_RESETS */
+    if (old != NULL && given == 0) {
         st = rename_hidden(c, maps, *old, &to);
     } else if (old != NULL && detaches && to.colocated[0] != 0) {
         result_error(c->out, "DENIED a table is colocated when it is made: colocate-with can only be altered to none");

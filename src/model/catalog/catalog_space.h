@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    a node decides by its own disk (node/project/space_policy.h), but history is dropped by leaders, and writes are admitted
- *             where their clients are. So it publishes its decisions, and all nodes obey the strictest. From FEATURE_PROJECT_SPACE.
+ *             where their clients are. So it publishes its decisions, and all nodes obey the strictest.
  * Rows:       the setting "space-NODE", in hexadecimal with spaces: the time until which it is valid, and for each project its id,
  *             its flags and keeps_from_ms. So the restrictions of a node that has died end by themselves.
  * Threading:  pure. A catalog may be NULL. Times are of the wall clock. */

@@ -115,15 +115,10 @@ static void test_extra_table_options_are_encoded_only_when_set(void **state)
     definition_init(&plain);
     assert_int_equal(definition_name(&plain, BYTES_LIT("t"), NULL), ST_OK);
     struct table_definition extended = plain;
-    extended.extra[TABLE_EXTRA_EVICTION] = 1;
-    assert_int_equal(definition_cluster_version(&extended), CLUSTER_VERSION_2);
-    extended = plain;
     extended.extra[TABLE_EXTRA_COUNT - 1] = 1;
     definition_encode(&plain, &without);
     definition_encode(&extended, &with);
     assert_int_equal(without.n, 63); /* as in the first release */
-    assert_int_equal(definition_cluster_version(&plain), CLUSTER_VERSION_1);
-    assert_int_equal(definition_cluster_version(&extended), CLUSTER_VERSION_5);
 
     struct reader reader = reader_of(buf_view(&with));
     assert_true(definition_decode(&reader, &decoded) && reader_done(&reader));

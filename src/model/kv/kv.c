@@ -181,10 +181,9 @@ struct newest_search {
 static void find_newest(void *ctx, const struct op *op)
 {
     struct newest_search *s = ctx;
-    const struct op_row *row = kv_row(op->opcode);
-    if (row == NULL) return;
-    if (row->version > op_row(s->opcode)->version) s->opcode = op->opcode;
-    if (row->keys < KEYS_IF_THEN || s->depth == DEPTH_MAX) return;
+    if ((op->opcode & 0xff00) != OPCODE_KV) return;
+    s->opcode = MAX(s->opcode, op->opcode);
+    if (op_row(op->opcode)->keys < KEYS_IF_THEN || s->depth == DEPTH_MAX) return;
     s->depth++;
     each_sub_op(op, find_newest, s);
     s->depth--;
@@ -197,7 +196,8 @@ uint16_t kv_newest_opcode(const struct op *op)
     return s.opcode;
 }
 
-bool kv_has_type_op(const struct op *op) { return op_row(kv_newest_opcode(op))->version > CLUSTER_VERSION_1; }
+/* Applying reads this, so the boundary never moves. */
+bool kv_has_type_op(const struct op *op) { return kv_newest_opcode(op) >= KV_LENGTH; }
 
 /* A pass over the keys that an op names. */
 struct keys_ctx {

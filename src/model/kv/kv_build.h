@@ -323,7 +323,7 @@ enum kv_opcode {
     KV_HTTL = OPCODE_KV + 189,
     KV_HDEADLINES = OPCODE_KV + 190,
     KV_HSCAN_FIELDS = OPCODE_KV + 191,
-    /* FEATURE_ORDERED_HASHES. Each is its namesake, except that a hash which it creates keeps the order of its fields. */
+    /* Each is its namesake, except that a hash which it creates keeps the order of its fields. */
     KV_HSET_ORDERED = OPCODE_KV + 192,
     KV_HMSET_ORDERED = OPCODE_KV + 193,
     KV_HSETNX_ORDERED = OPCODE_KV + 194,
@@ -331,7 +331,7 @@ enum kv_opcode {
     KV_HINCR_FLOAT_ORDERED = OPCODE_KV + 196,
     KV_HSETEX_ORDERED = OPCODE_KV + 197,
     KV_WRITTEN = OPCODE_KV + 198, /* kv_written.h */
-    /* FEATURE_JSON_KEYS: types/kv_json.h */
+    /* types/kv_json.h */
     KV_JSON_READ = OPCODE_KV + 199,
     KV_JSON_WRITE = OPCODE_KV + 200,
 };

@@ -1,4 +1,4 @@
-/* kv_build_types.h - the bodies of the ops that came after the first release. All need cluster version 2.
+/* kv_build_types.h - the bodies of the ops that came after the first release.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Bodies:  as in kv_build.h. A score is a u64 as kv_score_encode makes it. `end` is a u8 (enum kv_end).
@@ -36,7 +36,7 @@
  *   PFCOUNT      list of keys                                             number
  *   PFMERGE      list (destination, sources)                              ok
  *
- *   These need cluster version 3, unless a transaction's coordinator runs them:
+ *   And these:
  *   ZRANK_SCORE  as ZRANK                                                 array: number, double; nil array
  *   HEXPIRE      key lp, flags u8 (enum kv_expire_flags), when, list of fields     array of numbers. `when` may be PERSIST
  *   HGETEX       as HEXPIRE                                               array of bulk, nil

@@ -3,7 +3,7 @@
  *
  * Purpose:    such a *spanning* op is atomic without a transaction. But a split may part its keys at any moment, and it must not wait
  *             for a lock while it holds others. Then it is *parted*: nothing of it is executed, nor ever will be, and its sender
- *             takes a slower way. From FEATURE_REDIS_GROUPS.
+ *             takes a slower way.
  * Threading:  pure. */
 #ifndef CAIRN_MODEL_KV_SPAN_H
 #define CAIRN_MODEL_KV_SPAN_H

@@ -21,7 +21,7 @@ enum lock_mode {
     LOCK_UPDATE,
     LOCK_EXCLUSIVE,
     LOCK_PLAIN_WRITE,
-    /* With FEATURE_RELATION_LOCKS. */
+    /* Those of relations. */
     TABLE_ACCESS_SHARE,
     TABLE_ROW_SHARE,
     TABLE_ROW_EXCLUSIVE,

@@ -107,6 +107,8 @@ static enum status run_op(const struct op *op, struct op_view *view, struct buf 
     kv_run_init(&run.kv, op, view, &made, &run.rest);
     if (!txn_header_get(&run.kv.body, &run.header) || op_writes(op->opcode) != (view->put != NULL))
         st = txn_malformed(&run);
+    else if (!txn_flags_are_known(op->opcode, run.header.flags))
+        st = txn_refuse(&run, "the operation has a flag that this node does not know");
     else if (!op_here(view, &run.header.at)) st = ST_STALE;
     else if (view->budget != NULL && is_bulk_step(op, &run.header)) st = ST_TOO_LARGE;
     else st = dispatch_with_options(&run, op->opcode);

@@ -1,7 +1,7 @@
 /* txn_await.h - asks a partition whether it has news for a reader.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Op:        AWAIT, a read, with FEATURE_WOKEN_READERS. After its txn_header comes an enum await_subject (u8), and then the reader's
+ * Op:        AWAIT, a read. After its txn_header comes an enum await_subject (u8), and then the reader's
  *            position:
  *              subject   rest of the body                           there is news if
  *              KEYS      to the end: key lp, since                  a key has changed after its time

@@ -19,9 +19,6 @@
 
 #include "model/txn/txn_op.h"
 
-/* A flag in the header of a run, which otherwise knows only TXN_FLAG_TUPLES: the rows come from a backup, as those of TXN_OP_IMPORT do. */
-#define TXN_RUN_RESTORES (1u << 0)
-
 /* Zero is an empty one. */
 struct bulk_writer {
     struct buf blocks;

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    copies ranges of keys as they were at a moment. docs/internals/branches.md says why all replicas get the same rows.
- *             It needs FEATURE_BRANCHES. In the ranges the partition has no key, and the source only strings that never expire.
+ *             In the ranges the partition has no key, and the source only strings that never expire.
  * Threading:  pure.
  *
  * The body, after struct txn_header, has the fields below in their order: five varints, and the ranges to the end. The answer's number

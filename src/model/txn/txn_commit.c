@@ -107,7 +107,7 @@ static enum status prepare(struct txn_run *run, const struct txn_directory *d)
     record.intents = buf_view(intents);
     if (piece.guarded) record.flags |= TXN_FLAG_GUARDED;
     /* Without this flag, the piece's incarnations were counted without those of its tuples. */
-    if (!(run->header.flags & TXN_FLAG_TUPLES)) record.flags &= ~(uint32_t)TXN_FLAG_TUPLES;
+    if (!(run->header.flags & TXN_FLAG_TUPLES)) record.flags &= ~(uint64_t)TXN_FLAG_TUPLES;
     if (run->header.flags & TXN_FLAG_SORTED) {
         record.flags |= run->header.flags & (TXN_FLAG_SORTED | TXN_FLAG_STACKS | TXN_FLAG_FEW_INTENTS);
         items = writes_among(run, items);

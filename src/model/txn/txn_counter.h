@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    the op is a read, and is never logged. The model reads the counter's key, and answers VERDICT_BLOCKED with its
- *             txn_value. The leader then replaces that answer (replica/txn/counters.h). Needs FEATURE_RESERVED_COUNTERS.
+ *             txn_value. The leader then replaces that answer (replica/txn/counters.h).
  * Body:       after the header: key lp, action u8, amount u64, step u64, state u64.
  * Answer:     VERDICT_OK: the number is when it was read; the rest is the sum u64 and the state u64 afterwards.
  *             VERDICT_REFUSED: the leader can't keep this counter now. Add to the key instead, which also names any error.

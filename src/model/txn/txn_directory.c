@@ -53,7 +53,7 @@ bool txn_record_get(struct reader *in, struct txn_record *out)
     uint8_t state = reader_u8(in);
     out->state = (enum txn_state)state;
     out->is_decision = reader_u8(in) != 0;
-    out->flags = (uint32_t)reader_varint(in);
+    out->flags = reader_varint(in);
     out->pieces = (uint32_t)reader_varint(in);
     out->pieces_resolved = (uint32_t)reader_varint(in);
     out->decider = reader_lp(in);

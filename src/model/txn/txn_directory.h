@@ -38,7 +38,7 @@ struct txn_record {
     uint64_t attempt, owner, priority;
     enum txn_state state;
     bool is_decision; /* others learn the outcome from this record, so it stays until FORGET */
-    uint32_t flags;   /* enum txn_flags */
+    uint64_t flags;   /* enum txn_flags */
     hlc_t prepare_ts; /* of its first piece */
     hlc_t commit_ts;  /* of an aborted decision: until when it must be remembered */
     uint32_t pieces, pieces_resolved;
@@ -102,7 +102,7 @@ struct intent_query {
     struct bytes intents;  /* encoded */
     uint64_t attempt;      /* its own record blocks nothing */
     hlc_t prepared_up_to;  /* records prepared later block nothing */
-    uint32_t any_of_flags; /* a record with one of these blocks it, whatever their intents */
+    uint64_t any_of_flags; /* a record with one of these blocks it, whatever their intents */
 };
 /* ST_OK, ST_LOCKED with the priority of a record that blocks it, or the view's status. */
 enum status txn_directory_blocks(struct op_view *view, const struct intent_query *query, uint64_t *out_priority);

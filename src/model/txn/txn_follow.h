@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    saves the round trip for those rows. It is only an offer: the partition leaves out whichever row it does not have at
- *             hand as of the read's time. Needs FEATURE_SHORTER_READS.
+ *             hand as of the read's time.
  * Body:       with TXN_FLAG_FOLLOWS, a txn_follow stands after the header (txn_tuples.h). A SCAN then has one range.
  * Answer:     with VERDICT_OK the usual rest is followed by the rows, each a key lp, a version varint and a value lp, in the order
  *             of the entries; and then by the length of those rows as a u32.

@@ -1,7 +1,7 @@
 /* txn_free_locks.h - TXN_OP_LOCK_FREE: locks the first of some keys that nobody else holds. For SKIP LOCKED.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    the leader answers from its memory (replica/txn/free_locks.h). Needs FEATURE_SHORTER_READS.
+ * Purpose:    the leader answers from its memory (replica/txn/free_locks.h).
  * Body:       after the header, as varints: node_id, mode, wanted, read_ts, snapshot, passes. Then the keys, each lp, in the order
  *             in which they are wanted.
  * Answer:     VERDICT_OK. The number says how many keys it has looked at. The rest: lp, the indexes of those that it has locked, as

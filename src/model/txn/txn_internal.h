@@ -95,7 +95,7 @@ struct piece_summary {
 };
 enum status txn_piece_validate(struct txn_run *run, struct bytes items, struct piece_summary *out);
 /* Writes what a validated piece says, as of commit_ts. */
-enum status txn_piece_apply(struct txn_run *run, struct bytes items, hlc_t commit_ts, uint32_t flags);
+enum status txn_piece_apply(struct txn_run *run, struct bytes items, hlc_t commit_ts, uint64_t flags);
 
 /* txn_append.c. Replaces the appends of a validated piece by puts. VERDICT_MOVED: a head is gone, or its batch would lie in another
  * partition. */

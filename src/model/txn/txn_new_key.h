@@ -1,7 +1,7 @@
 /* txn_new_key.h - a put that its partition applies without reading the key.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose: with FEATURE_TERM_LISTS, an ITEM_PUT whose `number` is TXN_NEW_KEY says that the key is absent if the transaction commits.
+ * Purpose: an ITEM_PUT whose `number` is TXN_NEW_KEY says that the key is absent if the transaction commits.
  *          Most index entries that a change adds are such keys. Nobody checks the claim. If it is wrong, all replicas alike count the
  *          key twice, and keep no history of its old value. */
 #ifndef CAIRN_MODEL_TXN_NEW_KEY_H

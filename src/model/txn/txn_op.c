@@ -16,8 +16,8 @@ void txn_header_put(const struct txn_header *h, struct buf *out)
     buf_put_varint(out, h->flags);
     if (h->flags & TXN_FLAG_STATEMENT) {
         buf_put_varint(out, h->statement.savepoint);
-        buf_put_varint(out, h->statement.reads_since);
-        buf_put_lp(out, h->statement.written_ranges);
+        buf_put_varint(out, 0); /* a time and a list of ranges, which only old logs have, and which applying ignores */
+        buf_put_lp(out, BYTES_LIT(""));
     }
     if (!(h->flags & TXN_FLAG_STREAMS)) return;
     buf_put_varint(out, h->unfollowed_at);
@@ -32,12 +32,12 @@ bool txn_header_get(struct reader *in, struct txn_header *out)
     out->priority = reader_varint(in);
     out->above = reader_varint(in);
     out->guard = reader_varint(in);
-    out->flags = (uint32_t)reader_varint(in);
+    out->flags = reader_varint(in);
     out->statement = (struct txn_statement_info){0};
     if (out->flags & TXN_FLAG_STATEMENT) {
         out->statement.savepoint = reader_varint(in);
-        out->statement.reads_since = reader_varint(in);
-        out->statement.written_ranges = reader_lp(in);
+        reader_varint(in);
+        reader_lp(in);
     }
     out->unfollowed_at = out->flags & TXN_FLAG_STREAMS ? reader_varint(in) : 0;
     out->changes = out->flags & TXN_FLAG_STREAMS ? reader_varint(in) : 0;

@@ -33,6 +33,7 @@
 
 #include "model/op.h"
 #include "model/txn/lock_modes.h"
+#include "model/txn/txn_flags.h"
 
 enum txn_opcode {
     TXN_OP_READ = OPCODE_TXN + 1,
@@ -53,9 +54,9 @@ enum txn_opcode {
     TXN_OP_HELD_TIME, /* these three: txn_transfer.h */
     TXN_OP_EXPORT,
     TXN_OP_IMPORT,
-    TXN_OP_CONFIRM, /* from cluster version 3 */
-    TXN_OP_RUN,     /* from cluster version 3: txn_bulk.h */
-    TXN_OP_HOLD,    /* these two from cluster version 3: txn_versions.h */
+    TXN_OP_CONFIRM,
+    TXN_OP_RUN,  /* txn_bulk.h */
+    TXN_OP_HOLD, /* these two: txn_versions.h */
     TXN_OP_VERSIONS,
     TXN_OP_ERASE = OPCODE_TXN + 0x28, /* these two: txn_erase.h */
     TXN_OP_ERASE_HISTORY,
@@ -64,7 +65,7 @@ enum txn_opcode {
     TXN_OP_DRAW = OPCODE_TXN + 0x40,    /* txn_counter.h */
     TXN_OP_LOCK_FREE,                   /* txn_free_locks.h */
     TXN_OP_CLONE,                       /* txn_clone.h */
-    TXN_OP_UNLOCK = OPCODE_TXN + 0x48,  /* with FEATURE_RELEASED_LOCKS */
+    TXN_OP_UNLOCK = OPCODE_TXN + 0x48,
     TXN_OP_RECLAIM,                     /* txn_reclaim.h */
     TXN_OP_READ_AT = OPCODE_TXN + 0x50, /* txn_read_at.h */
     TXN_OP_AWAIT = OPCODE_TXN + 0x58,   /* txn_await.h */
@@ -84,67 +85,22 @@ static inline bool txn_is_op(uint16_t opcode) { return (opcode & 0xff00) == OPCO
 #define TXN_ADVISORY_HOLDER_MS 2000u
 #define TXN_ADVISORY_LEADER_MS 2500u
 
-enum txn_flags {
-    TXN_FLAG_KEYS_ONLY = 1 << 0,
-    TXN_FLAG_REVERSE = 1 << 1,
-    TXN_FLAG_HEADS = 1 << 2,       /* READ, LOCK: values are encoded heads, each followed by txn_elements */
-    TXN_FLAG_POINT = 1 << 3,       /* ELEMENTS: only the row `lo`. In other ops it is TXN_FLAG_TUPLES (txn_tuples.h) */
-    TXN_FLAG_BULK = 1 << 4,        /* SCAN, PREPARE, RESOLVE: many rows are expected, so a worker runs the op */
-    TXN_FLAG_NOWAIT = 1 << 5,      /* LOCK, LOCK_RANGE */
-    TXN_FLAG_INSTANT = 1 << 6,     /* LOCK: waits for the lock, but does not keep it */
-    TXN_FLAG_NO_FEED = 1 << 7,     /* PREPARE, COMMIT: the writes are left out of the change feed */
-    TXN_FLAG_CROSS_TABLE = 1 << 8, /* PREPARE: the decider is in another table */
-    TXN_FLAG_GUARDED = 1 << 9,     /* in records: it has an ITEM_GUARDED */
-    TXN_FLAG_CONTINUES = 1 << 10,  /* PREPARE: this partition has prepared an earlier piece */
-    TXN_FLAG_KEEP_LOCKS = 1 << 11, /* RESOLVE: the transaction will make another attempt */
-    /* From cluster version 3. LOCK, LOCK_RANGE: waits for lock intents too. PREPARE, COMMIT, CONFIRM: items may name locks. */
-    TXN_FLAG_CONFIRMS = 1 << 12,
-    /* The leader sets it in such an op, before it logs or runs it, if it cannot confirm one of those locks. */
-    TXN_FLAG_LOCK_LOST = 1 << 13,
-    TXN_FLAG_FEW_INTENTS = 1 << 14, /* PREPARE, from cluster version 3: the simulator has small records widened too */
-    TXN_FLAG_OWN_ROW = 1 << 15,     /* PREPARE, COMMIT, SETTLE, from cluster version 3: a new record gets its own row */
-    TXN_FLAG_EXACT = 1 << 16,       /* PREPARE and records, from cluster version 3: see txn_exact.h */
-    /* READ, SCAN, from cluster version 3: the snapshot may lack acknowledged commits here, so a newer version is a conflict. */
-    TXN_FLAG_UNCERTAIN = 1 << 20,
-    /* SCAN, from cluster version 3: it waits for every intent of another attempt in its range, and returns only the time. */
-    TXN_FLAG_AWAIT_RECORDS = 1 << 21,
-    TXN_FLAG_ADVISORY = 1 << 22,        /* LOCK, CONFIRM, from cluster version 3: see TXN_ADVISORY_HOLDER_MS */
-    TXN_FLAG_CHANGES_GUARDED = 1 << 24, /* PREPARE, COMMIT, from cluster version 3: some piece has an ITEM_GUARDED */
-    /* READ, SCAN, with FEATURE_SHORTER_READS: it names no time, and the number of its answer is a snapshot of the whole table. A
-     * partition that can't vouch for that answers VERDICT_MOVED. */
-    TXN_FLAG_TAKES_SNAPSHOT = 1 << 17,
-    TXN_FLAG_FOLLOWS = 1 << 18, /* READ, SCAN: see txn_follow.h */
-    /* LOCK, with FEATURE_LARGE_CHANGES: read_ts is when a scan has found all the keys. If the history shows that none has changed since,
-     * each is answered as found, with the version 0 and no value. Otherwise it is a LOCK without a read_ts. */
-    TXN_FLAG_SCANNED = 1 << 19,
-    /* These two: PREPARE, COMMIT, with FEATURE_ORDERED_EVENTS. See data/changes/journal.c. */
-    TXN_FLAG_STREAMS = 1 << 23,     /* the header has its last two fields */
-    TXN_FLAG_JOURNALED = 1 << 25,   /* also in records: streams get the transaction's changes from its journal */
-    TXN_FLAG_PROOF = 1 << 29,       /* TIME, READ, SCAN, with FEATURE_FOLLOWER_READS: see txn_proof.h */
-    TXN_FLAG_FREES_SPACE = 1 << 30, /* PREPARE, COMMIT, with FEATURE_FULL_DISKS: see data_set_frees_space */
-    /* These are flags of LOCK, and share their bits with those of other ops. */
-    TXN_FLAG_OVERTAKEN = TXN_FLAG_CONTINUES, /* only from release 0.4: see replica/txn/older_statements.h */
-    TXN_FLAG_REGISTERS = TXN_FLAG_REVERSE, /* with FEATURE_RELATION_LOCKS: its owner's wait for another lock goes on */
-    TXN_FLAG_SHARES_AT_ONCE = TXN_FLAG_NO_FEED, /* likewise: see data_share_row_locks_at_once */
-};
-#define TXN_FLAG_STATEMENT (1u << 31) /* with FEATURE_TABLE_LOCKS: the header has a `statement` */
+/* The lease of locks that are held for hours: see TXN_FLAG_LONG_LEASE. */
+#define TXN_LONG_LEASE_MS      4500u
 
-/* What a leader has to know of the statement that sends an op: see data/txn/savepoint_locks.h. Only nodes of release 0.4 set the
- * last two fields (replica/txn/older_statements.h). */
+/* What a leader has to know of the statement that sends an op: see data/txn/savepoint_locks.h. */
 struct txn_statement_info {
     uint64_t savepoint; /* the ops that lock, and UNLOCK: the number of the transaction's newest; 0: it has none */
-    hlc_t reads_since;  /* LOCK, PREPARE, COMMIT: the time of the statement's oldest read; 0: that does not matter */
-    struct bytes written_ranges; /* READ, SCAN: those of the tables that it will change, each lo lp, hi lp */
 };
 
 struct txn_header {
-    struct point at;   /* the op is for the partition that has this point */
-    uint64_t owner;    /* the transaction, as it holds locks */
-    uint64_t attempt;  /* one try to commit it: the id of its records */
-    uint64_t priority; /* lower is older */
-    hlc_t above;       /* the op runs only at a later timestamp */
-    hlc_t guard;       /* the transaction's guards were read at or after this; 0: it has none */
-    uint32_t flags;
+    struct point at;        /* the op is for the partition that has this point */
+    uint64_t owner;         /* the transaction, as it holds locks */
+    uint64_t attempt;       /* one try to commit it: the id of its records */
+    uint64_t priority;      /* lower is older */
+    hlc_t above;            /* the op runs only at a later timestamp */
+    hlc_t guard;            /* the transaction's guards were read at or after this; 0: it has none */
+    uint64_t flags;         /* enum txn_flags */
     uint64_t unfollowed_at; /* not 0: it lacks a journal, as no stream followed it in the catalog of this epoch */
     uint64_t changes;       /* how many its streams get at most: see txn_versions.h */
     struct txn_statement_info statement;
@@ -165,8 +121,6 @@ enum txn_verdict {
     VERDICT_REFUSED,       /* rest: why, as text */
     VERDICT_LOCK_LOST,     /* another transaction may have held one of its locks */
     VERDICT_HOLDS_CHANGED, /* since `unfollowed_at`. Number: the catalog's epoch */
-    VERDICT_TABLE_LOCKED,  /* another transaction has locked one of `written_ranges`. Rest: that range's lo */
-    VERDICT_TABLE_CHANGED, /* one that had locked a range around a key has committed after `reads_since`. Number: when */
     VERDICT_COUNT
 };
 #define TXN_KEY_SHOWN 200u /* so that the answer fits an outcome window */
@@ -202,13 +156,13 @@ enum txn_item_kind {
     /* `value` is an encoded head (lp) and txn_element to the end. With `number` 1 the elements are all that the key has; with 0
      * they are changes to those it has. */
     ITEM_HEAD,
-    /* From cluster version 3. An ITEM_VERSION or ITEM_EXISTS may also name a lock on its key: see txn_held_put. */
+    /* An ITEM_VERSION or ITEM_EXISTS may also name a lock on its key: see txn_held_put. */
     ITEM_LOCKED_RANGE, /* the transaction has held the range from `key` up to `value` since the timestamp `number` */
     ITEM_LOCKED_KEY,   /* the transaction `number` has held the key as `value` says (txn_held_put) */
-    /* With FEATURE_ORDERED_EVENTS. `value` is chunk `number` of the journal. The key only chooses the partition. */
+    /* `value` is chunk `number` of the journal. The key only chooses the partition. */
     ITEM_JOURNAL,
-    ITEM_APPEND, /* only in a COMMIT, with FEATURE_ONE_COMMIT: see txn_append.c */
-    /* From cluster version 5. The key has the version `number`, and gets the value that the patch `value` (base/patch.h) makes of its
+    ITEM_APPEND, /* only in a COMMIT: see txn_append.c */
+    /* The key has the version `number`, and gets the value that the patch `value` (base/patch.h) makes of its
      * present one. Otherwise it is as ITEM_PUT. */
     ITEM_PATCH,
     ITEM_KINDS

@@ -261,13 +261,13 @@ static void write_head(struct kv_run *kv, struct kv_key *k, const struct txn_ite
     (item->number == 0 ? kv_store_unwatched : kv_store)(kv, k, &head);
 }
 
-static void write_string(struct kv_run *kv, struct kv_key *k, const struct txn_item *item, uint32_t flags)
+static void write_string(struct kv_run *kv, struct kv_key *k, const struct txn_item *item, uint64_t flags)
 {
     if (txn_item_is_split(item, flags)) kv_set_wide_tuple(kv, k, item->value, kv_incarnation(kv));
     else kv_set_string(kv, k, item->value, NULL);
 }
 
-static enum status write_items(struct kv_run *kv, struct bytes items, uint32_t flags, struct history_writer *history)
+static enum status write_items(struct kv_run *kv, struct bytes items, uint64_t flags, struct history_writer *history)
 {
     struct txn_item item;
     for (struct reader in = reader_of(items); txn_item_get(&in, &item);) {
@@ -310,7 +310,7 @@ static void write_journal(struct txn_run *run, struct bytes items, hlc_t commit_
             version_log_put_chunk(run->kv.view, commit_ts, run->header.attempt, (uint32_t)item.number, item.value);
 }
 
-static enum status apply_items(struct txn_run *run, struct bytes items, hlc_t commit_ts, uint32_t flags)
+static enum status apply_items(struct txn_run *run, struct bytes items, hlc_t commit_ts, uint64_t flags)
 {
     struct op_view *base = run->kv.view, view = *base;
     struct history_writer writer;
@@ -334,7 +334,7 @@ static enum status apply_items(struct txn_run *run, struct bytes items, hlc_t co
     return st;
 }
 
-enum status txn_piece_apply(struct txn_run *run, struct bytes items, hlc_t commit_ts, uint32_t flags)
+enum status txn_piece_apply(struct txn_run *run, struct bytes items, hlc_t commit_ts, uint64_t flags)
 {
     struct heads_view heads;
     if (!(run->header.flags & TXN_FLAG_BULK)) return apply_items(run, items, commit_ts, flags);

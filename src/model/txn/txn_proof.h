@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    a proof is two times of a leader: that of the last entry which it has applied, and the one at which it would read now.
- *             No entry is ever stamped between the two. data/txn/follower_reads.c has the argument. Needs FEATURE_FOLLOWER_READS.
+ *             No entry is ever stamped between the two. data/txn/follower_reads.c has the argument.
  * Question:   TXN_OP_TIME with TXN_FLAG_PROOF. It waits until the partition's time has reached `above`, and for no intent. The number
  *             of its answer is that time, and the rest is a u8 of enum txn_proof_flags. The receipt has the applied time.
  * Use:        READ or SCAN with TXN_FLAG_PROOF, at LEVEL_SESSION. `above` is the proof's applied time, and the request's

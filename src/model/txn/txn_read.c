@@ -12,7 +12,6 @@
 #include "model/txn/txn_internal.h"
 #include "model/txn/txn_patched.h"
 #include "model/txn/txn_proof.h"
-#include "model/txn/txn_time.h"
 #include "model/txn/txn_tuples.h"
 #include "model/view/heads_view.h"
 #include "model/view/history_view.h"

@@ -1,7 +1,7 @@
 /* txn_read_at.h - runs a read of the key-value model as of a time, also in a table that keeps no history.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Op:        READ_AT, a read, with FEATURE_ONE_SNAPSHOT. After its txn_header: read_ts (0: the newest), the opcode of the inner
+ * Op:        READ_AT, a read. After its txn_header: read_ts (0: the newest), the opcode of the inner
  *            op, and that op's body. The inner op reads one key, or is KV_KEYS.
  * Answer:    the number is the time of the read. The rest is the key's version then (a varint; 0 if it was absent, and for
  *            KV_KEYS), and the inner op's result.

@@ -1,7 +1,7 @@
 /* txn_reclaim.h - the messages by which a new leader gets its partition's locks back from the coordinators.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    encodings, with FEATURE_RECLAIMED_LOCKS. replica/txn/grace.c has the protocol.
+ * Purpose:    encodings. replica/txn/grace.c has the protocol.
  * Threading:  pure. */
 #ifndef CAIRN_MODEL_TXN_RECLAIM_H
 #define CAIRN_MODEL_TXN_RECLAIM_H

@@ -7,8 +7,6 @@
 #include "model/txn/txn_patched.h"
 #include "model/txn/txn_proof.h"
 #include "model/txn/txn_read.h"
-#include "model/txn/txn_sizes.h"
-#include "model/txn/txn_time.h"
 #include "model/txn/txn_tuples.h"
 #include "model/txn/txn_written.h"
 #include "model/view/heads_view.h"

@@ -139,7 +139,7 @@ enum status txn_sorted_probe(struct txn_run *run, struct bytes items, bool *out_
 struct writing {
     struct op_view *view;
     hlc_t commit_ts;
-    uint32_t flags; /* of the record */
+    uint64_t flags; /* of the record */
     struct heads_view heads;
     bool reads_heads; /* not all its keys are new */
     struct block_writer history;
@@ -223,7 +223,7 @@ static enum status write_items(struct writing *w, struct bytes *items, size_t co
     return st;
 }
 
-enum status txn_sorted_apply(struct txn_run *run, struct bytes *items, hlc_t commit_ts, uint32_t flags)
+enum status txn_sorted_apply(struct txn_run *run, struct bytes *items, hlc_t commit_ts, uint64_t flags)
 {
     struct op_view *view = run->kv.view;
     struct writing w = {.view = view,

@@ -1,20 +1,15 @@
 /* txn_sorted.h - validates and writes the pieces of a large commit by ranges instead of key by key.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    see docs/internals/transactions.md, "Sorted pieces". From cluster version 3.
+ * Purpose:    see docs/internals/transactions.md, "Sorted pieces".
+ * Flag:       a PREPARE may have TXN_FLAG_SORTED if the table is ordered, has only strings (model/view/history_blocks.h), and the
+ *             writes are left out of the change feed. An ERASE_HISTORY with that flag, and nothing after its header, unpacks the
+ *             block at the mark of a split.
  * Threading:  pure. */
 #ifndef CAIRN_MODEL_TXN_SORTED_H
 #define CAIRN_MODEL_TXN_SORTED_H
 
 #include "model/txn/txn_op.h"
-
-/* One of enum txn_flags. PREPARE and records: the table is ordered, has only strings (model/view/history_blocks.h), and the writes
- * are left out of the change feed. ERASE_HISTORY, with nothing after the header: unpacks the block at the mark of a split. */
-enum {
-    TXN_FLAG_SORTED = 1 << 27,
-    TXN_FLAG_STACKS =
-        1 << 26, /* beside that, with FEATURE_LARGE_CHANGES: its blocks of history may join earlier ones */
-};
 
 struct txn_run;
 /* Whether the history shows that all keys that a piece has read under a lock are unchanged. False says nothing. */
@@ -22,6 +17,6 @@ enum status txn_sorted_probe(struct txn_run *run, struct bytes items, bool *out_
 /* Whether that answer covers an item. */
 bool txn_sorted_probe_covers(const struct txn_item *item);
 /* Writes the first items of a piece, a bounded amount, and leaves the others in *items. `flags` are the record's. */
-enum status txn_sorted_apply(struct txn_run *run, struct bytes *items, hlc_t commit_ts, uint32_t flags);
+enum status txn_sorted_apply(struct txn_run *run, struct bytes *items, hlc_t commit_ts, uint64_t flags);
 
 #endif

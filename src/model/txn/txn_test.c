@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "model/kv/kv_build.h"
+#include "model/op_table.h"
 #include "model/result.h"
 #include "model/txn/txn.h"
 #include "model/txn/txn_transfer.h"
@@ -284,6 +285,44 @@ static int tear_down(void **state)
     return 0;
 }
 
+/* Cluster version 6 reads the same varint, and keeps its low word. */
+static void test_the_second_word_of_flags_takes_no_room_while_it_is_zero(void **state)
+{
+    struct buf none = {0}, first = {0}, second = {0};
+    struct txn_header read;
+    uint64_t both = TXN_FLAG_NOWAIT | UINT64_C(1) << 63;
+    txn_header_put(&(struct txn_header){.owner = 1}, &none);
+    txn_header_put(&(struct txn_header){.owner = 1, .flags = TXN_FLAG_NOWAIT}, &first);
+    txn_header_put(&(struct txn_header){.owner = 1, .flags = both}, &second);
+    assert_int_equal(first.n, none.n);
+    assert_int_equal(first.p[first.n - 1], 0x20);
+    struct reader in = reader_of(buf_view(&second));
+    assert_true(txn_header_get(&in, &read) && reader_done(&in));
+    assert_int_equal(read.flags, both);
+    buf_deinit(&none);
+    buf_deinit(&first);
+    buf_deinit(&second);
+}
+
+static void test_an_op_with_an_unknown_flag_is_refused_and_changes_nothing(void **state)
+{
+    struct partition *p = *state;
+    struct txn_answer answer;
+    for (uint16_t opcode = OPCODE_TXN; opcode < OPCODE_END; opcode++) {
+        for (unsigned bit = 32; bit < 64 && op_row(opcode)->effect != EFFECT_UNKNOWN; bit++) {
+            if (txn_flags_of(opcode) & UINT64_C(1) << bit) continue;
+            txn_header_put(&(struct txn_header){.owner = 2, .attempt = 1, .flags = UINT64_C(1) << bit}, &p->body);
+            txn_address_put(&(struct txn_address){.table = 1, .rows = 1}, &p->body);
+            txn_item_put(&(struct txn_item){ITEM_INSERT, BYTES_LIT("a"), BYTES_LIT("new")}, &p->body);
+            assert_int_equal(run(p, opcode, op_writes(opcode) ? 0 : OP_READ), ST_OK);
+            assert_true(txn_answer_get(buf_view(&p->result), &answer));
+            assert_int_equal(answer.verdict, VERDICT_REFUSED);
+            assert_true(bytes_equal(answer.rest, BYTES_LIT("the operation has a flag that this node does not know")));
+        }
+    }
+    assert_int_equal(get(p, "a"), ST_OK); /* no intent is in the way */
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -296,6 +335,8 @@ int main(void)
         TEST(test_pieces_that_overlap_keep_their_intents_and_an_abort_leaves_nothing),
         TEST(test_a_large_piece_finds_the_one_key_that_exists),
         TEST(test_a_step_rewrites_only_its_own_record),
+        TEST(test_the_second_word_of_flags_takes_no_room_while_it_is_zero),
+        TEST(test_an_op_with_an_unknown_flag_is_refused_and_changes_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

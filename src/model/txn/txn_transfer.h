@@ -41,10 +41,6 @@ void key_record_put_string(struct bytes key, struct bytes value, struct buf *out
 const char *key_record_type(const struct key_record *record); /* as Redis's TYPE says it */
 bool key_record_is_ordered_hash(const struct key_record *record);
 
-/* A flag in the header of an import, which has no use for the others: the keys come from no backup, so the partition's history does not
- * begin anew, which would be a gap in the archive. FEATURE_BRANCHES. */
-#define TXN_IMPORT_COPIES (1u << 0)
-
 enum import_values {
     IMPORT_KEYS,
     IMPORT_PARTS,     /* of salted keys and round-robin streams */

@@ -1,7 +1,7 @@
 /* txn_tuples.h - ops that know their values to be tuples (base/tuple.h), so that a read pays only for the fields that it names.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    docs/internals/data-model.md, "Wide rows", explains the design. Needs FEATURE_WIDE_ROWS.
+ * Purpose:    docs/internals/data-model.md, "Wide rows", explains the design.
  * Writes:     with TXN_FLAG_TUPLES, a wide tuple is stored as a patched string whose base has only its long fields.
  * Reads:      with that flag, a set of fields (lp) stands right after the header. Other fields may come back as NULL. If the op has a
  *             txn_follow too, the set is for the rows that come along, and not for the entries.
@@ -13,11 +13,8 @@
 #include "model/txn/txn_follow.h"
 #include "model/txn/txn_op.h"
 
-/* One of enum txn_flags, for READ, SCAN, PREPARE, COMMIT, RUN and records. It shares its bit with a flag of another op. */
-enum { TXN_FLAG_TUPLES = TXN_FLAG_POINT };
-
 /* Whether the item's value is stored in two parts, which takes one of the piece's incarnations. */
-static inline bool txn_item_is_split(const struct txn_item *item, uint32_t flags)
+static inline bool txn_item_is_split(const struct txn_item *item, uint64_t flags)
 {
     return flags & TXN_FLAG_TUPLES && (item->kind == ITEM_PUT || item->kind == ITEM_INSERT) &&
            tuple_is_wide(item->value);
@@ -34,7 +31,7 @@ struct txn_read_options {
     bool follows;
 };
 
-static inline uint32_t txn_read_options_flags(const struct txn_read_options *options)
+static inline uint64_t txn_read_options_flags(const struct txn_read_options *options)
 {
     return (options->fields.n != 0 ? TXN_FLAG_TUPLES : 0u) | (options->follows ? TXN_FLAG_FOLLOWS : 0u);
 }
@@ -46,7 +43,7 @@ static inline void txn_read_options_put(const struct txn_read_options *options, 
 }
 
 /* Other ops have none. */
-static inline struct txn_read_options txn_read_options_get(uint16_t opcode, uint32_t flags, struct reader *in)
+static inline struct txn_read_options txn_read_options_get(uint16_t opcode, uint64_t flags, struct reader *in)
 {
     struct txn_read_options options = {0};
     if (opcode != TXN_OP_READ && opcode != TXN_OP_SCAN) return options;

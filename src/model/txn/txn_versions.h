@@ -22,15 +22,13 @@
 
 enum hold_need { HOLD_NEEDS_NOTHING, HOLD_NEEDS_HISTORY, HOLD_NEEDS_VERSIONS };
 
-#define HOLD_RETENTION_MS      15000u /* of a held partition whose table has none */
-#define HOLD_FLAG_FROM_BIRTH   1u     /* in the header */
-#define VERSIONS_BYTES_MAX     (16u << 20)
-#define VERSIONS_FLAG_JOURNALS 4u /* in the header: the chunks of journals are wanted too, whatever their keys */
+#define HOLD_RETENTION_MS    15000u /* of a held partition whose table has none */
+#define VERSIONS_BYTES_MAX   (16u << 20)
 
 /* A COMMIT whose header counts changes leaves a timestamp free for each of them, and then commits at the next multiple of this. So
  * a stream can number the changes below the commit (sql/replication/outgoing.c). */
-#define STREAMED_COMMIT_STEP   256u
-#define STREAMED_CHANGES_MAX   (1u << 24) /* that get room, which moves the partition's clock by 65 ms */
+#define STREAMED_COMMIT_STEP 256u
+#define STREAMED_CHANGES_MAX (1u << 24) /* that get room, which moves the partition's clock by 65 ms */
 
 static inline enum hold_need hold_need_met(const struct op_counters *c)
 {

@@ -7,7 +7,7 @@
  *             or checks history does the same with blocks.
  * Value:      1 u8, then for each history row, ascending and without its time: how many bytes it shares with the one before
  *             (varint), its other bytes (lp), its value (lp).
- * Stacks:     with FEATURE_LARGE_CHANGES, a block whose keys lie among those of an earlier one takes that one's key in place of
+ * Stacks:     with TXN_FLAG_STACKS, a block whose keys lie among those of an earlier one takes that one's key in place of
  *             its own last key. The blocks of one key are a *stack*: neighbouring rows, which readers merge.
  * Invariants: 1. No other row of that space lies between a block's first key and the key of its row, so one seek finds the only
  *                stack that can have a key. The writer checks that. Later it holds because blocks are written only in tables whose values

@@ -12,7 +12,7 @@
  *                   17     4  its number within that op. Bit 30 says that its transaction has a journal
  *             The value is versions, to the end: key lp, the old state lp, the new state lp. A state is empty if the key is absent.
  *             Otherwise it is the head's type (u8), and the text if that is KV_STRING.
- * Journals:   with FEATURE_ORDERED_EVENTS, a row may be a chunk of a journal (data/changes/journal.h). Its mark has VERSION_INSERT,
+ * Journals:   a row may be a chunk of a journal (data/changes/journal.h). Its mark has VERSION_INSERT,
  *             the transaction's attempt with the top bit set, and the chunk's number. So the journals of one timestamp follow its
  *             versions, one after the other.
  * Threading:  pure. */

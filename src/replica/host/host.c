@@ -4,7 +4,6 @@
 
 #include <stdio.h>
 
-#include "base/cluster_version.h"
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
@@ -396,7 +395,7 @@ static void send_beat(struct host *h, const struct liveness_beat *b)
 {
     struct liveness_beat beat = *b;
     beat.catalog_epoch = h->catalog != NULL ? h->catalog->epoch : 0;
-    if (h->catalog != NULL && h->catalog->cluster_version >= FEATURE_FULL_DISKS) beat.room = h->space.room;
+    beat.room = h->space.room;
     buf_clear_keep(&h->message, HOST_BUFFER_KEEP);
     liveness_encode(&beat, &h->message);
     mesh_send(h->mesh, store_addr_node(b->to), store_addr_store(b->to), MESH_URGENT, MESH_BEAT, buf_view(&h->message));

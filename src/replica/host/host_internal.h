@@ -783,7 +783,6 @@ void scrub_send(struct host *h, store_addr_t to_store, struct replica *r, uint64
 bool scrub_apply(struct replica *r, const struct entry *e); /* false: not now, the entry stays to be applied */
 void scrub_on_frame(struct host *h, const struct mesh_frame *f);
 void scrub_tick(struct replica *r);
-bool scrub_checks_copies(const struct host *h);  /* the cluster has FEATURE_CHECKED_COPIES */
 bool scrub_counts_keys(const struct replica *r); /* counters.keys must be the number of its heads */
 void scrub_note_copied_rows(struct replica *r);  /* it has got rows that no scrub has confirmed */
 /* request.c */

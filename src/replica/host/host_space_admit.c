@@ -4,7 +4,6 @@
  * A drop has to pass through the log behind everything that was admitted before it. So a leader admits data only while a majority
  * has room for it: then the followers that had to refuse it are a minority, and the drop is committed without them. They catch up
  * by a snapshot, which no longer has the dropped rows. */
-#include "base/cluster_version.h"
 #include "base/mutation.h"
 #include "model/catalog/catalog.h"
 #include "model/kv/kv.h"
@@ -14,27 +13,11 @@
 #include "model/txn/txn_clone.h"
 #include "replica/host/host_internal.h"
 
-#define FIRST_ANSWER_NS    NS_PER_S
-#define OLD_NOTE_BYTES_MAX 20u
-#define ALLOWANCE_SHARE    16 /* of the reserve, for all stores' notes once little of it is left */
-
-/* A coordinator below FEATURE_FULL_DISKS does not say that a commit frees space. Its drops put empty marks, and short values beside a
- * change of the schema. */
-static bool has_only_old_notes(const struct host *h, const struct txn_header *header, struct reader items)
-{
-    bool changes_schema = header->flags & TXN_FLAG_CHANGES_GUARDED;
-    size_t longest = 0;
-    if (h->catalog != NULL && h->catalog->cluster_version >= FEATURE_FULL_DISKS) return false;
-    for (struct txn_item item; txn_item_get(&items, &item);) {
-        changes_schema = changes_schema || item.kind == ITEM_GUARDED;
-        if (item.kind == ITEM_PUT) longest = MAX(longest, item.value.n);
-        if (item.kind == ITEM_INSERT || item.kind == ITEM_HEAD) return false;
-    }
-    return longest <= (changes_schema ? OLD_NOTE_BYTES_MAX : 0);
-}
+#define FIRST_ANSWER_NS NS_PER_S
+#define ALLOWANCE_SHARE 16 /* of the reserve, for all stores' notes once little of it is left */
 
 /* The pieces of a large commit are written when they are resolved, which leaves their prepared copies dead. */
-static enum op_effect effect_of_piece(const struct host *h, const struct op *op)
+static enum op_effect effect_of_piece(const struct op *op)
 {
     struct reader body = reader_of(op->body);
     struct txn_header header;
@@ -44,8 +27,7 @@ static enum op_effect effect_of_piece(const struct host *h, const struct op *op)
     if (op->opcode == TXN_OP_RESOLVE) return header.flags & TXN_FLAG_BULK ? EFFECT_SHRINKS : EFFECT_KEEPS;
     enum op_effect effect = EFFECT_KEEPS;
     struct reader items = reader_of(txn_items_of(op->opcode, body, &makes_record));
-    bool frees = (header.flags & TXN_FLAG_FREES_SPACE && !MUTATION("full_disk_refuses_notes")) ||
-                 has_only_old_notes(h, &header, items);
+    bool frees = header.flags & TXN_FLAG_FREES_SPACE && !MUTATION("full_disk_refuses_notes");
     while (txn_item_get(&items, &item)) {
         if (!txn_item_writes(item.kind)) continue;
         if (item.kind != ITEM_DELETE && !frees) return EFFECT_GROWS;
@@ -54,9 +36,9 @@ static enum op_effect effect_of_piece(const struct host *h, const struct op *op)
     return effect;
 }
 
-static enum op_effect effect_of(const struct host *h, const struct op *op)
+static enum op_effect effect_of(const struct op *op)
 {
-    if (op_has(op->opcode, OP_HAS_ITEMS | OP_APPLIES_PIECE)) return effect_of_piece(h, op);
+    if (op_has(op->opcode, OP_HAS_ITEMS | OP_APPLIES_PIECE)) return effect_of_piece(op);
     if (op->flags & OP_FREES_SPACE) return EFFECT_NOTES; /* it may leave a tombstone, or a promise */
     enum op_effect effect = (enum op_effect)op_row(op->opcode)->effect;
     if (effect == EFFECT_BY_BODY) effect = kv_effect(op);
@@ -155,7 +137,7 @@ enum status space_admit(struct replica *r, const struct replica_request *write)
     bool peers_are_full = h->ticked_ns < h->space.full_peer_until_ns && majority_is_full(r);
     if (!is_full && !peers_are_full && !is_too_large(r, write->op)) return ST_OK;
     if (r->table == TABLE_CATALOG) return ST_OK; /* dropping a table, and adding a node, are changes of the catalog */
-    enum op_effect effect = op_decode(write->op, &op) ? effect_of(h, &op) : EFFECT_GROWS;
+    enum op_effect effect = op_decode(write->op, &op) ? effect_of(&op) : EFFECT_GROWS;
     if (effect != EFFECT_GROWS && must_wait(h, &op, effect)) return ST_BUSY;
     if (effect != EFFECT_GROWS && (effect != EFFECT_NOTES || take_notes(h, write->op.n))) return ST_OK;
     bool hands_over = is_full && !peers_are_full && replica_has_fit_successor(r) && !MUTATION("full_disk_leads_on");
@@ -188,7 +170,7 @@ bool space_takes_entries(struct replica *r, const struct raft_message *m)
     for (uint32_t i = 0; i < m->entry_count; i++) {
         uint64_t count;
         for (struct reader ops = ops_of(m->entries[i], &count); count > 0 && op_decode(reader_lp(&ops), &op); count--) {
-            enum op_effect effect = effect_of(h, &op);
+            enum op_effect effect = effect_of(&op);
             if (effect == EFFECT_GROWS ? !has_room_to_follow(h) : must_wait(h, &op, effect)) return false;
         }
     }
@@ -201,7 +183,7 @@ void space_note_applied(struct replica *r, const struct entry *e)
     uint64_t count;
     if (!reclaim_is_wanted(r->host) || r->table == TABLE_CATALOG) return;
     for (struct reader ops = ops_of(e, &count); count > 0 && op_decode(reader_lp(&ops), &op); count--) {
-        enum op_effect effect = effect_of(r->host, &op);
+        enum op_effect effect = effect_of(&op);
         if (effect == EFFECT_SHRINKS || effect == EFFECT_NOTES) reclaim_note_deletes(r, erases_range(&op));
     }
 }

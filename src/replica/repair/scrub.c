@@ -8,9 +8,8 @@
  * MESH_SCRUB: partition u64 | from u64 | to u64 (replica ids) | index u64 | hash u64 | rows u64 | verdict u8 (0 a report, 1 it
  *             differs, 2 the sender is fenced at index and wants a snapshot, 3 it is fenced and wants none, 4 to 6 are of
  *             merges, with the plan's epoch as index (merge.c))
- * From FEATURE_CHECKED_COPIES, a report may end with flags u8 (enum scrub_flag), and there are the verdicts 7, its rows are confirmed,
+ * A report may end with flags u8 (enum scrub_flag), and there are the verdicts 7, its rows are confirmed,
  * and 8, it is to scrub as soon as it leads. */
-#include "base/cluster_version.h"
 #include "base/diag.h"
 #include "base/hash.h"
 #include "base/mem.h"
@@ -47,15 +46,10 @@ struct scrub_job {
 
 enum { REPORT, DIFFERS, WANTS_ROWS, FENCED, CONFIRMED = MERGE_FLUSHED + 1, SCRUB_NEXT };
 
-bool scrub_checks_copies(const struct host *h)
-{
-    return h->catalog != NULL && h->catalog->cluster_version >= FEATURE_CHECKED_COPIES;
-}
-
 /* That is kv invariant 6, which does not hold while a partition has parts of keys. */
 bool scrub_counts_keys(const struct replica *r)
 {
-    return scrub_checks_copies(r->host) && r->table != TABLE_CATALOG && r->counters.handover.state != HANDOVER_TAKING;
+    return r->table != TABLE_CATALOG && r->counters.handover.state != HANDOVER_TAKING;
 }
 
 static void await_scrub(struct replica *r, uint64_t index)
@@ -191,8 +185,7 @@ static void judge(struct replica *r)
     struct raft_view view;
     raft_view(r->raft, &view);
     struct scrub_verdict verdict = weigh_reports(r, view.config);
-    bool gives_way = is_wrong(report_of(r, r->replica_id), verdict) && scrub_checks_copies(r->host) &&
-                     !leaves_electable(r, view.config, verdict);
+    bool gives_way = is_wrong(report_of(r, r->replica_id), verdict) && !leaves_electable(r, view.config, verdict);
     if (log_mismatches(r, verdict) && (verdict.right == NULL || gives_way)) r->host->stats.scrub_mismatches++;
     if (gives_way) give_way(r, view.config, verdict);
     else announce(r, view.config, verdict);

@@ -27,7 +27,7 @@
  * Ack:      partition u64 | from u64 | to u64 | snapshot id u64 | sequence u32 | status u8
  *
  * A chunk's flags are 1 first, 2 last, 4 the header has retention and watermark, and 8 a probe, whose sequence is that
- * of the chunk to come. An ack's status is 0 ok, 1 failed, 2 installed or, from FEATURE_RESUMED_COPIES, 3 lost,
+ * of the chunk to come. An ack's status is 0 ok, 1 failed, 2 installed or 3 lost,
  * with the sequence of the first chunk that is missing. */
 #include <stdlib.h>
 
@@ -567,7 +567,6 @@ struct snapshot_receive {
     struct raft_config config;
     struct windows windows;
     struct buf applied_key, applied_row;
-    bool is_copy; /* as that row says */
     struct row_ranges rows;
 };
 
@@ -829,7 +828,7 @@ static void installed(struct snapshot_receive *s)
     r->split_ts = s->split_ts;
     r->split_index = 0; /* what was written before is durable since the file was taken in */
     r->by_snapshot = false;
-    if (s->is_copy) scrub_note_copied_rows(r);
+    scrub_note_copied_rows(r);
     replica_set_applied_config(r, &s->config);
     r->durable_applied = s->index;
     r->bytes = s->bytes;
@@ -998,8 +997,8 @@ static void encode_new_applied(struct snapshot_receive *s)
                             .gained = s->gained,
                             .into = s->into,
                             .split_ts = s->split_ts,
+                            .is_copy = true,
                             .windows = {.forgotten = s->windows.forgotten, .generation = s->index}};
-    as_of.is_copy = s->is_copy = scrub_checks_copies(s->replica->host);
     keep_point(&as_of.mark, &s->mark);
     replica_set_applied_config(&as_of, &s->config);
     replica_encode_applied(&as_of, &s->applied_row);
@@ -1040,8 +1039,7 @@ void snapshot_on_chunk(struct host *h, const struct mesh_frame *f)
     if (!known || s->given_up) return;
     s->active_ns = host_now(h);
     if (sequence > s->next) {
-        bool resumes = h->catalog != NULL && h->catalog->cluster_version >= FEATURE_RESUMED_COPIES;
-        if (!resumes || MUTATION("copy_not_resumed")) receive_abort(s, "a chunk was lost");
+        if (MUTATION("copy_not_resumed")) receive_abort(s, "a chunk was lost");
         else if (flags & CHUNK_PROBE) ack(s, s->next, ACK_LOST);
         return;
     }

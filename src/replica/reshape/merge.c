@@ -24,7 +24,6 @@
  * before any MERGE of that plan, also when the log is replayed. CLOSE is stamped above all that the right partition served. If either side had forgotten a session,
  * the merged partition counts as having forgotten everything before MERGE. Each partition records the epoch at which it
  * last gained points, so routers can tell which of two claims is newer. */
-#include "base/cluster_version.h"
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
@@ -181,15 +180,7 @@ void merge_heard(struct replica *r, uint64_t from, uint8_t what, uint64_t epoch)
 
 /* ---- the right one ---- */
 
-static bool rehearses(const struct replica *r)
-{
-    return r->host->catalog != NULL && r->host->catalog->cluster_version >= FEATURE_REHEARSED_MERGES;
-}
-
-void merge_say_flushed(struct replica *r)
-{
-    if (rehearses(r)) say(r, MERGE_FLUSHED, r->plan_epoch);
-}
+void merge_say_flushed(struct replica *r) { say(r, MERGE_FLUSHED, r->plan_epoch); }
 
 static bool begin_rehearsal(struct replica *r, uint64_t epoch)
 {
@@ -205,7 +196,6 @@ static bool begin_rehearsal(struct replica *r, uint64_t epoch)
 static bool all_have_flushed(const struct replica *r, const struct raft_view *view, uint64_t epoch)
 {
     const struct merge_wanted *m = r->merge;
-    if (!rehearses(r)) return r->split_index == 0;
     return m != NULL && m->is.epoch == epoch && m->flushed_by.count >= view->config->count &&
            host_now(r->host) < m->marked_ns + REHEARSAL_NS;
 }

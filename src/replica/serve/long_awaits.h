@@ -1,7 +1,7 @@
 /* long_awaits.h - awaits that a leader keeps for minutes.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   with FEATURE_WOKEN_READERS, the timeout_ns of a REQUEST_AWAIT says for how long its leader keeps it. The router sends
+ * Purpose:   the timeout_ns of a REQUEST_AWAIT says for how long its leader keeps it. The router sends
  *            any await again that it has not heard of for AWAIT_MS. So a store sends each router one list of all its longer
  *            awaits every few seconds. A lost request, answer or node thus costs a long await no more time than a short one.
  *            A broken connection may have lost answers. Once it is made again, the store sends that node's routers a *complete*

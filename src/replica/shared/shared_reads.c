@@ -25,12 +25,11 @@ enum {
 
 /* ---- which ops ---- */
 
-/* A statement that will write has to wait for the locks of tables, which only the owner knows. */
 static bool is_plain_txn_read(const struct op *op)
 {
     struct reader body = reader_of(op->body);
     struct txn_header header;
-    return txn_header_get(&body, &header) && header.statement.written_ranges.n == 0 && !(header.flags & TXN_FLAG_BULK);
+    return txn_header_get(&body, &header) && !(header.flags & TXN_FLAG_BULK);
 }
 
 /* An op is listed if it needs nothing of the leader's memory, takes time in proportion to the rows that it reads, and uses the

@@ -29,13 +29,9 @@
  *
  * A reclaim is complete if every slice has reached the same holder, and none of its locks was refused. The serials ensure the
  * first. The coordinator reads its locks only after it has got the first serial, and asks again for any grant that was on its way
- * then (data/txn/reclaim.c). So whatever it relies on is in the slices, or was granted to this holder.
- *
- * Below FEATURE_RECLAIMED_LOCKS there is no roll call, but rosters without owners are logged, which older binaries take for an
- * empty hand-over. A leader whose catalog lags behind an upgrade would otherwise break the rule for its successor. */
+ * then (data/txn/reclaim.c). So whatever it relies on is in the slices, or was granted to this holder. */
 #include "replica/txn/grace.h"
 
-#include "base/cluster_version.h"
 #include "base/diag.h"
 #include "base/hash.h"
 #include "base/mem.h"
@@ -117,21 +113,16 @@ static const struct catalog_table *table_of(const struct replica *r)
     return r->host->catalog != NULL ? catalog_table_of_rows(r->host->catalog, r->table) : NULL;
 }
 
-static bool logs_rosters(const struct replica *r)
+bool locks_are_reclaimed(const struct replica *r)
 {
     const struct catalog_table *table = place_ordered(r->by) ? table_of(r) : NULL;
     return table != NULL && definition_is_internal(&table->is);
 }
 
-bool locks_are_reclaimed(const struct replica *r)
-{
-    return logs_rosters(r) && r->host->catalog->cluster_version >= FEATURE_RECLAIMED_LOCKS;
-}
-
 bool grace_is_due(struct replica *r)
 {
     if (!place_ordered(r->by) || (r->led_term != 0 && applied_roster(r)->open_term == r->led_term)) return false;
-    if (logs_rosters(r)) return true;
+    if (locks_are_reclaimed(r)) return true;
     if (table_of(r) != NULL) grace_skip(r, r->led_term); /* which spares the next write the look at the catalog */
     return false;
 }
@@ -180,7 +171,7 @@ bool grace_allows_grants(struct txn_leader *l)
 
 void grace_owe_roster(struct txn_leader *l)
 {
-    if (logs_rosters(l->replica)) l->grace.owes_roster = l->grace.wants_roster = true;
+    if (locks_are_reclaimed(l->replica)) l->grace.owes_roster = l->grace.wants_roster = true;
 }
 
 /* For the sake of locks that the other replicas would not let be reclaimed. */

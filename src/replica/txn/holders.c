@@ -11,13 +11,12 @@
  * A lapsed holder waits in no queue and pins no history, and recovery ends its prepared records. A leader that stood still could hear
  * nobody, so that time does not count.
  *
- * A holder is *ending* while its client may have heard of its end (model/txn/txn_ending.h). NOWAIT and SKIP LOCKED wait for a holder that
- * was ending when they arrived, and for no later one, so they can't starve. A holder is ending only for a bounded time, so they can't
+ * A commit is answered before its RESOLVEs and RELEASEs arrive. So a holder is *ending* while its client may have heard of its end: from
+ * its PREPARE on, or from the CONFIRM that is all of its commit (TXN_FLAG_ENDS). NOWAIT and SKIP LOCKED wait for a holder that was
+ * ending when they arrived, and for no later one, so they can't starve. A holder is ending only for a bounded time, so they can't
  * deadlock either. Nothing but their answer depends on this. */
-#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/mutation.h"
-#include "model/txn/txn_lease.h"
 #include "replica/txn/txn_leader_internal.h"
 
 /* If the coordinator dies after its answer, the lease lapses within this time. A commit that is stuck holds nobody up for longer. */
@@ -35,11 +34,10 @@ struct holder *holder_heard(struct txn_leader *l, uint64_t id)
 {
     struct holder *h = map_get(&l->holders, id);
     if (h == NULL) {
-        const struct catalog *catalog = l->replica->host->catalog;
         h = mem_zalloc(sizeof *h);
         lock_owner_join(&l->locks, &h->locks, id);
         h->since_ns = l->used_ns;
-        h->will_reclaim = catalog != NULL && catalog->cluster_version >= FEATURE_RECLAIMED_LOCKS;
+        h->will_reclaim = true;
         map_set(&l->holders, id, h);
     }
     holder_renew(l, h, LEASE_NS);

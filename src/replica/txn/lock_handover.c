@@ -7,12 +7,9 @@
  *
  * ENTRY_LOCKS, for each transaction: owner, node_id and pinned timestamp as varints, then lp: txn_lock_info to the end. One with
  * LOCK_NONE says since when the owner has had locks that are not listed. The owner 0 has no locks; with the node_id 1
- * it is COMPLETE_LIST. With COMMITTED_RANGE, from FEATURE_TABLE_LOCKS on, it is one of committed_ranges.h: the timestamp is the
- * commit's, and the rest is lp: lo, lp: hi. With LONG_LEASE, the third number is an earlier owner that has one (txn_lease.h).
- * With ROSTER it is the entry's only record, and has the owners of roster.h in place of locks. With LATECOMERS, from
- * FEATURE_RECLAIMED_LOCKS on, the third number and the rest are those of grace_put_latecomers. */
-#include "base/buf_array.h"
-#include "base/cluster_version.h"
+ * it is COMPLETE_LIST. With 2, which old logs have, it is skipped. With LONG_LEASE, the third number is an earlier owner that has
+ * one (TXN_FLAG_LONG_LEASE). With ROSTER it is the entry's only record, and has the owners of roster.h in place of locks. With
+ * LATECOMERS, the third number and the rest are those of grace_put_latecomers. */
 #include "base/mutation.h"
 #include "model/op_table.h"
 #include "replica/txn/txn_leader_internal.h"
@@ -20,8 +17,7 @@
 #define HANDED_FOR_NS     (10 * NS_PER_S) /* locks that were handed over earlier belong to a change that did not happen */
 #define COMPLETE_LIST     BYTES_LIT("\0\1\0\0") /* an ENTRY_LOCKS begins with this if it has all advisory locks */
 #define HANDED_BYTES_MAX  (8u << 20)
-#define COMMITTED_RANGE   2u      /* in place of a node_id */
-#define LONG_LEASE        3u      /* likewise */
+#define LONG_LEASE        3u      /* in place of a node_id */
 #define ROSTER            4u      /* likewise */
 #define LATECOMERS        5u      /* likewise */
 #define PACKED_LISTED_MAX 100000u /* of one owner, where nobody reclaims the rest */
@@ -78,24 +74,6 @@ static bool encode_locks(struct txn_leader *l, struct buf *out)
     return complete;
 }
 
-static void encode_committed_ranges(const struct txn_leader *l, struct buf *out)
-{
-    const struct host *h = l->replica->host;
-    if (h->catalog == NULL || h->catalog->cluster_version < FEATURE_TABLE_LOCKS) return;
-    struct buf bounds = {0};
-    for (size_t i = 0; i < BUF_COUNT(l->committed.all, struct committed_range); i++) {
-        const struct committed_range *range = &BUF_ITEMS(l->committed.all, struct committed_range)[i];
-        buf_clear(&bounds);
-        buf_put_lp(&bounds, buf_view(&range->lo));
-        buf_put_lp(&bounds, buf_view(&range->hi));
-        buf_put_varint(out, 0);
-        buf_put_varint(out, COMMITTED_RANGE);
-        buf_put_varint(out, range->commit_ts);
-        buf_put_lp(out, buf_view(&bounds));
-    }
-    buf_deinit(&bounds);
-}
-
 /* False: it has added nothing. */
 static bool encode_latecomers(const struct txn_leader *l, struct buf *out)
 {
@@ -110,15 +88,6 @@ static bool encode_latecomers(const struct txn_leader *l, struct buf *out)
     }
     buf_deinit(&record);
     return adds;
-}
-
-static void take_committed_range(struct replica *r, const struct point *lo, hlc_t commit_ts, struct reader bounds)
-{
-    struct lock_request range = {.is_range = true};
-    range.key = reader_lp(&bounds);
-    range.range_hi = reader_lp(&bounds);
-    if (reader_done(&bounds) && commit_ts != 0 && clip_range(lo, &r->hi, &range))
-        committed_ranges_add(&leader_needed(r)->committed, range.key, range.range_hi, commit_ts, host_now(r->host));
 }
 
 static void take_lock(struct txn_leader *l, struct holder *h, const struct point *lo, const struct txn_lock_info *info)
@@ -137,7 +106,6 @@ static void take_locks_of_one(struct replica *r, const struct point *lo, bool co
     hlc_t pinned = reader_varint(in);
     struct reader locks = reader_of(reader_lp(in));
     struct txn_lock_info info;
-    if (!in->failed && owner == 0 && node_id == COMMITTED_RANGE) take_committed_range(r, lo, pinned, locks);
     if (!in->failed && owner == 0 && node_id == LONG_LEASE) extend_long_lease(leader_needed(r), pinned);
     if (!in->failed && owner == 0 && node_id == LATECOMERS && point_equal(lo, &r->lo))
         grace_take_latecomers(leader_needed(r), pinned, locks);
@@ -197,7 +165,6 @@ bool propose_locks(struct txn_leader *l, bool may_be_last)
     if (marks || replaces_a_mark) buf_put_bytes(&data, COMPLETE_LIST);
     marks = encode_locks(l, &data) && marks;
     if (!marks && data.n != 0 && data.p[0] == 0) data.p[1] = 0;
-    encode_committed_ranges(l, &data);
     bool has_latecomers = may_be_last && encode_latecomers(l, &data);
     bool done = data.n == 0 || split_propose(r, ENTRY_LOCKS, &data);
     if (done && has_latecomers) grace_owe_roster(l);

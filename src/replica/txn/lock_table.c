@@ -155,18 +155,6 @@ uint64_t lock_blocker_of(const struct lock_table *t, const struct lock_owner *wa
     return blocker != NULL ? blocker->id : 0;
 }
 
-bool lock_range_is_taken(const struct lock_table *t, const struct lock_owner *owner, struct bytes lo, struct bytes hi)
-{
-    const struct lock asked = {.key = lo, .range_hi = hi, .is_range = true};
-    for (struct link *k = list_first(&t->ranges); k != NULL; k = list_next(&t->ranges, k)) {
-        const struct lock *range = CONTAINER_OF(k, struct lock, in_ranges);
-        const struct lock_claim *other = first_claim(range);
-        if (other->owner == owner || !overlap(range, &asked)) continue;
-        if (other->held != LOCK_NONE || owner == NULL || !holds_within(owner, range)) return true;
-    }
-    return false;
-}
-
 /* ---- waking ---- */
 
 static void wake(struct lock_table *t, struct lock_owner *owner)
@@ -682,14 +670,4 @@ bool lock_owner_each_grant(const struct lock_owner *owner, size_t packed_max,
         list_grants(&listing, describe(claim, true), claim->granted_under);
     }
     return is_whole;
-}
-
-void lock_owner_each_range(const struct lock_table *t, const struct lock_owner *owner,
-                           void (*each)(void *ctx, struct bytes lo, struct bytes hi), void *ctx)
-{
-    for (struct link *k = list_first(&t->ranges); k != NULL; k = list_next(&t->ranges, k)) {
-        const struct lock *range = CONTAINER_OF(k, struct lock, in_ranges);
-        if (first_claim(range)->owner == owner && first_claim(range)->held != LOCK_NONE)
-            each(ctx, range->key, range->range_hi);
-    }
 }

@@ -94,8 +94,6 @@ void lock_release_temporary(struct lock_table *t, struct lock_owner *owner);
 /* Takes back what the owner was granted under the savepoints from `first` on: a lock that it had before gets its earlier mode. It does
  * nothing if the owner has named a savepoint after `last`, as the request is then a late copy. */
 void lock_release_since(struct lock_table *t, struct lock_owner *owner, uint64_t first, uint64_t last);
-/* Whether a lock on a key in the range may have to wait for another's lock on a range. `owner` is NULL if it has no locks here. */
-bool lock_range_is_taken(const struct lock_table *t, const struct lock_owner *owner, struct bytes lo, struct bytes hi);
 /* Whether the owner has held this lock, in this mode or a stronger one, since a time, without anybody else having had it. */
 bool lock_held_since(const struct lock_table *t, const struct lock_owner *owner, const struct lock_request *lock,
                      hlc_t since);
@@ -118,7 +116,5 @@ void lock_owner_describe(const struct lock_table *t, const struct lock_owner *ow
  * left out the packed ones beyond the first packed_max, or from a span on. */
 bool lock_owner_each_grant(const struct lock_owner *owner, size_t packed_max,
                            void (*each)(void *ctx, struct txn_lock_info *info), void *ctx);
-void lock_owner_each_range(const struct lock_table *t, const struct lock_owner *owner,
-                           void (*each)(void *ctx, struct bytes lo, struct bytes hi), void *ctx); /* that it holds */
 
 #endif

@@ -10,7 +10,6 @@
 #include <stdio.h>
 
 #include "base/buf_array.h"
-#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "env/hint_file.h"
@@ -211,7 +210,6 @@ static void tell_followers(struct watch *w)
     struct replica *r = w->replica;
     const struct host *h = r->host;
     if (hlc_ms(w->asked_ts) < hlc_ms(w->logged_ts) + LOG_AGAIN_MS || r->into != 0) return;
-    if (h->catalog == NULL || h->catalog->cluster_version < FEATURE_LOGGED_WATCHES) return;
     struct buf data = {0};
     buf_put_lp(&data, buf_view(&w->lo));
     buf_put_lp(&data, buf_view(&w->hi));

@@ -26,15 +26,12 @@
  * that a partition had, so they follow a split. */
 #include "replica/txn/txn_leader.h"
 #include "model/txn/txn_versions.h"
-#include "replica/txn/older_statements.h"
 
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "model/kv/kv_span.h"
 #include "model/op_table.h"
 #include "model/txn/txn.h"
-#include "model/txn/txn_ending.h"
-#include "model/txn/txn_lease.h"
 #include "model/txn/txn_reclaim.h"
 #include "replica/txn/free_locks.h"
 #include "replica/txn/node_time.h"
@@ -48,7 +45,6 @@
 #define LATE_TICK_NS   (100 * NS_PER_MS) /* a tick that is later than this shows that the leader stood still */
 #define SUSPECT_NS     (750 * NS_PER_MS) /* between looks for records without a lease; the second look reports one */
 #define IDLE_NS        NS_PER_S
-#define IDLE_TICK_NS   (60 * NS_PER_S) /* of a leader that only remembers committed ranges */
 #define DRAIN_NS       (300 * NS_PER_MS)
 #define DRAIN_PAUSE_NS NS_PER_S
 #define CLAIMED_ITEMS  256u /* of a piece: later ones wait for others' locks, but take none */
@@ -59,11 +55,6 @@
 struct txn_leader *leader_needed(struct replica *r)
 {
     struct txn_leader *l = leader_of(r);
-    if (l != NULL && l->is_dormant) {
-        l->is_dormant = false;
-        l->tick_ns = host_now(r->host) + TICK_NS;
-        host_wake(r);
-    }
     if (l != NULL) return l;
     l = queues(r)->txn = mem_zalloc(sizeof *l);
     l->replica = r;
@@ -191,7 +182,7 @@ static void ticket_answer(struct txn_ticket *t, enum status st)
     list_push_back(&t->leader->answered, &t->link);
 }
 
-void ticket_verdict(struct txn_ticket *t, enum txn_verdict verdict, uint64_t number, struct bytes rest)
+static void ticket_verdict(struct txn_ticket *t, enum txn_verdict verdict, uint64_t number, struct bytes rest)
 {
     txn_answer_put(verdict, number, rest, &t->result);
     ticket_answer(t, ST_OK);
@@ -246,8 +237,6 @@ static void release_after(struct txn_ticket *t, const struct txn_answer *answer)
     bool ends = resolved && !(t->header.flags & TXN_FLAG_KEEP_LOCKS);
     /* The pieces that a committed transaction has yet to write have their intents. */
     bool committed = t->op.opcode == TXN_OP_COMMIT || (t->op.opcode == TXN_OP_RESOLVE && t->header.above != 0);
-    if (committed && succeeded)
-        note_committed_ranges(l, h, t->op.opcode == TXN_OP_COMMIT ? answer->number : t->header.above);
     if (resolved && !resolves_for_good(t)) holder_note_open(l, h);
     if (committed && succeeded) holder_release(l, t->header.owner);
     else if (ends) release_aborted(l, h);
@@ -322,7 +311,7 @@ static bool acquire_or_wait(struct txn_ticket *t, struct holder *h, struct lock_
     return false;
 }
 
-void end_wait(struct holder *h)
+static void end_wait(struct holder *h)
 {
     h->locks.waiter.wait = 0;
     h->locks.waiter.probes.count = 0;
@@ -358,9 +347,7 @@ static bool admit_lock(struct txn_ticket *t, bool expired)
                                        .mode = (enum lock_mode)mode,
                                        .keeping = t->header.flags & TXN_FLAG_INSTANT ? LOCK_TEST : LOCK_KEEP};
         if (!serves_key(r, request.key)) break;
-        const struct committed_range *missed = missed_commit(t, request.key);
-        if (missed != NULL) answer_table_changed(t, h, missed);
-        if (missed != NULL || !acquire_or_wait(t, h, &request, i, expired)) return false;
+        if (!acquire_or_wait(t, h, &request, i, expired)) return false;
     }
     if (t->header.flags & TXN_FLAG_REGISTERS) return true;
     end_wait(h);
@@ -579,13 +566,11 @@ static bool admit_piece(struct txn_ticket *t)
                                        .now = partition_time(l->replica)};
         if (item.kind == ITEM_LOCKED_KEY && t->names_others) last_lock = item;
         if (!txn_item_writes(item.kind) || is_lent(&last_lock, &request)) continue;
-        /* After a missed commit the coordinator asks for the key's lock too, and learns of that commit then. */
-        bool has_missed_commit = missed_commit(t, item.key) != NULL;
-        if (!has_missed_commit && lock_acquire(&l->locks, &h->locks, &request, NULL)) continue;
+        if (lock_acquire(&l->locks, &h->locks, &request, NULL)) continue;
         if (!serves_key(l->replica, item.key)) continue; /* the answer will be VERDICT_MOVED */
         lock_release_temporary(&l->locks, &h->locks);
         if (was_applied(t)) return true; /* the log answers it from the outcome window */
-        if (!has_missed_commit && holders_revoke_blocker(l)) {
+        if (holders_revoke_blocker(l)) {
             ticket_hold_back(t);
             return false;
         }
@@ -627,8 +612,6 @@ static bool admit(struct txn_ticket *t, bool expired)
     if (is_plain(t)) return admit_plain(t, expired);
     if (announces_end(t)) holder_note_ending(t->leader, t->header.owner);
     switch (t->op.opcode) {
-    case TXN_OP_READ:
-    case TXN_OP_SCAN: return admit_read(t);
     case TXN_OP_LOCK: return admit_lock(t, expired);
     case TXN_OP_UNLOCK: answer_unlock(t); return false;
     case TXN_OP_PREPARE:
@@ -688,11 +671,8 @@ static bool needs_ticket(struct replica *r, const struct replica_request *q)
 {
     uint16_t opcode = q->op.n >= 3 ? get_u16(q->op.p + 1) : 0; /* model/op.h has the format */
     const struct txn_leader *l = leader_of(r);
-    struct op op;
     if (q->kind == REPLICA_WRITE) return txn_is_op(opcode) || (!q->own && (l != NULL || grace_is_due(r)));
-    if (q->kind != REPLICA_READ) return false;
-    return op_has(opcode, OP_USES_LOCKS) ||
-           (l != NULL && !list_empty(&l->locks.ranges) && op_decode(q->op, &op) && txn_leader_stops_read(r, &op));
+    return q->kind == REPLICA_READ && op_has(opcode, OP_USES_LOCKS);
 }
 
 bool txn_leader_holds_back(struct replica *r, struct replica_request *q)
@@ -707,7 +687,8 @@ bool txn_leader_holds_back(struct replica *r, struct replica_request *q)
     if (is_plain(t)) lock_owner_join(&l->locks, &t->plain, 0);
     else l->used_ns = now_ns;
     r->host->stats.lock_requests += op.opcode == TXN_OP_LOCK || op.opcode == TXN_OP_LOCK_FREE;
-    bool well_formed = is_plain(t) || (txn_header_get(&t->body, &t->header) && t->header.owner != 0);
+    bool well_formed = is_plain(t) || (txn_header_get(&t->body, &t->header) && t->header.owner != 0 &&
+                                       txn_flags_are_known(op.opcode, t->header.flags));
     if (!well_formed) refuse_malformed(t);
     bool passes = well_formed && admit(t, false);
     if (passes) ticket_pass(t);
@@ -801,28 +782,20 @@ void txn_leader_tick(struct replica *r, uint64_t now_ns)
     holders_tick(l, now_ns, stood_still_ns);
     grace_tick(l, now_ns, stood_still_ns);
     retry_waiting(l, now_ns);
-    committed_ranges_expire(&l->committed, now_ns);
     counters_tick(&l->counters, now_ns);
     if (now_ns >= l->look_ns) {
         l->look_ns = now_ns + SUSPECT_NS;
         report_abandoned(l);
     }
     wake_if_needed(l);
-    if (!is_idle(l, now_ns) || !withdraw_outdated_locks(l)) return;
-    if (l->committed.all.n == 0) {
-        txn_leader_end(r);
-        return;
-    }
-    l->is_dormant = true;
-    l->tick_ns = now_ns + IDLE_TICK_NS;
+    if (is_idle(l, now_ns) && withdraw_outdated_locks(l)) txn_leader_end(r);
 }
 
 uint64_t txn_leader_due(const struct replica *r)
 {
     const struct txn_leader *l = leader_of(r);
-    if (l != NULL && !l->is_dormant) return l->tick_ns;
-    if (r->counters.transactions != 0 && replica_leads(r) && !r->stopped) return 0;
-    return l != NULL ? l->tick_ns : UINT64_MAX;
+    if (l != NULL) return l->tick_ns;
+    return r->counters.transactions != 0 && replica_leads(r) && !r->stopped ? 0 : UINT64_MAX;
 }
 
 void txn_leader_end(struct replica *r)
@@ -843,7 +816,6 @@ void txn_leader_end(struct replica *r)
         holder_release(l, CONTAINER_OF(k, struct lock_owner, in_table)->id);
     grace_deinit(l);
     lock_table_deinit(&l->locks);
-    committed_ranges_deinit(&l->committed);
     map_deinit(&l->holders);
     map_deinit(&l->suspects);
     mem_free(l);

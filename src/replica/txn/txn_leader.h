@@ -4,8 +4,8 @@
  * Purpose:    makes requests wait for locks, lets rivals take the locks of silent coordinators, reports their prepared
  *             records, holds the watermark for long readers, empties the directory before a split or merge, and hands the
  *             locks over in a planned change of leader. After any change, it lets coordinators reclaim theirs.
- * Lifetime:   its state exists only on a leader that has seen a transaction within the last second, or remembers a locked
- *             range (committed_ranges.h). Other partitions pay one test of a pointer for each request.
+ * Lifetime:   its state exists only on a leader that has seen a transaction within the last second.
+ *             Other partitions pay one test of a pointer for each request.
  * Threading:  the store's shard. */
 #ifndef CAIRN_REPLICA_TXN_LEADER_H
 #define CAIRN_REPLICA_TXN_LEADER_H
@@ -20,8 +20,6 @@ struct txn_leader;
 bool txn_leader_is_busy(const struct replica *r, uint16_t opcode);
 /* True for the heartbeat of an advisory lock, which a leader answers even while it hands its locks over. */
 bool txn_leader_renews_advisory(const struct replica *r, const struct replica_request *q);
-/* True for a read whose statement has to wait for a table's lock first. txn_leader_holds_back answers it. */
-bool txn_leader_stops_read(const struct replica *r, const struct op *op);
 /* Sees a request before it is queued. True: the request is accepted and kept here, to be answered or submitted again later. */
 bool txn_leader_holds_back(struct replica *r, struct replica_request *q);
 /* The request was refused after txn_leader_holds_back had let it pass: its done will not run. */

@@ -4,7 +4,6 @@
 #define CAIRN_REPLICA_TXN_LEADER_INTERNAL_H
 
 #include "replica/host/host_internal.h"
-#include "replica/txn/committed_ranges.h"
 #include "replica/txn/counters.h"
 #include "replica/txn/grace.h"
 #include "replica/txn/lock_table.h"
@@ -30,7 +29,7 @@ struct holder {
     bool handed;               /* its locks are in an ENTRY_LOCKS of this leader */
     bool has_long_lease, may_hold_advisory;
     bool
-        will_reclaim; /* false: it may have begun below FEATURE_RECLAIMED_LOCKS, so a hand-over lists all that it can */
+        will_reclaim; /* false: it was handed over and has not reclaimed since, so the next hand-over lists all that it can */
     struct reclaim_progress reclaim;
 };
 
@@ -57,7 +56,6 @@ struct txn_ticket {
 struct txn_leader {
     struct replica *replica;
     struct lock_table locks;
-    struct committed_ranges committed;
     struct counters counters;
     struct grace grace;
     struct map holders; /* by owner id */
@@ -69,7 +67,6 @@ struct txn_leader {
     uint64_t hold_until_ns; /* no commit begins before this, as a hand-over waits */
     bool retries_held;      /* the next turn admits the tickets that are held back again */
     bool awaits_endings;    /* one of those may be waiting for an ending holder */
-    bool is_dormant;        /* it is kept only for `committed`, and hardly ticks until leader_needed is called */
     bool serves_advisory;   /* it has been asked for an advisory lock, or taken over from a leader that had */
     bool handed_outdated;   /* the last ENTRY_LOCKS has locks that were taken from a transaction which may go on */
 };
@@ -83,8 +80,6 @@ static inline struct txn_leader *leader_of(const struct replica *r)
 
 struct txn_leader *leader_needed(struct replica *r);
 hlc_t partition_time(const struct replica *r);
-void ticket_verdict(struct txn_ticket *t, enum txn_verdict verdict, uint64_t number, struct bytes rest);
-void end_wait(struct holder *h);
 void leader_retry_held(struct txn_leader *l);
 bool locks_are_in_transit(const struct replica *r);
 bool is_committing(const struct txn_leader *l, uint64_t id);
@@ -109,7 +104,7 @@ void holder_renew(struct txn_leader *l, struct holder *h, uint64_t lease_ns);
 void extend_long_lease(struct txn_leader *l, uint64_t id); /* does nothing for an unknown holder */
 bool holder_is_alive(const struct txn_leader *l, uint64_t id);
 void holder_release(struct txn_leader *l, uint64_t id);
-/* See model/txn/txn_ending.h. The first does nothing for an unknown holder. */
+/* See holders.c. The first does nothing for an unknown holder. */
 void holder_note_ending(struct txn_leader *l, uint64_t id);
 void holder_note_handed_over(struct txn_leader *l, struct holder *h);
 void holder_note_open(struct txn_leader *l, struct holder *h);

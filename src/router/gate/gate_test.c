@@ -753,11 +753,10 @@ static void hear_version(struct test *t, uint32_t version)
     fake_run(t->env);
 }
 
-/* 0 is the answer of a binary that does not know this read. */
 static void answer_version(struct test *t, uint32_t version)
 {
-    if (version != 0) result_array(&t->result, 1);
-    result_int(&t->result, version != 0 ? version : CLUSTER_VERSION_4);
+    result_array(&t->result, 1);
+    result_int(&t->result, version);
     t->last = t->version_read;
     reply(t, ST_OK, 0);
     buf_clear(&t->result);
@@ -784,15 +783,16 @@ static struct buf multi_of(uint16_t opcode, struct buf inner)
     return body;
 }
 
-static struct buf commit_of(enum txn_item_kind kind)
+static struct buf commit_of(uint64_t flags)
 {
     struct buf body = {0};
-    txn_header_put(&(struct txn_header){.owner = 1}, &body);
+    txn_header_put(&(struct txn_header){.owner = 1, .flags = flags}, &body);
     buf_put(&body, "\0\0\0", 3); /* it has no other participants */
     txn_item_put(&(struct txn_item){ITEM_PUT, BYTES_LIT("a"), BYTES_LIT("v")}, &body);
-    txn_item_put(&(struct txn_item){kind, BYTES_LIT("b"), BYTES_LIT("v")}, &body);
     return body;
 }
+
+enum { NEW_KV_OP = OPCODE_KV_RELEASED + 1, NEW_TXN_OP = OPCODE_TXN_RELEASED + 1 };
 
 static void test_op_above_the_cluster_version(void **state)
 {
@@ -803,17 +803,15 @@ static void test_op_above_the_cluster_version(void **state)
         uint32_t version;
         const char *refusal;
     } cases[] = {
-        {KV_LPUSH, {0}, 1, "KV_LPUSH: not until all nodes are upgraded"},
-        {CATALOG_ACCESS, {0}, 1, "needs cluster version 2, and the cluster is at 1"},
-        {KV_MULTI, multi_of(KV_LPUSH, (struct buf){0}), 2, NULL},
-        {KV_MULTI, multi_of(KV_HSETEX, (struct buf){0}), 2, "KV_HSETEX"},
-        {KV_MULTI, multi_of(KV_MULTI, multi_of(KV_HSETEX, (struct buf){0})), 2, "KV_HSETEX"},
-        {CATALOG_HOMES, {0}, 2, "CATALOG_HOMES"},
-        {TXN_OP_RUN, {0}, 3, NULL},
-        {TXN_OP_CLONE, {0}, 3, "TXN_OP_CLONE"},
-        {TXN_OP_COMMIT, commit_of(ITEM_INSERT), 3, NULL},
-        {TXN_OP_COMMIT, commit_of(ITEM_APPEND), 3, "ITEM_APPEND"},
-        {TXN_OP_COMMIT, commit_of(ITEM_APPEND), 4, NULL},
+        {NEW_KV_OP, {0}, 6, "not until all nodes are upgraded"},
+        {OPCODE_CATALOG_RELEASED + 1, {0}, 6, "needs cluster version 7, and the cluster is at 6"},
+        {KV_MULTI, multi_of(KV_JSON_WRITE, (struct buf){0}), 6, NULL},
+        {KV_MULTI, multi_of(NEW_KV_OP, (struct buf){0}), 6, "needs cluster version 7"},
+        {KV_MULTI, multi_of(KV_MULTI, multi_of(NEW_KV_OP, (struct buf){0})), 6, "needs cluster version 7"},
+        {TXN_OP_CLONE, {0}, 6, NULL},
+        {TXN_OP_COMMIT, commit_of(TXN_FLAG_FREES_SPACE), 6, NULL},
+        {TXN_OP_COMMIT, commit_of(UINT64_C(1) << 32), 6, "TXN_OP_COMMIT: not until all nodes are upgraded"},
+        {TXN_OP_COMMIT, commit_of(UINT64_C(1) << 32), 7, NULL},
     };
     for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
         size_t reads = t->version_reads;
@@ -821,7 +819,7 @@ static void test_op_above_the_cluster_version(void **state)
         hear_version(t, cases[i].version);
         submit_op(t, cases[i].opcode, cases[i].body);
         assert_int_equal(t->version_reads, reads + refused);
-        if (refused) answer_version(t, i % 2 == 0 ? cases[i].version : 0);
+        if (refused) answer_version(t, cases[i].version);
         assert_int_equal(t->done, 1);
         assert_int_equal(t->asked, !refused);
         assert_int_equal(t->request.status, refused ? ST_UNSUPPORTED : ST_OK);
@@ -833,18 +831,24 @@ static void test_op_above_the_cluster_version(void **state)
 static void test_catalog_lags_behind_the_version(void **state)
 {
     struct test *t = *state;
-    hear_version(t, 2);
-    submit_op(t, TXN_OP_RUN, (struct buf){0});
+    hear_version(t, 6);
+    submit_op(t, NEW_TXN_OP, (struct buf){0});
     assert_int_equal(t->asked + t->done, 0);
-    answer_version(t, 3);
+    answer_version(t, 7);
     assert_int_equal(t->done, 1);
     assert_int_equal(t->request.status, ST_OK);
-    submit_op(t, TXN_OP_RUN, (struct buf){0});
+    submit_op(t, NEW_TXN_OP, (struct buf){0});
     assert_int_equal(t->done, 1);
     assert_int_equal(t->version_reads, 1);
+}
 
-    submit_op(t, TXN_OP_CLONE, (struct buf){0});
-    hear_version(t, 4); /* the catalog is faster than the answer */
+static void test_catalog_is_faster_than_the_version_read(void **state)
+{
+    struct test *t = *state;
+    hear_version(t, 6);
+    submit_op(t, NEW_TXN_OP, (struct buf){0});
+    assert_int_equal(t->asked + t->done, 0);
+    hear_version(t, 7);
     assert_int_equal(t->done, 1);
     assert_int_equal(t->request.status, ST_OK);
 }
@@ -855,15 +859,15 @@ static void test_earlier_version_read_refuses_nothing(void **state)
     struct test *t = *state;
     static struct request first;
     first = (struct request){
-        .kind = REQUEST_WRITE, .table = TABLE_DEFAULT, .opcode = TXN_OP_CLONE, .done = on_queued_done};
-    hear_version(t, 3);
+        .kind = REQUEST_WRITE, .table = TABLE_DEFAULT, .opcode = NEW_TXN_OP, .done = on_queued_done};
+    hear_version(t, 6);
     gate_submit(t->gate, &first);
-    submit_op(t, TXN_OP_CLONE, (struct buf){0});
-    answer_version(t, 3);
+    submit_op(t, NEW_TXN_OP, (struct buf){0});
+    answer_version(t, 6);
     assert_int_equal(first.status, ST_UNSUPPORTED);
     assert_int_equal(t->done, 0);
     assert_int_equal(t->version_reads, 2);
-    answer_version(t, 4);
+    answer_version(t, 7);
     assert_int_equal(t->done, 1);
     assert_int_equal(t->request.status, ST_OK);
 }
@@ -871,14 +875,14 @@ static void test_earlier_version_read_refuses_nothing(void **state)
 static void test_version_is_not_answered(void **state)
 {
     struct test *t = *state;
-    hear_version(t, 3);
-    submit_op(t, TXN_OP_CLONE, (struct buf){0});
+    hear_version(t, 6);
+    submit_op(t, NEW_TXN_OP, (struct buf){0});
     for (int i = 0; i < 100 && t->done == 0; i++) fake_advance(t->env, 100 * NS_PER_MS);
     assert_int_equal(t->done, 1);
     assert_int_equal(t->request.status, ST_UNAVAILABLE);
     assert_non_null(strstr(t->request.err.text, "newer cluster version"));
 
-    submit_op(t, TXN_OP_CLONE, (struct buf){0});
+    submit_op(t, NEW_TXN_OP, (struct buf){0});
     gate_stop(t->gate);
     assert_int_equal(t->done, 1);
     assert_int_equal(t->asked, 0);
@@ -910,6 +914,7 @@ int main(void)
                                        TEST(test_await_without_a_partition),
                                        TEST(test_op_above_the_cluster_version),
                                        TEST(test_catalog_lags_behind_the_version),
+                                       TEST(test_catalog_is_faster_than_the_version_read),
                                        TEST(test_earlier_version_read_refuses_nothing),
                                        TEST(test_version_is_not_answered)};
     return cmocka_run_group_tests(tests, NULL, NULL);

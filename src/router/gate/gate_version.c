@@ -20,8 +20,6 @@ struct op_need gate_unmet_need(const struct gate *g, const struct request *r)
     const struct op_need none = {0, ""};
     uint32_t known = gate_known_version(g);
     if (known >= CLUSTER_VERSION_NEWEST || r->kind == REQUEST_WAIT || MUTATION("op_version_ignored")) return none;
-    /* The founder is alone, and its op gives the cluster its first version. */
-    if (r->opcode == CATALOG_FOUND && gate_epoch(g) == 0) return none;
     struct op_need need = op_need_of(r->opcode, buf_view(&r->body));
     return need.version > known ? need : none;
 }

@@ -10,8 +10,7 @@
  *          A value above HASH_ORDERED_BYTES_MAX has its length in place of a position. Its hash is not read in order anyway, and
  *          the row's value is then a part of the op's body, which need not be copied.
  * Expiry:  an expired field keeps its rows, and counts in the head, until a write names it or the sweep comes. The head has the
- *          first and the last deadline, so it alone tells when the sweep is due and whether any field is left.
- * Changes: need cluster version 3 once they give a field a deadline. */
+ *          first and the last deadline, so it alone tells when the sweep is due and whether any field is left. */
 #ifndef CAIRN_MODEL_KV_HASH_H
 #define CAIRN_MODEL_KV_HASH_H
 
