@@ -11,7 +11,7 @@ from fixture import FIXTURES  # noqa: E402
 from migration import TRIALS, assert_refused, await_reason, check_whole  # noqa: E402
 from opened import check_reads, start_all, unpacked, version_of  # noqa: E402
 from cluster import wait_until  # noqa: E402
-from released import RELEASE_COMMITS, released_binary  # noqa: E402
+from released import released_binary  # noqa: E402
 from steps import must_run  # noqa: E402
 
 
@@ -24,7 +24,7 @@ def restart(node, binary):
 
 def hold_with_release(cluster):
     """0.5.0 runs the fixture, and holds it at its version, as the Helm chart does. Returns that binary."""
-    release = released_binary(RELEASE_COMMITS[6])
+    release = released_binary()
     for node in cluster.nodes:
         node.binary = release
         node.variables["CAIRN_HOLD_UPGRADE"] = "yes"
@@ -55,7 +55,7 @@ def held(cluster, reads):
 
 def beside_release(cluster, reads):
     """0.5.0 is neither a lost member nor a peer below version 6. From version 6 on it is a peer, and a way back."""
-    release = released_binary(RELEASE_COMMITS[6])
+    release = released_binary()
     first, second, third = cluster.nodes
     restart(third, release)
     wait_until(third.status, "the release answers")
