@@ -14,7 +14,6 @@
  * again each time that it has filled half a partition. A run that meets a boundary is cut and sent again. */
 #include "data/bulk/bulk.h"
 
-#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/bulk/batch_sort.h"
@@ -67,8 +66,6 @@ struct sent_run {
     struct data_bulk *bulk;
     struct bulk_writer rows;
 };
-
-bool data_has_bulk(const struct data *d) { return gate_cluster_version(d->gate) >= CLUSTER_VERSION_3; }
 
 struct data_bulk *data_bulk_open(struct data_session *s, const struct data_bulk_options *options)
 {

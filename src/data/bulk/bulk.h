@@ -36,7 +36,6 @@ struct data_bulk_options {
 
 struct data_bulk;
 
-bool data_has_bulk(const struct data *d); /* from cluster version 3 */
 /* The options are copied. The session must stay open until the load is closed. */
 struct data_bulk *data_bulk_open(struct data_session *s, const struct data_bulk_options *options);
 enum status data_bulk_add(struct data_bulk *b, struct bytes key, struct bytes value, struct error *err);

@@ -52,11 +52,6 @@ struct snapshot_doubts {
     struct buf unraised; /* uint64_t: nodes that may have been leading, and did not confirm that they stamp above it */
 };
 
-bool data_snapshots_cover_all_tables(const struct data *d)
-{
-    return gate_cluster_version(d->gate) >= CLUSTER_VERSION_3;
-}
-
 /* ---- doubts ---- */
 
 static void doubts_deinit(struct snapshot_doubts *doubts)

@@ -11,9 +11,6 @@
  * meanwhile holds it. With this flag, the read waits until it has all commits up to the session's token. */
 enum { DATA_AFTER_TOKEN = 1 << 21 };
 
-/* Whether a snapshot is right for all tables, also for those that txn_snapshot was not told of. From cluster version 3. */
-bool data_snapshots_cover_all_tables(const struct data *d);
-
 /* Whether the statement's first read of the table may take its snapshot, as the table has one partition; and whether one has. That
  * partition has then also checked all the guards of the table that the transaction had. */
 bool txn_snapshot_comes_with_read(struct data_session *s, uint32_t table);

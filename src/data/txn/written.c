@@ -18,8 +18,6 @@ struct asking {
     enum written_outcome outcome;
 };
 
-bool data_lists_written(const struct data *d) { return gate_cluster_version(d->gate) >= CLUSTER_VERSION_3; }
-
 static enum status take_list(struct asking *a, struct bytes list, struct error *err)
 {
     struct reader in = reader_of(list);

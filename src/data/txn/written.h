@@ -28,7 +28,6 @@ enum written_outcome {
     WRITTEN_PRIVATE,
 };
 
-bool data_lists_written(const struct data *d); /* from cluster version 3. Does not block */
 /* Takes the snapshot if there is none. Appends keys, each lp; they come in no order, some twice, and others may come too.
  * Unless the outcome is WRITTEN_PRIVATE, a SERIALIZABLE transaction counts as having read the range. */
 enum status data_written(struct data_session *s, const struct data_written *request, struct buf *out_keys,
