@@ -17,7 +17,6 @@ enum status dropped_list_ask(struct backup_run *run, struct dropped_list *list)
 {
     buf_clear(&list->tables);
     enum status st = run_call(run, "dropped", &(struct buf){0}, &list->answer, &run->err);
-    if (st == ST_STALE) return ST_OK; /* a node of an earlier release, in whose cluster nothing is kept */
     if (st == ST_OK && !inventory_decode_dropped(buf_view(&list->answer), &list->tables))
         return error_set(&run->err, ST_VERSION,
                          "the cluster's list of dropped tables can't be read: use the version of Cairn that it runs");

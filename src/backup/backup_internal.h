@@ -46,6 +46,8 @@ uint64_t run_now_ns(const struct backup_run *run);
 enum status run_call(struct backup_run *run, const char *verb, struct buf *body, struct buf *out, struct error *err);
 /* Likewise; the answer is an inventory, which replaces run->cluster. */
 enum status run_call_inventory(struct backup_run *run, const char *verb, struct buf *body);
+/* ST_UNSUPPORTED for a cluster so old that its own binary could not read what this one writes. */
+enum status run_ask_version(struct backup_run *run, uint32_t *out);
 enum status run_take_inventory(struct backup_run *run, struct bytes encoded);
 /* One attempt at one node. `message` begins with the cluster's id. ST_UNAVAILABLE: it may be repeated. */
 enum status run_call_node(struct backup_run *run, const char *address, const char *verb, struct bytes message,

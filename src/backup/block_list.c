@@ -26,7 +26,7 @@ static bool append(struct block_list_writer *w, unsigned height, struct bytes en
     if (level->count++ == 0) buf_put_u8(&level->node, (uint8_t)height);
     buf_put_lp(&level->node, entry);
     w->height = MAX(w->height, height);
-    if (w->format == MANIFEST_FLAT || level->count < 2) return false;
+    if (level->count < 2) return false;
     return hash64(entry, height) % average == 0 || level->count / NODE_ENTRIES_FACTOR_MAX >= average;
 }
 
@@ -78,7 +78,7 @@ enum status block_list_add_chunk(struct block_list_writer *w, const struct chunk
 enum status block_list_finish(struct block_list_writer *w, struct error *err)
 {
     enum status st = ST_OK;
-    for (unsigned height = 0; st == ST_OK && w->format != MANIFEST_FLAT && height <= w->height; height++)
+    for (unsigned height = 0; st == ST_OK && height <= w->height; height++)
         if (w->levels[height].count > (height == w->height ? ROOT_ENTRIES_MAX : 0)) st = end_node(w, height, err);
     if (st == ST_OK) buf_put_bytes(&w->range->root, buf_view(&w->levels[w->height].node));
     return st;

@@ -9,11 +9,10 @@
 
 #include "backup/backup.h"
 
-/* Set the first three fields and zero the rest. */
+/* Set the first two fields and zero the rest. */
 struct block_list_writer {
     struct backup_run *run;
     struct manifest_range *range; /* gets the totals, and at the end the root */
-    enum manifest_format format;
     struct block_list_level {
         struct buf node;
         uint32_t count;

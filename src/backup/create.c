@@ -7,7 +7,6 @@
 #include "backup/protocol.h"
 #include "backup/schedule/policy.h"
 #include "backup/task.h"
-#include "base/cluster_version.h"
 #include "base/mutation.h"
 
 #define RENEW_EVERY_NS (BACKUP_HOLD_NS / 10)
@@ -19,8 +18,7 @@ struct creation {
     bool holding, lapsed;
     struct fiber *renewer, *main;
 
-    uint64_t cluster_version; /* 0: the node does not tell */
-    bool has_new_key;         /* so it must share no block with the previous backup */
+    bool has_new_key; /* so it must share no block with the previous backup */
     enum put_mode mode;
     struct memos memos;
     struct backup_manifest previous;
@@ -115,8 +113,7 @@ static struct point end_of_range(const struct creation *c, size_t index)
 static const struct manifest_range *range_to_forecast(const struct creation *c, const struct manifest_range *range)
 {
     const struct backup_run *run = c->run;
-    if (run->listed_blocks.n == 0 || run->task_node_count == 0 || c->cluster_version < FEATURE_LISTED_BLOCKS)
-        return NULL;
+    if (run->listed_blocks.n == 0 || run->task_node_count == 0) return NULL;
     for (size_t i = 0; i < c->previous.range_count; i++) {
         const struct manifest_range *before = &c->previous.ranges[i];
         if (c->previous.inventory.tables[before->table].id == run->cluster.tables[range->table].id &&
@@ -151,7 +148,7 @@ static enum status read_range(struct creation *c, size_t number, uint64_t *expir
     const struct inventory_table *table = &c->run->cluster.tables[range->table];
     struct point at = range->lo, until = end_of_range(c, number);
     struct task_call call = {TASK_COPY_RANGE, .table = table->id, .at = &at};
-    struct block_list_writer index = {c->run, range, c->made.format};
+    struct block_list_writer index = {c->run, range};
     struct forecast forecast = {{c->run, range_to_forecast(c, range)}};
     struct buf start = {0};
     enum status st = ST_OK;
@@ -236,24 +233,6 @@ static enum status copy_range(void *ctx, size_t number, struct error *err)
 
 /* ---- the whole ---- */
 
-/* Until the cluster is at version 3, its former binary must be able to restore the backup. That binary knows no such request. */
-static enum status ask_version(struct creation *c)
-{
-    struct buf answer = {0};
-    enum status st = run_call(c->run, "version", &(struct buf){0}, &answer, &c->run->err);
-    struct reader in = reader_of(buf_view(&answer));
-    c->cluster_version = st == ST_OK ? reader_varint(&in) : 0;
-    buf_deinit(&answer);
-    if (st != ST_OK && st != ST_STALE) return st;
-    const struct backup_key *key = c->run->options.key;
-    if (key != NULL && c->cluster_version < CLUSTER_VERSION_3)
-        return error_set(&c->run->err, ST_UNSUPPORTED, "encrypted backups: not until all nodes are upgraded");
-    /* An older node would only call the task malformed. */
-    if (key == NULL || key->other_count == 0 || c->run->options.via != VIA_NODES) return ST_OK;
-    return cluster_version_require((uint32_t)c->cluster_version, FEATURE_SEVERAL_BACKUP_KEYS,
-                                   "several keys for backups", &c->run->err);
-}
-
 static enum status write_manifest(struct creation *c)
 {
     struct backup_manifest manifest = c->made;
@@ -285,7 +264,6 @@ static enum status copy_cluster(struct creation *c)
 {
     struct backup_run *run = c->run;
     list_ranges(c);
-    c->made.format = c->cluster_version >= CLUSTER_VERSION_3 ? MANIFEST_TREES : MANIFEST_FLAT;
     memos_start_saving(&c->memos);
     run_begin_stage(run, "copying tables", c->made.range_count);
     enum status st = run_parallel(run, c->made.range_count, copy_range, c);
@@ -394,6 +372,7 @@ enum status backup_create(struct backup_run *run, struct create_options options,
     struct creation c = {run, .main = fiber_current(), .mode = options.full ? PUT_ALWAYS : PUT_IF_ABSENT,
                          .memos = {run}};
     enum status st = run_call_inventory(run, "inventory", &(struct buf){0});
+    if (st == ST_OK) st = run_ask_version(run, &(uint32_t){0});
     run->progress.has_used_other_key = false;
     if (st == ST_OK) st = repository_read_previous(run, &c.previous);
     c.has_new_key = run->progress.has_used_other_key;
@@ -401,9 +380,7 @@ enum status backup_create(struct backup_run *run, struct create_options options,
     if (st == ST_OK && !repair_reported_blocks(run)) c.mode = PUT_ALWAYS;
     /* A block's age counts from when it was written, so a backup that shared one could be gone a moment later. */
     if (st == ST_OK && backup_check_expiry(run, options.out_retention_error) != ST_OK) c.mode = PUT_ALWAYS;
-    if (st == ST_OK) st = ask_version(&c);
-    if (st == ST_OK && c.cluster_version >= FEATURE_UNCHANGED_PARTITIONS)
-        memos_begin(&c.memos, c.mode == PUT_IF_ABSENT);
+    if (st == ST_OK) memos_begin(&c.memos, c.mode == PUT_IF_ABSENT);
     if (st == ST_OK) st = dispatch_begin(run, NULL);
     if (st == ST_OK && is_worth_listing(&c)) listed_blocks_read(run);
     if (st == ST_OK) st = copy_any_moment(&c);

@@ -143,7 +143,7 @@ enum status copy_chunks(struct memos *memos, const struct manifest_range *previo
     struct backup_run *run = memos->run;
     const struct inventory_table *files = inventory_table_named(&run->cluster, PROJECT_DEFAULT, FILES_TABLE);
     struct chunk_copy c = {run, mode, memos, .previous = {run, previous}};
-    struct block_list_writer index = {run, &out->chunks, out->format};
+    struct block_list_writer index = {run, &out->chunks};
     if (files == NULL) return ST_OK;
     run_begin_stage(run, "copying files", 0);
     enum status st = open_rows(run, files, ROW_CHUNK, &c.chunks);

@@ -10,8 +10,7 @@
  *   format 1:    count, table blocks, each with its table after its size | count, chunks
  * Other numbers are varints.
  *
- * Format 1 lists every block in the manifest itself, and is read as trees of one level. It is written while the cluster
- * is below version 3, so that the former binary can restore the backup. */
+ * Format 1 lists every block in the manifest itself, and is read as trees of one level. Cluster version 2 wrote it. */
 #include "backup/manifest.h"
 
 #include <stdio.h>
@@ -107,32 +106,6 @@ bool index_node_open(struct bytes node, unsigned *out_height, struct reader *out
 
 /* ---- format 1 ---- */
 
-static struct reader flat_entries(const struct manifest_range *range)
-{
-    struct reader in = reader_of(buf_view(&range->root));
-    unsigned height = reader_u8(&in);
-    ASSERT(height == 0);
-    return in;
-}
-
-static void encode_flat(const struct backup_manifest *manifest, struct buf *out)
-{
-    uint64_t count = 0;
-    for (size_t i = 0; i < manifest->range_count; i++) count += manifest->ranges[i].blocks;
-    buf_put_varint(out, count);
-    for (size_t i = 0; i < manifest->range_count; i++)
-        for (struct reader in = flat_entries(&manifest->ranges[i]); reader_left(&in) != 0;) {
-            struct reader entry = reader_of(reader_lp(&in));
-            struct table_block block = table_block_get(&entry);
-            block_ref_put(&block.block, out);
-            buf_put_varint(out, manifest->ranges[i].table);
-            buf_put_varint(out, block.keys);
-            buf_put_u8(out, block.continues);
-        }
-    buf_put_varint(out, manifest->chunks.blocks);
-    for (struct reader in = flat_entries(&manifest->chunks); reader_left(&in) != 0;) buf_put_bytes(out, reader_lp(&in));
-}
-
 /* Empties `entry`. */
 static void add_flat_entry(struct manifest_range *range, struct buf *entry, uint32_t keys, uint32_t size)
 {
@@ -225,10 +198,9 @@ void backup_manifest_encode(const struct backup_manifest *manifest, struct buf *
 {
     ASSERT(out->n == 0);
     buf_put_bytes(out, MAGIC);
-    buf_put_u8(out, (uint8_t)manifest->format);
+    buf_put_u8(out, MANIFEST_TREES);
     buf_put_lp(out, buf_view(&manifest->inventory.encoded));
-    if (manifest->format == MANIFEST_FLAT) encode_flat(manifest, out);
-    else encode_trees(manifest, out);
+    encode_trees(manifest, out);
     struct digest_value checksum = digest_of(DIGEST_SHA256, buf_view(out));
     buf_put_bytes(out, digest_view(&checksum));
 }
@@ -246,7 +218,6 @@ enum status backup_manifest_decode(struct bytes encoded, struct backup_manifest 
     uint8_t format = reader_u8(&in);
     if (format != MANIFEST_FLAT && format != MANIFEST_TREES)
         return error_set(err, ST_VERSION, "it was made by a later version of Cairn");
-    out->format = (enum manifest_format)format;
     if (!inventory_decode(reader_lp(&in), &out->inventory)) in.failed = true;
     else if (format == MANIFEST_FLAT) decode_flat(&in, out);
     else decode_trees(&in, out);

@@ -14,7 +14,7 @@
 enum { BLOCK_HASH_BYTES = 32, BACKUP_NAME_BYTES = 32, INDEX_HEIGHT_MAX = 40 };
 
 enum manifest_format {
-    MANIFEST_FLAT = 1, /* lists every block: each root has height 0. Written below cluster version 3 */
+    MANIFEST_FLAT = 1, /* lists every block: each root has height 0. It is only read */
     MANIFEST_TREES = 2,
 };
 
@@ -61,7 +61,6 @@ struct manifest_range {
 
 struct backup_manifest {
     struct inventory inventory;
-    enum manifest_format format;
     struct manifest_range *ranges; /* by table, then in the order of the table */
     size_t range_count;
     struct manifest_range chunks;

@@ -23,7 +23,7 @@
  *                    and 1 if record-findings has told what the damage costs  -
  *   record-failure   enum backup_activity, its cause, or none after a success  -
  *   verified   place: location, endpoint                           the ms of the schedule's newest verified backup there, or 0.
- *                                                                  From version 6, if the record is of that place: 1, the turn of struct backup_older,
+ *                                                                  If the record is of that place: 1, the turn of struct backup_older,
  *                                                                  the settled ms (of the window's newest backup, or 0 while a backup
  *                                                                  runs), and the ms up to which the archive was written
  *   allows     place: location, endpoint                           -
@@ -31,7 +31,7 @@
  *   task       the same, and a task (task.h)                       notes lp, the task's answer
  *   locate     table, point                                        the address of its leader, if that is known
  *   export     table, rows, moment, keys only, bytes, until, position  the next position, then records
- *   stamp      the same, from version 6                            as data_export_stamp (data/bulk/transfer_stamp.h)
+ *   stamp      the same                                            as data_export_stamp (data/bulk/transfer_stamp.h)
  *   archive    owner, whether it begins u8, what is archived or 0  the hold's position, the time in ms, an inventory
  *   end-archive  -                                                 -
  *   dropped    -                                                   the dropped tables that are kept (inventory.c)

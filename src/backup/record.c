@@ -27,7 +27,7 @@ struct known {
     uint64_t archived_ms; /* an archiver has written all changes up to this time */
 };
 
-/* A node of an earlier release knows no such request, or answers with the first number only. */
+/* A node whose record is of another place answers with the first number only. */
 static enum status ask_known(struct backup_run *run, struct known *out, struct error *err)
 {
     struct buf body = {0}, answer = {0};
@@ -39,7 +39,7 @@ static enum status ask_known(struct backup_run *run, struct known *out, struct e
     for (size_t i = 0; st == ST_OK && i < ARRAY_COUNT(numbers) && reader_left(&in) != 0; i++)
         *numbers[i] = reader_varint(&in);
     buf_deinit(&answer);
-    return st == ST_STALE ? ST_OK : st;
+    return st;
 }
 
 /* ---- the window ---- */
@@ -105,7 +105,7 @@ enum status record_tables(struct backup_run *run)
     put_place(run, &body);
     buf_put_varint(&body, last);
     enum status st = run_call(run, "record-tables", &body, NULL, &run->err);
-    return st == ST_STALE ? ST_OK : st; /* a node of an earlier release */
+    return st == ST_STALE ? ST_OK : st; /* a node of 0.5.0 */
 }
 
 enum status record_chain(struct backup_run *run, struct backup_chain chain)

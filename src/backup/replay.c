@@ -186,7 +186,6 @@ static enum status open_inventory(struct replay *replay)
     if (memcmp(inventory->cluster_id, replay->base.inventory.cluster_id, CLUSTER_ID_BYTES) != 0)
         return error_set(&replay->run->err, ST_INVALID, "the backup and the archive are of different clusters");
     inventory->moment = second_begins(replay->second);
-    replay->manifest.format = MANIFEST_TREES;
     replay->replayed = mem_zalloc(inventory->table_count + 1);
     if (last->inventory_seen > second_begins(replay->second + INVENTORY_LATE_SECONDS))
         run_note(replay->run, "archiving was behind then: the users and the list of key-value tables are those of %s",

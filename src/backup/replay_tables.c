@@ -201,7 +201,7 @@ static bool is_untouched(const struct table_replay *all, const struct replayed_t
 
 static void writer_init(struct range_writer *w, struct replay *replay, const struct replayed_table *t, struct point lo)
 {
-    *w = (struct range_writer){{t->index, lo}, {replay->run, &w->range, MANIFEST_TREES}};
+    *w = (struct range_writer){{t->index, lo}, {replay->run, &w->range}};
 }
 
 static enum status end_block(struct range_writer *w, bool within_key, struct error *err)
@@ -466,7 +466,7 @@ enum status replay_tables(struct replay *replay, const bool *wanted)
 {
     struct backup_run *run = replay->run;
     size_t memory_bytes = (size_t)run->options.limits.replay_bytes;
-    struct table_replay all = {replay, .chunks = {run, &replay->manifest.chunks, MANIFEST_TREES},
+    struct table_replay all = {replay, .chunks = {run, &replay->manifest.chunks},
                                .filter_bytes = memory_bytes / MEMORY_SHARES};
     uint64_t id;
     void *value;

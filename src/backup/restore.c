@@ -268,7 +268,7 @@ static enum status salt_key_again(struct restore *r, size_t index)
     return restore_call_for_id(r, "salt", &body, &r->tables[index].id);
 }
 
-/* Only for much data, so that a small table keeps the layout that it was given. A node of a former version knows no such request. */
+/* Only for much data, so that a small table keeps the layout that it was given. */
 static enum status split_table(struct restore *r, size_t index)
 {
     const struct inventory_table *source = source_table(r, index);
@@ -278,8 +278,7 @@ static enum status split_table(struct restore *r, size_t index)
         return ST_OK;
     buf_put_varint(&body, r->tables[index].id);
     restore_put_boundaries(source->boundaries, &body);
-    enum status st = run_call(r->run, "split", &body, NULL, &r->run->err);
-    return st == ST_STALE ? ST_OK : st;
+    return run_call(r->run, "split", &body, NULL, &r->run->err);
 }
 
 /* A table that exists keeps its options, unless it is the default table, which always exists. */
@@ -333,8 +332,7 @@ static void note_unrestored(struct restore *r)
 
 enum status backup_dismiss_reminders(struct backup_run *run)
 {
-    enum status st = run_call(run, "dismiss", &(struct buf){0}, NULL, &run->err);
-    return st == ST_STALE ? ST_OK : st; /* a node of an earlier release, whose cluster has none */
+    return run_call(run, "dismiss", &(struct buf){0}, NULL, &run->err);
 }
 
 static enum status finish(struct restore *r)
@@ -379,13 +377,6 @@ static enum status write_all(struct restore *r)
                        : error_prefix(&r->run->err, st, "the restore is unfinished, and --resume continues it: ");
 }
 
-/* A node of cluster version 2 knows no such request. */
-static enum status ask_version(struct restore *r)
-{
-    enum status st = restore_call_for_id(r, "version", &(struct buf){0}, &r->cluster_version);
-    return st == ST_STALE ? ST_OK : st;
-}
-
 static enum status restore(struct backup_run *run, const struct backup_manifest *manifest,
                            const struct restore_options *options, struct replay *replay)
 {
@@ -394,7 +385,7 @@ static enum status restore(struct backup_run *run, const struct backup_manifest 
     enum status st = restore_read_users(&r);
     if (st == ST_OK) st = restore_choose(&r);
     if (st == ST_OK) st = run_call_inventory(run, "inventory", &(struct buf){0});
-    if (st == ST_OK) st = ask_version(&r);
+    if (st == ST_OK) st = run_ask_version(run, &r.cluster_version);
     if (st == ST_OK) st = restore_check_projects(&r);
     if (st == ST_OK) st = check_no_other_restore(&r);
     if (st == ST_OK) st = check_source_was_whole(&r);

@@ -37,8 +37,8 @@ struct restore {
     struct replay *replay;         /* NULL, or what gives the manifest its ranges */
     struct restored_table *tables; /* as in the manifest's inventory */
     struct restore_rules rules;
-    bool is_exact;                 /* no row is translated, as for a standby */
-    uint32_t cluster_version;      /* 0: the node does not tell */
+    bool is_exact; /* no row is translated, as for a standby */
+    uint32_t cluster_version;
     uint32_t source_oid, oid;      /* of a database: in the backup, and in the cluster */
     struct buf blobs;              /* if chooses_files: struct blob_id, sorted */
     struct buf ids;                /* for the rules */

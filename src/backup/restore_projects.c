@@ -11,7 +11,6 @@
 #include "backup/protocol.h"
 #include "backup/replay.h"
 #include "backup/restore_internal.h"
-#include "base/cluster_version.h"
 #include "data/access/project_life.h"
 
 #define RENEW_EVERY_NS (PROJECT_BUILD_LEASE_MS * NS_PER_MS / 6)
@@ -91,14 +90,9 @@ enum status restore_check_projects(struct restore *r)
 {
     struct error *err = &r->run->err;
     struct policy existing;
-    uint32_t version = r->cluster_version;
     bool is_part = r->options->project != NULL;
     if (!brings_projects(r) && !is_part) return ST_OK;
     enum status st = ST_OK;
-    if (version < FEATURE_PROJECTS) return error_set(err, ST_UNSUPPORTED, "projects: not until all nodes are upgraded");
-    if (is_part &&
-        cluster_version_require(version, FEATURE_PROJECT_TABLE_RESTORE, "one table of a project", err) != ST_OK)
-        return ST_UNSUPPORTED;
     if (!policy_decode(r->run->cluster.policy, &existing))
         return error_set(err, ST_VERSION, "the cluster's users can't be read: use the version of Cairn that it runs");
     if (r->options->scope == RESTORE_PROJECT && policy_open_project(&existing, bytes_str(r->options->new_name)) != NULL)

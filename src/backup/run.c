@@ -6,6 +6,7 @@
 #include "backup/backup_internal.h"
 #include "backup/http_wait.h"
 #include "backup/protocol.h"
+#include "base/cluster_version.h"
 #include "base/large.h"
 #include "base/mem_reuse.h"
 
@@ -141,6 +142,19 @@ enum status run_call_inventory(struct backup_run *run, const char *verb, struct 
     enum status st = run_call(run, verb, body, &answer, &run->err);
     if (st == ST_OK) st = run_take_inventory(run, buf_view(&answer));
     buf_deinit(&answer);
+    return st;
+}
+
+enum status run_ask_version(struct backup_run *run, uint32_t *out)
+{
+    struct buf answer = {0};
+    enum status st = run_call(run, "version", &(struct buf){0}, &answer, &run->err);
+    struct reader in = reader_of(buf_view(&answer));
+    *out = (uint32_t)reader_varint(&in);
+    buf_deinit(&answer);
+    if (st == ST_STALE || (st == ST_OK && *out < CLUSTER_VERSION_6))
+        return error_set(&run->err, ST_UNSUPPORTED,
+                         "the cluster is below version 6: use the version of Cairn that it runs, or upgrade it");
     return st;
 }
 

@@ -21,7 +21,7 @@ enum {
     VERSIONS_MAX = 512
 }; /* a segment gets at most one version for each of its seconds */
 
-#define GAP_HAS_PROJECT 0x80u /* FEATURE_PROJECTS */
+#define GAP_HAS_PROJECT 0x80u
 
 /* ---- encodings ---- */
 

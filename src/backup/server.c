@@ -60,8 +60,7 @@ static enum status serve_version(struct served *r)
  * So the hold first loses only its owner, and lapses a second time if nobody takes it. */
 static const char *value_after_lapse(const struct gate *gate, const char *seen)
 {
-    bool awaits_runner = strcmp(seen, OWNERLESS_HOLD) != 0 && catalog_backup_schedule_id(gate_catalog(gate)) != 0 &&
-                         gate_has_feature(gate, FEATURE_UNCHANGED_PARTITIONS);
+    bool awaits_runner = strcmp(seen, OWNERLESS_HOLD) != 0 && catalog_backup_schedule_id(gate_catalog(gate)) != 0;
     return awaits_runner ? OWNERLESS_HOLD : "";
 }
 
@@ -339,8 +338,7 @@ static enum status serve(struct served *r, const char *verb)
     if (catalog == NULL) return error_set(r->err, ST_UNAVAILABLE, "the node has not joined its cluster yet");
     if (memcmp(wanted, any, sizeof any) != 0 && memcmp(wanted, catalog->cluster_id, sizeof wanted) != 0)
         return error_set(r->err, ST_UNAVAILABLE, "the node belongs to another cluster");
-    enum status st = gate_require_version(r->gate, CLUSTER_VERSION_2, "backups", r->err);
-    if (st == ST_OK) st = check_role(r, verb);
+    enum status st = check_role(r, verb);
     if (st != ST_OK) return st;
     for (size_t i = 0; i < ARRAY_COUNT(handlers); i++)
         if (strcmp(verb, handlers[i].verb) == 0) return handlers[i].serve(r);

@@ -80,10 +80,9 @@ enum status serve_archive(struct served *r)
     hlc_t archived = reader_varint(&r->in);
     if (!reader_done(&r->in)) return served_malformed(r);
     snprintf(hold.note, sizeof hold.note, "%016" PRIx64, owner);
-    enum status st = gate_require_version(r->gate, CLUSTER_VERSION_3, "archiving", r->err);
-    if (st == ST_OK && (gate_clock(r->gate)->starting || gate_clock(r->gate)->fenced))
-        st = error_set(r->err, ST_UNAVAILABLE, "the node's clock is in doubt");
-    if (st == ST_OK) st = begins ? take_hold(r, &hold) : keep_hold(r, &hold, archived);
+    if (gate_clock(r->gate)->starting || gate_clock(r->gate)->fenced)
+        return error_set(r->err, ST_UNAVAILABLE, "the node's clock is in doubt");
+    enum status st = begins ? take_hold(r, &hold) : keep_hold(r, &hold, archived);
     if (st != ST_OK) return st;
     buf_put_varint(r->out, hold.position);
     buf_put_varint(r->out, now_ms);

@@ -36,8 +36,7 @@ bool served_project_is_open(const struct served *r, uint32_t id)
 
 enum status served_enter_project(struct served *r, uint32_t project, struct data_session **out)
 {
-    enum status st = gate_require_version(r->gate, FEATURE_PROJECT_TABLE_RESTORE, "one table of a project", r->err);
-    if (st == ST_OK) st = data_catch_up_settings(r->session, r->err);
+    enum status st = data_catch_up_settings(r->session, r->err);
     if (st != ST_OK) return st;
     if (!served_project_is_open(r, project)) return error_set(r->err, ST_NOT_FOUND, "the project is not open");
     struct data *data = data_of_project(data_of(r->session), project);

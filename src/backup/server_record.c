@@ -14,8 +14,7 @@
 
 enum status served_read_record(struct served *r, struct backup_record *out)
 {
-    enum status st = gate_require_version(r->gate, (uint32_t)FEATURE_BACKUP_SCHEDULE, "schedules of backups", r->err);
-    if (st == ST_OK) st = data_catch_up_settings(r->session, r->err);
+    enum status st = data_catch_up_settings(r->session, r->err);
     catalog_backup_record(gate_catalog(r->gate), out);
     return st;
 }
@@ -113,13 +112,6 @@ enum status serve_record_tables(struct served *r)
 
 /* ---- findings ---- */
 
-/* A node of 0.4.0 would claim what is damaged, and leave the findings behind when they are out of date. */
-static bool keeps_findings(const struct served *r, const struct backup_record *record, uint64_t place)
-{
-    uint32_t needed = MAX((uint32_t)FEATURE_OLDER_BACKUPS, (uint32_t)FEATURE_DAMAGED_CLAIMS);
-    return place == record->place && gate_cluster_version(r->gate) >= needed;
-}
-
 /* The holes come first, since damaged backups at the end make one, and the claim would have their seconds meanwhile. */
 static enum status write_findings(struct served *r, const struct backup_record *record,
                                   const struct backup_older *older, const struct backup_holes *holes)
@@ -146,7 +138,7 @@ enum status serve_record_findings(struct served *r)
     for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) *numbers[i] = reader_varint(&r->in);
     take_spans(&r->in, holes.holes);
     enum status st = reader_done(&r->in) ? served_read_record(r, &record) : served_malformed(r);
-    if (st != ST_OK || !keeps_findings(r, &record, window.place)) return st;
+    if (st != ST_OK || window.place != record.place) return st;
     bool is_current = settled_ms != 0 && settled_ms == record.window.newest_ms;
     st = write_findings(r, &record, &older, &holes);
     if (st != ST_OK || (!is_current && !replaces_window(&record, &window))) return st;
@@ -230,8 +222,8 @@ static enum status record_damage(struct served *r, const struct backup_record *r
     return served_write(r, backup_damage_setting(&damage));
 }
 
-/* A client of 0.4.0 does not say what the damage has cost, nor does one that has failed to find out. Then all that it may have cost
- * is given up, until a verification brings findings. */
+/* A client may have failed to find out what the damage has cost. Then all that it may have cost is given up, until a verification
+ * brings findings. */
 static enum status assume_the_worst(struct served *r, const struct backup_record *record,
                                     const struct check_report *report)
 {
@@ -260,7 +252,7 @@ enum status serve_record_check(struct served *r)
     if (st != ST_OK) return st;
     if (report.outcome == CHECK_BACKUP_UNREADABLE && (report.place != record.place || record.window.backups == 0))
         return error_set(r->err, ST_NOT_FOUND, "the cluster knows of no backup in that place");
-    if (report.outcome != CHECK_WHOLE && !report.has_findings && keeps_findings(r, &record, report.place))
+    if (report.outcome != CHECK_WHOLE && !report.has_findings && report.place == record.place)
         st = assume_the_worst(r, &record, &report);
     if (st == ST_OK) st = record_damage(r, &record, &report);
     return st == ST_OK && report.place == record.place ? record_verified(r, &record, &report) : st;
@@ -275,7 +267,7 @@ enum status serve_verified(struct served *r)
     if (st != ST_OK) return st;
     catalog_backup_record(gate_catalog(r->gate), &record);
     buf_put_varint(r->out, record.schedule.id != 0 && record.place == place ? record.verified.whole_backup_ms : 0);
-    if (!keeps_findings(r, &record, place)) return ST_OK;
+    if (place != record.place) return ST_OK;
     buf_put_varint(r->out, 1);
     buf_put_varint(r->out, record.older.turn);
     buf_put_varint(r->out, data_history_held(gate_catalog(r->gate)) ? 0 : record.window.newest_ms);

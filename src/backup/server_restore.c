@@ -56,8 +56,7 @@ void restored_definition_fit(struct gate *gate, struct table_definition *definit
     leave_unmet_home(gate, definition);
     /* A restored copy shares no files, and its family was named by an id of another cluster. */
     bool is_copy = definition->extra[TABLE_EXTRA_COPIED_AT] != 0;
-    bool records_family = is_copy && gate_has_feature(gate, FEATURE_STORE_MOVES);
-    definition->extra[TABLE_EXTRA_FAMILY] = records_family ? CLONE_FAMILY_OWN : 0;
+    definition->extra[TABLE_EXTRA_FAMILY] = is_copy ? CLONE_FAMILY_OWN : 0;
 }
 
 enum status serve_create(struct served *r)
@@ -242,8 +241,7 @@ enum status serve_settings(struct served *r)
 {
     char key[CLUSTER_SETTING_KEY_BYTES], text[CATALOG_NAME_MAX + 1];
     struct bytes settings = bytes_of(r->in.p, reader_left(&r->in));
-    enum status st = gate_require_version(r->gate, FEATURE_CLUSTER_SETTINGS, "cluster settings", r->err);
-    if (st == ST_OK) st = data_catch_up_settings(r->session, r->err);
+    enum status st = data_catch_up_settings(r->session, r->err);
     while (st == ST_OK && reader_left(&r->in) != 0) {
         struct bytes name = reader_lp(&r->in), value = reader_lp(&r->in);
         if (r->in.failed || !cluster_setting_key(name, key) || value.n == 0 || value.n >= sizeof text)

@@ -143,8 +143,6 @@ static enum status take_place(struct served *r, struct backup_place *out, struct
     out->account.endpoint = protocol_take_text(&r->in);
     bool is_s3 = out->location != NULL && strncmp(out->location, STORAGE_S3_SCHEME, strlen(STORAGE_S3_SCHEME)) == 0;
     if (r->in.failed || out->location == NULL || is_s3 != (out->account.endpoint != NULL)) return served_malformed(r);
-    enum status st = gate_require_version(r->gate, CLUSTER_VERSION_3, "backups by nodes", r->err);
-    if (st != ST_OK) return st;
     *check = (struct place_check){.place = out};
     return check_allowed(r->service, data_loop(data_of(r->session)), check, r->err);
 }
@@ -243,9 +241,6 @@ static enum status open_storage(struct node_task *task)
     task->witness.name = protocol_take_text(&r->in);
     struct bytes key = reader_lp(&r->in);
     if (backup_key_get(key, &task->key)) options->key = &task->key;
-    if (task->key.other_count != 0)
-        st = gate_require_version(r->gate, FEATURE_SEVERAL_BACKUP_KEYS, "several keys for backups", r->err);
-    if (st != ST_OK) return st;
     if (r->in.failed || !is_witness(task->witness) || (key.n != 0 && options->key == NULL) ||
         (account->key != NULL && account->secret == NULL))
         return served_malformed(r);

@@ -7,7 +7,7 @@
  *
  *   task            rest of the request                                        rest of the answer
  *   COPY_RANGE      put mode, table, rows, name lp, moment, until, cursor;     table blocks lp, the next cursor
- *                   from cluster version 6, perhaps a forecast lp (listed_blocks.h)
+ *                   perhaps a forecast lp (listed_blocks.h)
  *   COPY_CHUNK      put mode, blob id, index                                   its block
  *   CHECK           table blocks                                               how many were checked
  *   RESTORE_RANGE   struct import_target, table blocks                         how many were restored
@@ -26,7 +26,7 @@ enum {
     TASK_BLOCKS_MAX = 256,   /* that one task is given, however small they are */
 };
 
-/* Added to the put mode of a COPY_RANGE, from FEATURE_UNCHANGED_PARTITIONS. The answer then ends with the earliest expiry of the keys
+/* Added to the put mode of a COPY_RANGE. The answer then ends with the earliest expiry of the keys
  * that the task has read, in ms, or with UINT64_MAX. */
 #define COPY_TELLS_EXPIRY 0x80u
 

@@ -36,7 +36,6 @@ static void put_item(const char *item, struct buf *out)
 void unrestored_put_items(const struct catalog *catalog, struct buf *out_settings)
 {
     struct catalog_hold hold;
-    if (catalog->cluster_version < FEATURE_UNRESTORED) return;
     if (cluster_has(catalog, SCHEDULE)) put_item(SCHEDULE, out_settings);
     if (cluster_has(catalog, WEBHOOK)) put_item(WEBHOOK, out_settings);
     for (size_t at = 0; catalog_next_hold(catalog, &at, &hold);)
@@ -95,7 +94,6 @@ enum status unrestored_remind(struct data_session *s, struct bytes settings, str
     struct bytes item;
     char name[REMINDER_NAME_BYTES], text[HOLD_NAME_MAX + 1];
     enum status st = ST_OK;
-    if (catalog_of(s)->cluster_version < FEATURE_UNRESTORED) return ST_OK;
     for (unsigned i = 0; st == ST_OK && i < REMINDERS_MAX && unrestored_next_item(&in, &item); i++) {
         snprintf(text, sizeof text, "%.*s", (int)item.n, (const char *)item.p);
         if (!cluster_has(catalog_of(s), text)) st = data_set_setting(s, reminder_name(i, name), text, err);

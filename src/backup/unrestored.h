@@ -2,8 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    a backup names these, and a restored cluster reminds of each until it has it again, or the reminders are dismissed.
- * Format:     an *item* is "schedule", "webhook", or the stored name of a slot's hold. It holds no place, URL or secret. From cluster
- *             version 6 an inventory lists each among its settings, under the name UNRESTORED, so that earlier clients can read it.
+ * Format:     an *item* is "schedule", "webhook", or the stored name of a slot's hold. It holds no place, URL or secret. An inventory
+ *             lists each among its settings, under the name UNRESTORED.
  *             A restored cluster keeps its reminders in the catalog's settings "unrestored-0" to "unrestored-63".
  * Threading:  pure, but for the functions that take a session or `data`. */
 #ifndef CAIRN_BACKUP_UNRESTORED_H

@@ -7,13 +7,6 @@
 
 enum { CHECKS_AT_ONCE = 32 };
 
-/* An earlier release knows no such request. */
-static enum status explain_refusal(struct backup_run *run, enum status st)
-{
-    if (st != ST_STALE) return st;
-    return error_set(&run->err, ST_UNSUPPORTED, "schedules of backups: not until all nodes are upgraded");
-}
-
 static enum status check_node(void *ctx, size_t index, struct error *err)
 {
     struct backup_run *run = ctx;
@@ -38,7 +31,7 @@ enum status backup_set_schedule(struct backup_run *run, const struct backup_sche
     enum status st = run_call_inventory(run, "inventory", &(struct buf){0});
     if (st != ST_OK) return st;
     schedule_encode(schedule, &body);
-    st = explain_refusal(run, run_call(run, "set-schedule", &body, &warnings, &run->err));
+    st = run_call(run, "set-schedule", &body, &warnings, &run->err);
     if (st == ST_OK) run_note_each(run, buf_view(&warnings));
     buf_deinit(&warnings);
     if (st != ST_OK) return st;
@@ -48,7 +41,7 @@ enum status backup_set_schedule(struct backup_run *run, const struct backup_sche
 enum status backup_remove_schedule(struct backup_run *run, bool *out_existed)
 {
     struct buf answer = {0};
-    enum status st = explain_refusal(run, run_call(run, "remove-schedule", &(struct buf){0}, &answer, &run->err));
+    enum status st = run_call(run, "remove-schedule", &(struct buf){0}, &answer, &run->err);
     if (st == ST_OK) *out_existed = answer.n != 0 && answer.p[0] != 0;
     buf_deinit(&answer);
     return st;

@@ -26,18 +26,10 @@ struct state {
     bool owes_mark; /* `problem` is then the mark's */
 };
 
-/* An earlier release knows none of these requests. */
-static enum status call(struct backup_run *run, const char *verb, struct buf *body, struct buf *out)
-{
-    enum status st = run_call(run, verb, body, out, &run->err);
-    if (st != ST_STALE) return st;
-    return error_set(&run->err, ST_UNSUPPORTED, "a standby: not until all nodes are upgraded");
-}
-
 static enum status ask_state(struct backup_run *run, struct state *out)
 {
     struct buf answer = {0};
-    enum status st = call(run, "standby-state", &(struct buf){0}, &answer);
+    enum status st = run_call(run, "standby-state", &(struct buf){0}, &answer, &run->err);
     struct reader in = reader_of(buf_view(&answer));
     *out = (struct state){(enum cluster_role)(reader_varint(&in) % (CLUSTER_DEMOTED + 1))};
     out->id = reader_varint(&in);
@@ -96,7 +88,7 @@ enum status standby_start(struct backup_run *run, const struct backup_schedule *
     enum status st = run_call_inventory(run, "inventory", &body);
     if (st != ST_OK) return st;
     schedule_encode(place, &body);
-    st = call(run, "standby-check", &body, NULL);
+    st = run_call(run, "standby-check", &body, NULL, &run->err);
     buf_put(&checks.message, run->cluster.cluster_id, CLUSTER_ID_BYTES);
     schedule_encode(place, &checks.message);
     if (st == ST_OK)
@@ -104,7 +96,7 @@ enum status standby_start(struct backup_run *run, const struct backup_schedule *
     buf_deinit(&checks.message);
     if (st != ST_OK) return st;
     schedule_encode(place, &body);
-    st = call(run, "standby-start", &body, &notes);
+    st = run_call(run, "standby-start", &body, &notes, &run->err);
     if (st == ST_OK) run_note_each(run, buf_view(&notes));
     buf_deinit(&notes);
     return st;
@@ -117,7 +109,7 @@ static enum status catch_up(struct backup_run *run, struct state *state)
 {
     struct buf answer = {0};
     char time[BACKUP_NAME_BYTES];
-    enum status st = call(run, "standby-newest", &(struct buf){0}, &answer);
+    enum status st = run_call(run, "standby-newest", &(struct buf){0}, &answer, &run->err);
     struct reader in = reader_of(buf_view(&answer));
     uint64_t newest_second = reader_varint(&in);
     buf_deinit(&answer);
@@ -144,7 +136,7 @@ static enum status withdraw_last_second(struct backup_run *run, bool waits, stru
 {
     struct buf body = {0}, answer = {0};
     buf_put_varint(&body, state->id);
-    enum status st = call(run, "standby-withdraw", &body, &answer);
+    enum status st = run_call(run, "standby-withdraw", &body, &answer, &run->err);
     struct reader in = reader_of(buf_view(&answer));
     uint64_t second = reader_varint(&in);
     buf_deinit(&answer);
@@ -161,10 +153,10 @@ static enum status prepare(struct backup_run *run, struct promote_options option
     struct buf body = {0}, answer = {0};
     buf_put_u8(&body, options.is_drill);
     buf_put_u8(&body, options.is_forced);
-    enum status st = call(run, "standby-prepare", &body, &answer);
+    enum status st = run_call(run, "standby-prepare", &body, &answer, &run->err);
     *out_has_marks = st == ST_OK && answer.n != 0 && answer.p[0] != 0;
     buf_deinit(&answer);
-    return st == ST_UNSUPPORTED ? ST_OK : st;
+    return st == ST_STALE ? ST_OK : st; /* a node of 0.5.0 knows no such request */
 }
 
 /* The cluster takes writes by now, so nothing here fails the promotion. */
@@ -191,7 +183,7 @@ static enum status open_for_writes(struct backup_run *run, enum promotion how, s
     else if (st != ST_OK) return st;
     buf_put_varint(&body, id);
     buf_put_u8(&body, how == PROMOTE_PLANNED);
-    st = call(run, "standby-promote", &body, &answer);
+    st = run_call(run, "standby-promote", &body, &answer, &run->err);
     struct reader in = reader_of(buf_view(&answer));
     out->applied.ms = reader_varint(&in);
     out->applied.final_second = reader_varint(&in);
@@ -230,8 +222,8 @@ enum status standby_report_promotion(struct backup_run *run)
     enum status st = marks_get_promotion(run->options.storage, run->cluster.cluster_id, &promotion, &run->err);
     if (st != ST_OK || promotion == 0) return st;
     buf_put_varint(&body, promotion);
-    st = call(run, "standby-supersede", &body, NULL);
-    return st == ST_UNSUPPORTED ? ST_OK : st;
+    st = run_call(run, "standby-supersede", &body, NULL, &run->err);
+    return st == ST_STALE ? ST_OK : st; /* a node of 0.5.0 knows no such request */
 }
 
 /* ---- demoting ---- */
@@ -255,7 +247,7 @@ enum status standby_demote(struct backup_run *run, bool accepts_unarchived, uint
     enum status st = run_call_inventory(run, "inventory", &body);
     if (st != ST_OK) return st;
     buf_put_u8(&body, accepts_unarchived);
-    st = call(run, "standby-demote", &body, &answer);
+    st = run_call(run, "standby-demote", &body, &answer, &run->err);
     struct reader in = reader_of(buf_view(&answer));
     *out_final_second = reader_varint(&in);
     buf_deinit(&answer);

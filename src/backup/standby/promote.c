@@ -192,7 +192,6 @@ enum status serve_standby_demote(struct served *r)
     bool accepts_unarchived = reader_u8(&r->in) != 0;
     char value[24];
     enum status st = reader_done(&r->in) ? data_catch_up_settings(r->session, r->err) : served_malformed(r);
-    if (st == ST_OK) st = gate_require_version(r->gate, FEATURE_STANDBY, "a standby", r->err);
     if (st == ST_OK && catalog_demotion_id(gate_catalog(r->gate)) == 0) {
         snprintf(value, sizeof value, "%" PRIu64, env_random_u64(env_loop_env(gate_loop(r->gate))) | 1);
         st = check_may_demote(r, accepts_unarchived);

@@ -234,8 +234,7 @@ static void announce(struct served *r, struct look *look, const uint8_t *primary
 
 static enum status take_place(struct served *r, struct backup_schedule *out)
 {
-    enum status st = gate_require_version(r->gate, FEATURE_STANDBY, "a standby", r->err);
-    if (st == ST_OK) st = schedule_decode(served_rest(r), out, r->err);
+    enum status st = schedule_decode(served_rest(r), out, r->err);
     return st == ST_OK ? data_catch_up_settings(r->session, r->err) : st;
 }
 
