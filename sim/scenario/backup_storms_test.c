@@ -21,6 +21,7 @@
 #include "backup/backup_internal.h"
 #include "backup/block_list.h"
 #include "backup/http_wait.h"
+#include "backup/ledger.h"
 #include "backup/replay.h"
 #include "base/base64.h"
 #include "base/buf_array.h"
@@ -601,6 +602,21 @@ static void back_up_once(void *unused)
     backup_run_deinit(&run);
 }
 
+/* As retention does, before it removes their segments. */
+static enum status remove_backups_before(struct backup_run *run, const char *name)
+{
+    struct storage *storage = run->options.storage;
+    struct buf names = {0};
+    enum status st = backup_list(run, &names);
+    for (size_t i = 0; st == ST_OK && strcmp(backup_name_at(&names, i), name) < 0; i++) {
+        st = ledger_remove(run, backup_name_at(&names, i));
+        if (st == ST_OK)
+            st = storage->ops->remove(storage, (struct storage_name){MANIFESTS, backup_name_at(&names, i)}, &run->err);
+    }
+    buf_deinit(&names);
+    return st == ST_OK ? storage->ops->sync(storage, MANIFESTS, &run->err) : st;
+}
+
 /* Removes what the newest backup makes needless, unless the last snapshot is older. */
 static void prune_and_verify(const struct snapshot *last)
 {
@@ -610,7 +626,10 @@ static void prune_and_verify(const struct snapshot *last)
     enum status st = backup_open(&run, NULL, &newest);
     backup_name(newest.inventory.moment, name);
     if (st == ST_OK) st = backup_verify_archive(&run);
-    if (st == ST_OK && newest.inventory.moment < second_begins(last->second)) st = segments_prune(&run, name);
+    if (st == ST_OK && newest.inventory.moment < second_begins(last->second)) {
+        st = remove_backups_before(&run, name);
+        if (st == ST_OK) st = segments_prune(&run, name);
+    }
     if (st == ST_OK) st = backup_verify_archive(&run);
     if (st != ST_OK) FIND("%s", run.err.text);
     backup_manifest_deinit(&newest);

@@ -258,7 +258,7 @@ static void check_continuity(struct segment_check *c, const char *name, const st
     findings_add_loss(c->findings, hlc_ms(reached), hlc_ms(c->segment.from - 1));
     /* Old segments are removed in any order, so an interruption may leave holes before the oldest backup. */
     bool is_needed = backups->n == 0 || strcmp(name, backup_name_at(backups, 0)) > 0;
-    if (is_needed && reached != 0 && c->segment.from != c->segment.chain_began && c->damage.status == ST_OK)
+    if (is_needed && c->segment.from != c->segment.chain_began && c->damage.status == ST_OK)
         error_set(&c->damage, ST_CORRUPT, "the archive is damaged: the segment before " SEGMENTS "/%s is missing",
                   name);
 }

@@ -126,8 +126,7 @@ def each_kind_of_object():
     damage([picture], None, everything, [steps[2], after_newest - 1], [steps[1], after_newest, end])
     for content in None, b"rotten":
         damage(segment_with(end)[0], content, everything, [end], [begin, steps[2]])
-        damage(segment_with(begin)[0], content, everything, [begin, steps[0]], [after_middle, end],
-               code=int(content is not None))
+        damage(segment_with(begin)[0], content, everything, [begin, steps[0]], [after_middle, end])
 
     for paths, content in (of_newest, None), (of_newest, b"rotten"), ([place / "manifests" / newest], b"rotten"):
         damage(paths, content, [first, middle], [after_newest, end], [begin, after_newest - 1])
