@@ -45,6 +45,20 @@ finds node/again.c 'int in_base = 1;' 'in_base is also defined in src/base/a.c'
 finds sql/low/type.c '#include "sql/high/b.h"' 'sql/low must not use sql/high ("sql/high/b.h")'
 finds node/inside.c '#include "base/a_internal.h"' '"base/a_internal.h" is internal to base'
 
+add node/d.c 'int in_root;'
+touch src/node/g.h
+add node/first/e.c 'extern int in_root; int *first = &in_root;'
+add node/second/f.c 'extern int *first; int **second = &first;'
+# shellcheck disable=SC2016 # Markdown's quotes
+printf '| Folder | Job | Also uses |\n| `first` | | `.` |\n| `second` | | |\n| `.` | | |\n' >src/node/README.md
+finds node/first/up.c 'extern int second[]; int *up = second;' 'first must not use second (second)'
+finds node/second/up.c '#include "node/g.h"' 'second must not use . ("node/g.h")'
+finds node/third/new.c '#include "base/a.h"' 'its folder is not in the table of src/node/README.md'
+add node/first/e.c 'int *first;'
+"$check" build >output 2>&1 || true
+grep -qF 'first no longer uses .' output
+add node/first/e.c 'extern int in_root; int *first = &in_root;'
+
 touch src/base/unbuilt.c
 if "$check" build >output 2>&1; then
     echo "the check passed without the object of a source"
