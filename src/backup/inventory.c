@@ -3,7 +3,7 @@
  *
  *   cluster id (16) | moment varint | addresses lp | restore mark lp | policy lp | tables, to the end
  *   table: id varint | rows varint | definition | salted in varint | salted key lp | boundaries lp
- * If the cluster has stored settings, which takes cluster version 5, they stand in place of the catalog's own table:
+ * If the cluster has stored settings, they stand in place of the catalog's own table:
  *   TABLE_CATALOG varint | settings lp, each name lp and value lp
  * A demoted cluster has no restore under way. Its mark is "demoted SECOND", with the second that has its last write.
  *
@@ -12,6 +12,7 @@
 
 #include <inttypes.h>
 
+#include "backup/retentions.h"
 #include "backup/unrestored.h"
 #include "base/mem.h"
 #include "data/access/policy.h"
@@ -44,8 +45,14 @@ static void encode_settings(const struct catalog *catalog, struct buf *out)
         buf_put_lp(&settings, bytes_str(value));
     }
     unrestored_put_items(catalog, &settings);
+    retentions_put(catalog, &settings);
     put_settings(buf_view(&settings), out);
     buf_deinit(&settings);
+}
+
+bool inventory_is_cluster_setting(struct bytes name)
+{
+    return !bytes_equal(name, BYTES_LIT(UNRESTORED)) && !bytes_equal(name, BYTES_LIT(RETENTION));
 }
 
 static void encode_table(const struct inventory_table *table, struct buf *out)

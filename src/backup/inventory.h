@@ -56,4 +56,7 @@ void inventory_deinit(struct inventory *inventory);
 const struct inventory_table *inventory_table_named(const struct inventory *inventory, uint32_t project,
                                                     const char *name);
 
+/* False for the other entries of an inventory's settings (unrestored.h, retentions.h). */
+bool inventory_is_cluster_setting(struct bytes name);
+
 #endif

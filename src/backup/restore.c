@@ -345,6 +345,7 @@ static enum status finish(struct restore *r)
         st = run_call(r->run, "imported", &body, NULL, &r->run->err);
     }
     if (st == ST_OK) st = restore_open_projects(r);
+    if (st == ST_OK) st = restore_settings(r); /* with the retentions of those projects */
     if (st != ST_OK || r->options->scope == RESTORE_PROJECT) return st;
     if (r->options->scope == RESTORE_ALL) buf_put_bytes(&body, r->manifest->inventory.policy);
     else st = run_call_inventory(r->run, "inventory", &body);
@@ -367,7 +368,6 @@ static enum status write_all(struct restore *r)
     if (st == ST_OK) st = restore_ranges(r);
     if (st == ST_OK && r->options->scope == RESTORE_COLLECTION) st = alone_publish_collection(r);
     if (st == ST_OK && r->options->scope == RESTORE_DATABASE) st = restore_finish_database(r);
-    if (st == ST_OK) st = restore_settings(r);
     if (st == ST_OK) st = finish(r);
     if (st == ST_OK && r->options->scope == RESTORE_ALL) note_unrestored(r);
     if (st != ST_OK && r->options->scope == RESTORE_PROJECT) restore_discard_project(r);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "backup/restored_roles.h"
+#include "backup/retentions.h"
 #include "backup/server_internal.h"
 #include "backup/unrestored.h"
 #include "base/diag.h"
@@ -246,12 +247,13 @@ enum status serve_settings(struct served *r)
         struct bytes name = reader_lp(&r->in), value = reader_lp(&r->in);
         if (r->in.failed || !cluster_setting_key(name, key) || value.n == 0 || value.n >= sizeof text)
             return served_malformed(r);
-        if (bytes_equal(name, BYTES_LIT(UNRESTORED)) || catalog_setting(gate_catalog(r->gate), key)[0] != 0) continue;
+        if (!inventory_is_cluster_setting(name) || catalog_setting(gate_catalog(r->gate), key)[0] != 0) continue;
         snprintf(text, sizeof text, "%.*s", (int)value.n, (const char *)value.p);
         st = data_set_setting(r->session, key, text, r->err);
         if (st == ST_OK)
             buf_printf(r->out, "%s%.*s = %s", r->out->n != 0 ? ", " : "", (int)name.n, (const char *)name.p, text);
     }
+    if (st == ST_OK) st = retentions_restore(r->session, settings, r->err);
     return st == ST_OK ? unrestored_remind(r->session, settings, r->err) : st;
 }
 

@@ -27,6 +27,11 @@ def create_slot(node, name, **login):
     sql(node, f"SELECT pg_create_logical_replication_slot('{name}', 'pgoutput')", **login)
 
 
+def retentions(node):
+    query = "SELECT name, retention FROM cairn.holds WHERE name LIKE 'retention.%' ORDER BY 1"
+    return sql(node, query), sql(node, query, user=shop.user, password=shop.password)
+
+
 def set_schedule(node, place):
     cairn(node, "backup", "schedule", "set", "--to", place, "--every", "1h", "--archive")
 
@@ -48,6 +53,7 @@ def wait_for_reminders(node, expected):
 def reminders_last_until_dealt_with(node, directory):
     assert named_by_restore(node, min(path.name for path in (place / "manifests").iterdir())) == ALL
     wait_for_reminders(node, ALL)
+    assert retentions(node) == kept
     node.stop()
     node.start()
     node.wait_ready()
@@ -77,6 +83,7 @@ def a_second_of_the_archive_names_only_what_is_missing(node):
     missing = ALL - {"the webhook for alerts"} | {"the replication slot 'late'"}
     assert named_by_restore(node, "--at", "latest") == missing
     wait_for_reminders(node, missing)
+    assert retentions(node) == kept
     shown = request(node, "POST", "/api/console/backups", "{}", headers={"Content-Type": "application/json"})[1]
     assert json.loads(shown)["unrestored"] == state(node)["unrestored"]
     for content_type, is_taken in ("text/plain", False), ("application/octet-stream", True):  # a form, and the console
@@ -89,6 +96,10 @@ webhook = Service(lambda request: (200, b""))
 with Cluster(sys.argv[1], 0) as source:
     old, place = start(source), source.directory / "place"
     shop = create_project(old, "shop")
+    sql(old, "SELECT cairn.set_retention('2 days'), cairn.set_collection_retention('3 days')")
+    sql(old, "SELECT cairn.set_retention('4 days')", user=shop.user, password=shop.password)
+    kept = retentions(old)
+    assert [[length.days for _, length in seen] for seen in kept] == [[2, 4, 3], [4]], kept
     create_slot(old, "feed")
     create_slot(old, "unwanted")
     create_slot(old, "own", user=shop.user, password=shop.password)

@@ -5,6 +5,7 @@
  * primary's later ones. */
 #include <stdio.h>
 
+#include "backup/retentions.h"
 #include "backup/standby/standby_internal.h"
 #include "backup/unrestored.h"
 #include "model/catalog/catalog_cluster_settings.h"
@@ -41,7 +42,7 @@ static enum status copy_settings(struct standby *s, struct bytes copied, struct 
             struct bytes name = reader_lp(&in);
             (void)reader_lp(&in);
             if (in.failed) st = error_set(&s->err, ST_CORRUPT, "the primary's settings can't be decoded");
-            else if (!bytes_equal(name, BYTES_LIT(UNRESTORED)))
+            else if (inventory_is_cluster_setting(name))
                 st = copy_setting(s, name, value_in(copied, name), value_in(wanted, name));
         }
     return st;
@@ -62,5 +63,6 @@ enum status standby_copy_last_settings(struct standby *s)
     if (st == ST_OK && found.found) buf_put_bytes(&copied, found.value);
     if (st == ST_OK) st = copy_settings(s, buf_view(&copied), wanted);
     buf_deinit(&copied);
+    if (st == ST_OK) st = retentions_restore(s->session, wanted, &s->err);
     return st == ST_OK ? unrestored_remind(s->session, wanted, &s->err) : st;
 }
