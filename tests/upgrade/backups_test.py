@@ -7,7 +7,7 @@ import sys
 import tarfile
 
 from backup_fixture import BACKUPS, KEY
-from fixture import OPTIONS, add_nodes, answer_of, found
+from fixture import OPTIONS, add_nodes, answer_of, current_reads, found
 from cluster import Cluster, wait_until
 from steps import must_run, run_step
 
@@ -28,7 +28,7 @@ def check_writes(node):
 
 
 def main(binary, name):
-    reads = json.loads((BACKUPS / f"{name}.json").read_text())
+    reads = current_reads(json.loads((BACKUPS / f"{name}.json").read_text()))
     with Cluster(binary, nodes=0, options=OPTIONS) as cluster:
         add_nodes(cluster, [None] * 3, in_regions=name != "version-2" and not name.endswith("archive"))
         found(cluster)

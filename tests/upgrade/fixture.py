@@ -33,6 +33,8 @@ OPTIONS = ["--shards", "1", "--partitions", "2", "--log-segment", "1MiB"]
 SPLIT_TABLE = "splitting"
 REGIONS = ("eu", "uk", "us")
 KEY_FILE = "key"  # beside the data directories
+# Fixtures recorded this read of a database's setting, which no longer exists.
+REMOVED_READ = '"SHOW cairn.file_typing"'
 
 
 @contextlib.contextmanager
@@ -75,6 +77,14 @@ def answer_of(node: Node, step: str) -> Any:
     if outcome.failed:
         return {"failed": outcome.status, "why": outcome.output}
     return outcome.output if len(text) <= 1000 else {"sha256": hashlib.sha256(text.encode()).hexdigest()}
+
+
+def current_reads(reads: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    """The recorded reads. That of the removed setting now shows that its database opens, and lists no setting."""
+    listing = ('"SELECT count(*) FROM pg_db_role_setting JOIN pg_database d ON d.oid = setdatabase '
+               'WHERE datname = current_database()"')
+    return [read | {"step": read["step"].replace(REMOVED_READ, listing), "answer": "count\n0\n"}
+            if REMOVED_READ in read["step"] else read for read in reads]
 
 
 def partitions_of(node: Node, table_name: str) -> list[dict[str, Any]]:

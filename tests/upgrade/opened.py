@@ -6,7 +6,8 @@ import tarfile
 import time
 from typing import Any, Iterator
 
-from fixture import ADDRESSES, FIXTURES, OPTIONS, SPLIT_TABLE, add_nodes, answer_of, fixed_addresses, partitions_of
+from fixture import (ADDRESSES, FIXTURES, OPTIONS, SPLIT_TABLE, add_nodes, answer_of, current_reads, fixed_addresses,
+                     partitions_of)
 from cluster import Cluster, Node, wait_until
 from steps import must_run
 
@@ -23,7 +24,7 @@ def version_of(name: str) -> int:
 def unpacked(binary: str, name: str) -> Iterator[tuple[Cluster, Reads]]:
     """The fixture's nodes, not yet started, and its reads."""
     fixture = json.loads((FIXTURES / f"{name}.json").read_text())
-    reads = fixture["reads"]
+    reads = current_reads(fixture["reads"])
     if time.time() > fixture["written_at"] + HISTORY_SECONDS:
         print("SKIP the fixture's history, which is older than any retention")
         reads = [read for read in reads if read["verb"] != "history"]

@@ -8,6 +8,7 @@
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/schema_lease.h"
+#include "sql/catalog/setting_definitions.h"
 #include "sql/catalog/txn.h"
 
 enum { WIDE_PRIVILEGES = 0x80 };
@@ -58,6 +59,14 @@ void defaults_encode(struct default_list list, struct buf *out)
     }
 }
 
+static void drop_removed_settings(struct default_list *list)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < list->count; i++)
+        if (!setting_is_removed(list->entries[i].name)) list->entries[kept++] = list->entries[i];
+    list->count = kept;
+}
+
 bool defaults_read(struct sql_txn *txn, enum default_kind kind, bool to_change, struct default_list *out,
                    struct sql_error *err)
 {
@@ -75,6 +84,7 @@ bool defaults_read(struct sql_txn *txn, enum default_kind kind, bool to_change, 
                       DATA_LATEST, &stored, &txn->data_error);
     if (!sql_txn_ok(txn, st, err)) return false;
     *out = defaults_decode(&txn->arena, stored.value);
+    if (kind == DEFAULT_SETTINGS) drop_removed_settings(out);
     return true;
 }
 

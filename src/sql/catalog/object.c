@@ -29,6 +29,7 @@
 #include "sql/catalog/publication.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/row_security.h"
+#include "sql/catalog/setting_definitions.h"
 #include "sql/catalog/statistics_objects.h"
 #include "sql/catalog/table_group.h"
 #include "sql/catalog/user_operators.h"
@@ -323,6 +324,13 @@ static void transfer_grants(struct transfer *transfer, struct relation *object)
 
 static bool is_routine(const struct relation *object) { return object->kind == OBJECT_ROUTINE; }
 
+static void drop_removed_settings(struct routine *routine)
+{
+    for (size_t i = routine->setting_count; i-- > 0;)
+        if (routine->settings[i].name != NULL && setting_is_removed(routine->settings[i].name))
+            OBJECT_REMOVE(routine->settings, routine->setting_count, i);
+}
+
 static void transfer_routine(struct transfer *transfer, struct relation *object)
 {
     if (transfer->out == NULL) object->routine = ARENA_NEW(transfer->arena, struct routine);
@@ -354,6 +362,7 @@ static void transfer_routine(struct transfer *transfer, struct relation *object)
         TEXT(routine->settings[i].name);
         TEXT(routine->settings[i].value);
     }
+    if (transfer->out == NULL && !transfer->in.failed) drop_removed_settings(routine);
     TEXT(routine->owner);
     NUMBER(routine->owner_role);
     NUMBER(routine->restricted);

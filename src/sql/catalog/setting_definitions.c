@@ -145,8 +145,6 @@ static const struct setting_definition definitions[] = {
      .choices = "auto|always|never"},
     {"cairn.distributed_joins", KIND_CHOICE, "auto", CUSTOMIZED_OPTIONS,
      "How a join brings rows together across nodes.", .choices = "auto|broadcast|shuffle"},
-    {"cairn.file_typing", KIND_CHOICE, "0.3", CUSTOMIZED_OPTIONS,
-     "The release whose rules infer the types of CSV and JSON.", .choices = "0.2|0.3"},
     {"cairn.locks", KIND_CHOICE, "cairn", CUSTOMIZED_OPTIONS, "Whose rules say which locks on tables conflict.",
      .choices = "cairn|postgresql"},
     {"cairn.login", KIND_TEXT, "", CUSTOMIZED_OPTIONS, "The user who logged in.", .context = CONTEXT_INTERNAL,
@@ -922,3 +920,5 @@ const struct setting_definition *setting_definition_find(const char *name)
 {
     return bsearch(name, definitions, ARRAY_COUNT(definitions), sizeof *definitions, by_name);
 }
+
+bool setting_is_removed(const char *name) { return strcmp(name, "cairn.file_typing") == 0; }

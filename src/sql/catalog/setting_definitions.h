@@ -50,6 +50,8 @@ struct setting_definition {
 
 const struct setting_definition *setting_definition_at(size_t index);       /* by name; NULL past the end */
 const struct setting_definition *setting_definition_find(const char *name); /* in any case; or NULL */
+/* Whether only earlier releases have it. Databases, roles and routines may have stored it, and lose it when they are read. */
+bool setting_is_removed(const char *name);
 
 static inline bool setting_is_listed(const struct setting_definition *definition, unsigned version)
 {
