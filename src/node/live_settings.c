@@ -17,6 +17,7 @@
 #include "model/catalog/catalog_cluster_settings.h"
 #include "node/memory/node_memory.h"
 #include "node/project/account_host.h"
+#include "node/removed_settings.h"
 #include "node/settings.h"
 #include "node/shard_internal.h"
 #include "replica/host/host_configure.h"
@@ -223,6 +224,9 @@ void live_settings_follow_catalog(struct shard *s)
 enum status live_setting_find(const char *name, const struct setting **out, struct error *err)
 {
     const struct setting *row = setting_find(name);
+    struct error removal;
+    if (removed_settings_refuse_name(name, name, &removal) != ST_OK)
+        return error_set(err, ST_NOT_FOUND, "%s", removal.text);
     if (row == NULL)
         return error_set(err, ST_NOT_FOUND, "there is no setting '%.60s': cairn settings lists them", name);
     if (!row->runtime)

@@ -46,7 +46,6 @@ void node_options_default(struct node_options *o)
         .compare_ns = 10 * NS_PER_S,
         .ordered_pipelines = true,
         .auto_topics = true,
-        .mongo_whole_subdocuments = true,
         .cassandra_version = 3,
         .kafka_session_ns = 45 * NS_PER_S,
         .clients_max = 10000,

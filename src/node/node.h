@@ -85,7 +85,6 @@ struct node_options {
     struct host_limits limits;
     struct blob_limits files;
     char mongo_replica_set[64];            /* "": to MongoDB drivers the node is a router */
-    bool mongo_whole_subdocuments;         /* see replacement_mark_fields */
     char s3_domain[128];                   /* "": no host's name is that of a bucket */
     bool job_programs;                     /* the node runs the programs of jobs */
     uint16_t job_tasks;                    /* … so many at a time; 0: as many as it has shards */

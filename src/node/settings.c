@@ -9,6 +9,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/units.h"
+#include "node/removed_settings.h"
 #include "wire/networks.h"
 
 #define KIB                  1024ull
@@ -113,9 +114,6 @@ static const struct setting rows[] = {
     {"mongo-replica-set", NULL, "NAME", "none",
      "presents the cluster to MongoDB drivers as a replica set of this name, not as routers", SETTING_TEXT, false,
      NODE(mongo_replica_set)},
-    {"mongo-whole-subdocuments", NULL, NULL, NULL,
-     "change events list a subdocument that an update has set as a whole, as in MongoDB, and not its changed fields",
-     SETTING_FLAG, true, NODE(mongo_whole_subdocuments), 0, 1},
     {"redis-sentinel-name", NULL, "NAME", NULL, "the name of the master for clients of Redis Sentinel", SETTING_TEXT,
      false, NODE(redis_sentinel_name)},
     {"job-programs", NULL, NULL, NULL, "lets jobs run shell commands on this node", SETTING_FLAG, false,
@@ -439,6 +437,7 @@ enum status settings_set(struct settings *s, const char *name, const char *value
 {
     const struct setting *row = find_own(name);
     if (row != NULL) return set_row(row, s, value, from, err);
+    if (removed_settings_refuse_name(name, from, err) != ST_OK) return ST_INVALID;
     static const char *const elsewhere[][2] = {{"port", "listen HOST:PORT"}, {"bind", "listen HOST:PORT"},
                                                {"host", "listen HOST:PORT"}, {"address", "listen HOST:PORT"},
                                                {"dir", "data DIR"},          {"data-dir", "data DIR"}};
@@ -562,6 +561,7 @@ static const char *variable_of(const struct setting *row, const char *variable)
 enum status settings_environment(struct settings *s, char *const *environment, struct error *err)
 {
     char from[80];
+    if (removed_settings_refuse_variables(environment, err) != ST_OK) return ST_INVALID;
     for (; *environment != NULL; environment++) {
         for (size_t i = 0; i < ARRAY_COUNT(rows); i++) {
             const char *value = variable_of(&rows[i], *environment);

@@ -234,7 +234,6 @@ static void test_near_misses(void **state)
                                "CAIRN_NAME=n",
                                "CAIRN_VERSION=1",
                                "CAIRN_PROJECT=p",
-                               "CAIRN_FOUND_ONLY=yes",
                                "CAIRN_TLS=d",
                                "CAIRN_",
                                "CAIRN_=",

@@ -44,3 +44,15 @@ with Cluster(sys.argv[1], nodes=0) as cluster:
     refused = subprocess.run([cluster.binary, "serve", "--listen", cluster.nodes[0].address, "--config", "cairn.conf"],
                              cwd=root, capture_output=True, text=True, timeout=120)
     assert refused.returncode == 2 and "begins with a quote" in refused.stderr, refused
+
+    # A name that no longer exists is refused wherever it stands, before the directory is made.
+    (root / "cairn.conf").write_text("value-max = 1MiB\nmongo-whole-subdocuments = yes\n")
+    for named, flags, variables in [("'cairn.conf', line 2: mongo-whole-subdocuments", ["--config", "cairn.conf"], {}),
+                                    ("--mongo-whole-subdocuments", ["--mongo-whole-subdocuments"], {}),
+                                    ("CAIRN_MONGO_WHOLE_SUBDOCUMENTS", [], {"CAIRN_MONGO_WHOLE_SUBDOCUMENTS": "no"}),
+                                    ("CAIRN_FOUND_ONLY", [], {"CAIRN_FOUND_ONLY": "yes"})]:
+        refused = subprocess.run([cluster.binary, "serve", "--listen", cluster.nodes[0].address, "--data", "unmade",
+                                  *flags], cwd=root, capture_output=True, text=True, timeout=120,
+                                 env=os.environ | variables)
+        assert refused.returncode == 2 and f"{named}: this setting no longer exists: remove it" in refused.stderr
+        assert not (root / "unmade").exists()

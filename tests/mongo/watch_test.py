@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """Change streams on three nodes: events, options, resuming, and a node's death."""
 # SPDX-License-Identifier: Apache-2.0
-import subprocess
 import sys
 
 from bson import Timestamp
@@ -132,7 +131,7 @@ def check_expanded_events(first, second):
     fails(47, watch, fullDocument="required")
 
 
-def check_whole_subdocuments(node, first, second):
+def check_whole_subdocuments(first, second):
     c = first.moved.c
     c.insert_one({"_id": 1, "address": {"city": "Rome", "zip": 1}, "a": {"b": {"x": 1}, "y": 1}, "next": {"city": "B"}})
     stream = second.moved.c.watch(max_await_time_ms=100)
@@ -156,10 +155,6 @@ def check_whole_subdocuments(node, first, second):
     same(described(4), [({"address": {"city": "Linz"}}, []), ({"address.city": "Graz"}, []), ({"n": 1}, []),
                         ({"address": {"city": "B"}}, ["next"])])
     same(brief(take(stream, 1)), [("replace", "c", 1)])
-    subprocess.run([node.binary, "settings", "set", "mongo-whole-subdocuments", "no", "--address", node.address],
-                   check=True)
-    c.update_one({}, {"$set": {"address": {"town": "Oslo"}}})
-    same(described(), [({"address.town": "Oslo"}, ["address.city"])])
 
 
 def check_a_death(cluster, clients):
@@ -181,5 +176,5 @@ with Cluster(sys.argv[1], 3) as nodes:
     check_operation_times(direct[1], direct[0])
     check_scopes(direct[1], direct[2])
     check_expanded_events(direct[2], direct[0])
-    check_whole_subdocuments(nodes.nodes[0], direct[0], direct[1])
+    check_whole_subdocuments(direct[0], direct[1])
     check_a_death(nodes, direct)

@@ -135,7 +135,6 @@ static void open_mongo(struct served_project *p)
                                          .shard = s->index,
                                          .shard_count = n->shard_count,
                                          .replica_set = n->options.mongo_replica_set,
-                                         .shows_subdocuments = &s->options.mongo_whole_subdocuments,
                                          .query_budget = &n->query_budget,
                                          .send = send_mongo_job,
                                          .ctx = p};

@@ -20,7 +20,6 @@ struct mongo_server_options {
     const struct front_end *front_end; /* counts its connections */
     uint16_t shard, shard_count;
     const char *replica_set; /* the name that drivers are told; "": the node is a router. It outlives the server */
-    const bool *shows_subdocuments; /* the shard's setting mongo-whole-subdocuments, which may change */
     /* Has mongo_server_receive called with the job on that shard. Returns false if the node is stopping. */
     bool (*send)(void *ctx, uint16_t shard, struct mongo_job *job);
     void *ctx;

@@ -166,7 +166,7 @@ static struct bson apply_change(struct mongo_command *command, void *ctx)
     const struct projection *projection = projection_parse_find(context, change->fields, filter);
     struct collection_change parsed = {filter,       change->update, change->array_filters,    change->order,
                                        change->many, change->upsert, change->returns_document, change->returns_new};
-    parsed.marks_fields = *command->server->options.shows_subdocuments;
+    parsed.marks_fields = true;
     struct effect effect = collection_change(collection, &parsed);
     if (effect.returned.type != BSON_MISSING && doc_ok(context))
         effect.returned = projection_apply(context, projection, effect.returned);
