@@ -8,10 +8,11 @@ import { moment } from './format.js';
 import { branchButton, dropBranchButton, resetButton } from './project_actions.js';
 import { meters, readShares } from './project_use.js';
 
-export async function projectBranches(changed) {
+/** `moreButtons` may give further ones for a branch. */
+export async function projectBranches(changed, moreButtons) {
   const { branches } = await get('/api/projects/branches');
-  const actions = each => each.state === 'ready' && h('div.row.end', {}, resetButton(each, changed), dropBranchButton(each, changed));
-  return card('Branches of the whole project', administers() && branchButton({ name: cluster.project }, changed),
+  const actions = each => each.state === 'ready' && h('div.row.end', {}, moreButtons?.(each), resetButton(each, changed), dropBranchButton(each, changed));
+  return card('Branches', administers() && branchButton({ name: cluster.project || 'default' }, changed),
     table(['Name', 'Of', ['Login and address', 'mono'], 'State', 'Masked', 'As of', 'Expires', ['Actions', 'number']], branches.map(each => [
       each.name, each.project, `USER~${each.name}@${location.host}`, badge(each.state === 'ready' ? 'good' : 'warn', each.state), each.masked ? 'yes' : 'no',
       each.branched_ms && moment(each.branched_ms), each.expires_ms ? moment(each.expires_ms) : 'never', actions(each)]), 'None that you administer.'));

@@ -1,24 +1,38 @@
-/* branches.c - branches are created, written, reset and dropped under all faults, while their parent is written.
+/* branches.c - branches of the default project are created, written, reset and dropped under all faults, while that is written.
  * SPDX-License-Identifier: Apache-2.0
  *
  * An item is a row, a key, a document and a file, which one transaction adds or removes. Each writer's transaction raises its counter,
- * adds an item and removes an older one. So the counters of a database say which items it must have, in all four models. */
+ * adds an item and removes an older one. So the counters of a database say which items it must have, in all four models.
+ * The parent's clients speak SQL. Those of a branch would need a password, so they are fibers of the nodes, and die with them. */
 #include "sim/scenario/branches.h"
 
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdlib.h>
 
 #include "blob/files/files.h"
 #include "data/bulk/transfer.h"
 #include "data/changes/holds.h"
+#include "data/clock.h"
 #include "data/data_node.h"
+#include "data/projects.h"
+#include "node/project/branch/project_branch.h"
 #include "replica/apply/clone.h"
 #include "replica/host/host_internal.h"
 #include "router/admin/table_change.h"
 #include "sim/cluster_internal.h"
 #include "sim/workload/pg_client.h"
+#include "sql/session/session.h"
 
-enum { WRITERS = 4, BRANCHES_MAX = 40, ITEMS_MAX = 50000, CHUNKS_OF_FILE = 2, ANSWER_BYTES = 400 };
+enum {
+    WRITERS = 4,
+    BRANCHES_MAX = 40,
+    ITEMS_MAX = 50000,
+    CHUNKS_OF_FILE = 2,
+    ANSWER_BYTES = 400,
+    ORDERS_MAX = 512,
+    TWIN_EVERY = 2
+};
 
 static const char *const SCHEMA[] = {
     ("CREATE TABLE counters (writer int PRIMARY KEY, n int); INSERT INTO counters SELECT generate_series(0, 3), 0;"
@@ -55,11 +69,24 @@ struct known_branch {
     uint64_t least[WRITERS]; /* what was acknowledged before it was asked for */
 };
 
+/* What a fiber does for a client. It may outlast that one's patience. */
+struct order {
+    enum order_verb { CREATE, CREATE_OF_THE_PAST, RESET, DROP, QUERY } verb;
+    char branch[8], sql[400];
+    struct data *data;
+    bool is_done;
+    enum status status;
+    struct error err;
+    char answer[ANSWER_BYTES];
+};
+
 static struct workload {
     struct world *world;
     struct sim_cluster *cluster;
     struct rng rng;
-    struct pg_client writers[WRITERS], rival, driver;
+    struct pg_client writers[WRITERS], driver;
+    struct order orders[ORDERS_MAX]; /* a ring */
+    unsigned order_count;
     bool is_writing;
     uint64_t acknowledged[WRITERS];
 
@@ -70,6 +97,7 @@ static struct workload {
     unsigned branch_count, compared, next_item;
     bool is_used[ITEMS_MAX];
     uint64_t stored;
+    const char *sought;                                                /* the branch whose moment is to be `stored` */
     void (*mishap)(struct sim_server *server, struct replica *source); /* is to meet the next clone; NULL: it has */
     char finding[300];
 } run;
@@ -84,17 +112,11 @@ static void found(const char *text)
 /* Every fourth branch is the rival's to drop, also while it is being created. */
 static bool is_contested(unsigned number) { return number % 4 == 3; }
 
-static bool is_wanted(struct pg_client *pg)
-{
-    if (pg == &run.driver) return run.asking == UNSENT;
-    return run.is_writing && (pg != &run.rival || (run.branch_count != 0 && is_contested(run.branch_count - 1)));
-}
+static bool is_wanted(struct pg_client *pg) { return pg == &run.driver ? run.asking == UNSENT : run.is_writing; }
 
 static void choose(struct pg_client *pg)
 {
     if (pg == &run.driver) run.asking = SENT;
-    else if (pg == &run.rival)
-        snprintf(pg->request, sizeof pg->request, "SELECT cairn.drop_branch('b%u')", run.branch_count - 1);
     else snprintf(pg->request, sizeof pg->request, "CALL step(%d)", (int)(pg - run.writers));
 }
 
@@ -114,7 +136,6 @@ static void on_error(struct pg_client *pg, const char *sqlstate, const char *mes
 static void on_succeeded(struct pg_client *pg)
 {
     if (pg == &run.driver) run.asking = SUCCEEDED;
-    else if (pg == &run.rival) run.branches[strtoul(strchr(pg->request, '\'') + 2, NULL, 10)].was_dropped = true;
     else run.acknowledged[pg - run.writers]++;
 }
 
@@ -128,7 +149,6 @@ static void start_client(struct pg_client *pg, uint64_t rest_ms, const char *dat
 static void clients_main(void *ctx, struct env *env, struct env_loop **loops, unsigned loop_count)
 {
     for (size_t i = 0; i < WRITERS; i++) start_client(&run.writers[i], 200, "shop", loops[0]);
-    start_client(&run.rival, 400, NULL, loops[0]);
     start_client(&run.driver, 10, run.database, loops[0]);
 }
 
@@ -138,13 +158,95 @@ static void hang_up(void *ctx)
     run.asking = UNSENT; /* only now, or the statement could go out on the old connection */
 }
 
-/* One attempt, on a new connection to any node. */
+/* ---- orders ---- */
+
+static void drop_description(void *ctx, const struct sql_result_shape *shape) {}
+static void drop_tag(void *ctx, const char *tag) {}
+static void drop_notice(void *ctx, const char *severity, const struct sql_error *notice) {}
+
+/* The queries answer texts. */
+static bool keep_row(void *order, const struct sql_result_shape *shape, const struct value *values,
+                     struct sql_error *err)
+{
+    struct bytes text = values[0].null ? BYTES_LIT("") : value_view(values[0]);
+    snprintf(((struct order *)order)->answer, ANSWER_BYTES, "%.*s", (int)text.n, (const char *)text.p);
+    return true;
+}
+
+static const struct project *find_branch(struct data *d, const char *name)
+{
+    return policy_open_project(access_cluster_policy(data_access(d)), bytes_str(name));
+}
+
+static enum status query_branch(struct order *order)
+{
+    static const struct sql_frontend frontend = {drop_description, keep_row, drop_tag, .notice = drop_notice};
+    const struct project *branch = find_branch(order->data, order->branch);
+    struct data *own = branch != NULL ? data_of_project(order->data, branch->id) : NULL;
+    if (own == NULL) return error_set(&order->err, ST_NOT_FOUND, "the branch is not served");
+    struct sql_session *session = sql_session_new(data_servers(own)->sql, &frontend, order);
+    struct sql_error cause;
+    sql_session_set_principal(session, PRINCIPAL_NODE);
+    bool is_started = sql_session_start(session, "cairn", "shop", &cause);
+    bool ok = is_started && sql_session_query(session, bytes_str(order->sql), &cause);
+    if (is_started && !ok) sql_session_fail(session);
+    if (is_started) sql_session_end(session);
+    sql_session_free(session);
+    return ok ? ST_OK : error_set(&order->err, ST_UNAVAILABLE, "%s", cause.message);
+}
+
+static void carry_out(void *ctx)
+{
+    struct order *order = ctx;
+    struct branch_request request = {order->data, PRINCIPAL_NODE, order->branch};
+    struct project_login login;
+    if (order->verb == CREATE_OF_THE_PAST) request.moment = hlc_from_ms(data_wall_ms(order->data) - 3000);
+    order->status = order->verb == QUERY   ? query_branch(order)
+                    : order->verb == DROP  ? project_branch_drop(&request, &order->err)
+                    : order->verb == RESET ? project_branch_reset(&request, &order->err)
+                                           : project_branch_create(&request, &login, &order->err);
+    order->is_done = true;
+}
+
+static void start_order(void *order) { data_spawn(((struct order *)order)->data, carry_out, order); }
+
+/* At the driver's node, or at any. */
+static const struct order *give_order(enum order_verb verb, const char *branch, const char *sql)
+{
+    struct order *order = &run.orders[run.order_count++ % ORDERS_MAX];
+    const struct sim_server *server = &run.cluster->servers[rng_below(&run.rng, 3)];
+    for (size_t i = 0; run.driver.address != NULL && i < 3; i++)
+        if (strcmp(run.cluster->servers[i].address, run.driver.address) == 0) server = &run.cluster->servers[i];
+    *order = (struct order){verb, .status = ST_OUTCOME_UNKNOWN};
+    snprintf(order->branch, sizeof order->branch, "%s", branch);
+    ASSERT(strlen(sql) < sizeof order->sql);
+    strcpy(order->sql, sql);
+    if (!server->gone && server->node != NULL && server->ready) order->data = server->node->shards[0].data;
+    order->is_done = order->data == NULL || data_stopping(order->data);
+    if (order->is_done) order->status = error_set(&order->err, ST_UNAVAILABLE, "the node does not serve");
+    else world_call(data_loop(order->data), start_order, order);
+    return order;
+}
+
+static enum status await_order(const struct order *order)
+{
+    for (int i = 0; i < 4000 && !order->is_done; i++) world_run(run.world, 10 * NS_PER_MS);
+    snprintf(run.answer, sizeof run.answer, "%s", order->answer);
+    snprintf(run.error, sizeof run.error, "%.190s", order->status != ST_OK ? order->err.text : "");
+    return order->status;
+}
+
+/* ---- questions ---- */
+
+/* One attempt, on a new connection to any node. The names of branches begin with b or k, and all others are the parent's databases. */
 __attribute__((format(printf, 2, 3))) static bool ask(const char *database, const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(run.driver.request, sizeof run.driver.request, format, arguments);
     va_end(arguments);
+    if (database[0] == 'b' || database[0] == 'k')
+        return await_order(give_order(QUERY, database, run.driver.request)) == ST_OK;
     world_call(run.driver.loop, hang_up, NULL);
     snprintf(run.database, sizeof run.database, "%s", database);
     run.answer[0] = run.sqlstate[0] = run.error[0] = 0;
@@ -177,21 +279,30 @@ static const char *numbered(const char *before, unsigned number, const char *aft
 
 /* ---- the work ---- */
 
-static void note_outcome(unsigned number, bool succeeded, bool may_exist_anyway)
+static void note_outcome(unsigned number, enum status st)
 {
-    bool is_unknown = run.sqlstate[0] == 0 || strcmp(run.sqlstate, "40003") == 0 || strcmp(run.sqlstate, "57P01") == 0;
-    run.branches[number].state = succeeded && !is_contested(number)            ? EXISTS
-                                 : succeeded || is_unknown || may_exist_anyway ? MAY_EXIST
-                                                                               : IS_GONE;
+    run.branches[number].state = st == ST_OK && !is_contested(number)      ? EXISTS
+                                 : st == ST_OK || st == ST_OUTCOME_UNKNOWN ? MAY_EXIST
+                                                                           : IS_GONE;
 }
 
-static void create_branch(bool of_the_past)
+static enum status change_branch(enum order_verb verb, unsigned number)
+{
+    return await_order(give_order(verb, numbered("b", number, ""), ""));
+}
+
+static enum status create_branch(bool of_the_past)
 {
     unsigned number = run.branch_count++;
     if (!of_the_past) memcpy(run.branches[number].least, run.acknowledged, sizeof run.acknowledged);
-    bool made = ask("cairn", "SELECT cairn.create_branch('b%u', 'shop', 'store', '{default}', '{pictures}', at => %s)",
-                    number, of_the_past ? "now() - interval '3 s'" : "NULL");
-    note_outcome(number, made, false);
+    const struct order *creation = give_order(of_the_past ? CREATE_OF_THE_PAST : CREATE, numbered("b", number, ""), "");
+    if (is_contested(number)) {
+        world_run(run.world, rng_between(&run.rng, 1, 800) * NS_PER_MS);
+        run.branches[number].was_dropped = change_branch(DROP, number) == ST_OK;
+    }
+    enum status st = await_order(creation);
+    note_outcome(number, st);
+    return st;
 }
 
 static void use_branch(unsigned number)
@@ -199,12 +310,12 @@ static void use_branch(unsigned number)
     uint64_t choice = rng_below(&run.rng, 6);
     if (run.branches[number].state != EXISTS) return;
     if (choice == 0) {
-        run.branches[number].state = ask("cairn", "SELECT cairn.drop_branch('b%u')", number) ? IS_GONE : MAY_EXIST;
+        run.branches[number].state = change_branch(DROP, number) == ST_OK ? IS_GONE : MAY_EXIST;
     } else if (choice == 1) {
-        note_outcome(number, ask("cairn", "SELECT cairn.reset_branch('b%u')", number), true);
+        change_branch(RESET, number); /* whatever its outcome, the branch exists */
     } else {
         run.next_item++;
-        ask(numbered("shop_b", number, ""),
+        ask(numbered("b", number, ""),
             "INSERT INTO own SELECT %u, max(id) FROM items; INSERT INTO items VALUES (%u);"
             "DELETE FROM items WHERE id IN (SELECT removed FROM own)",
             run.next_item, run.next_item);
@@ -216,6 +327,7 @@ static void work_for(uint64_t seconds, bool keys_have_history)
     for (uint64_t until_ns = world_now_ns(run.world) + seconds * NS_PER_S;
          world_now_ns(run.world) < until_ns && run.branch_count < BRANCHES_MAX;) {
         create_branch(keys_have_history && rng_below(&run.rng, 3) == 0);
+        if (run.branch_count % TWIN_EVERY == 0) ask("cairn", "CREATE DATABASE twin%u TEMPLATE shop", run.branch_count);
         use_branch((unsigned)rng_below(&run.rng, run.branch_count));
         world_run(run.world, rng_between(&run.rng, 1, 1500) * NS_PER_MS);
     }
@@ -230,17 +342,32 @@ static void audit(const char *database)
     for (char *end; *ids != 0; ids = end) run.is_used[strtoul(ids, &end, 10)] = true;
 }
 
+static void find_moment(struct data_session *s, struct error *err)
+{
+    struct branch_origin origin;
+    MUST(data_catch_up_settings(s, err));
+    const struct project *branch = find_branch(data_of(s), run.sought);
+    run.stored = branch != NULL && branch_origin_decode(buf_view(&branch->branch), &origin) ? hlc_us(origin.moment) : 0;
+}
+
+/* In microseconds. 0: there is no such branch. */
+static uint64_t moment_of(const char *branch)
+{
+    run.sought = branch;
+    scenario_act(run.cluster, find_moment);
+    return run.stored;
+}
+
+#define AT_MOMENT "'epoch'::timestamptz + %" PRIu64 " * interval '1 microsecond'"
+
 /* A full disk may have cost the parent its history. */
 static void compare_with_parent(unsigned number)
 {
     char counters[ANSWER_BYTES], *at = counters;
-    snprintf(counters, sizeof counters, "%s", answer_to(numbered("shop_b", number, ""), COUNTERS "counters"));
+    snprintf(counters, sizeof counters, "%s", answer_to(numbered("b", number, ""), COUNTERS "counters"));
     for (size_t i = 0; i < WRITERS; i++)
         if (strtoul(at, &at, 10) < run.branches[number].least[i]) found("a branch lacks an acknowledged commit");
-    if (!ask("shop",
-             COUNTERS
-             "cairn.past(NULL::counters, (SELECT min(branched_at) FROM cairn.branches() WHERE branch = 'b%u'))",
-             number))
+    if (!ask("shop", COUNTERS "cairn.past(NULL::counters, " AT_MOMENT ")", moment_of(numbered("b", number, ""))))
         return;
     if (strcmp(counters, run.answer) != 0) found("a branch differs from its parent's snapshot");
     run.compared++;
@@ -261,26 +388,30 @@ static uint64_t count_rows(struct data_session *s, const char *table_name, const
     return st == ST_OK ? total : UINT32_MAX;
 }
 
+/* The attempts to copy a template, and the projects that are not open. */
 static void count_unfinished(struct data_session *s, struct error *err)
 {
     run.stored = count_rows(s, "branches", "w", "", err);
+    const struct policy *policy = access_cluster_policy(data_access(data_of(s)));
+    for (size_t i = 0; i < policy->project_count; i++) run.stored += policy->projects[i].state != PROJECT_OPEN;
 }
+
 static void count_chunks(struct data_session *s, struct error *err)
 {
     run.stored = count_rows(s, "files", "C", "D", err);
 }
 
-/* The dropped parent's tables stay for its retention. */
+/* Of the table of files, only the parent's empty bucket stays. The dropped parent's tables stay for its retention. */
 static void count_leftovers(struct data_session *s, struct error *err)
 {
     struct catalog_hold hold;
-    run.stored = count_rows(s, "files", "Bpictures-", "R", err) + count_rows(s, "documents", "cstore_", "j", err) +
-                 count_rows(s, "branches", "", "", err);
+    run.stored = count_rows(s, "files", "Bpictures-", "R", err);
+    run.stored += access_cluster_policy(data_access(data_of(s)))->project_count;
     const struct catalog *catalog = data_holds(data_of(s));
     for (const struct catalog_table *table = catalog->tables; table < catalog->tables + catalog->table_count; table++)
-        run.stored += table->is.extra[TABLE_EXTRA_BRANCH] != 0 ||
+        run.stored += definition_project(&table->is) != PROJECT_DEFAULT ||
                       (strncmp(table->is.name, "_sql.16", 7) == 0 && strncmp(table->is.name, "_sql.16385", 10) != 0);
-    for (size_t at = 0; catalog_next_hold(catalog, &at, &hold);) run.stored += strcmp(hold.note, "branch") == 0;
+    for (size_t at = 0; catalog_next_hold(catalog, &at, &hold);) run.stored += strncmp(hold.name, "branch.", 7) == 0;
 }
 
 static void await_count(void (*count)(struct data_session *s, struct error *err), uint64_t wanted,
@@ -303,7 +434,7 @@ static void audit_all(bool has_parent)
     memset(run.is_used, 0, sizeof run.is_used);
     if (has_parent) audit("shop");
     for (unsigned i = 0; i < run.branch_count; i++)
-        if (run.branches[i].state == EXISTS) audit(numbered("shop_b", i, ""));
+        if (run.branches[i].state == EXISTS) audit(numbered("b", i, ""));
     for (size_t i = 0; i < ITEMS_MAX; i++) files += run.is_used[i];
     await_count(count_chunks, CHUNKS_OF_FILE * files, "the chunks are not those that the files need");
 }
@@ -312,13 +443,8 @@ static unsigned learn_outcomes(void)
 {
     unsigned existing = 0;
     await_count(count_unfinished, 0, "a failed attempt is not undone");
-    for (int i = 0; i < 60 && answer_to("cairn", "SELECT branch FROM cairn.branches() WHERE state <> 'ready'")[0] != 0;
-         i++)
-        world_run(run.world, NS_PER_S);
-    if (run.answer[0] != 0) found("a branch stays unfinished");
     for (unsigned i = 0; i < run.branch_count; i++) {
-        bool exists = answer_to("cairn", numbered("SELECT state FROM cairn.branches() WHERE branch = 'b", i, "'"))[0] !=
-                      0;
+        bool exists = moment_of(numbered("b", i, "")) != 0;
         if (run.branches[i].state == (exists ? IS_GONE : EXISTS)) found("a client was told the wrong outcome");
         if (exists && run.branches[i].was_dropped) found("a dropped branch has come back");
         run.branches[i].state = exists ? EXISTS : IS_GONE;
@@ -328,10 +454,22 @@ static unsigned learn_outcomes(void)
     return existing;
 }
 
+/* The copies of the template have only the parent's SQL. */
+static void audit_and_drop_twins(void)
+{
+    for (unsigned i = TWIN_EVERY; i <= run.branch_count; i += TWIN_EVERY) {
+        if (answer_to("cairn", numbered("SELECT datname FROM pg_database WHERE datname = 'twin", i, "'"))[0] == 0)
+            continue;
+        found(answer_to(numbered("twin", i, ""), AUDIT[0]));
+        found(answer_to(numbered("twin", i, ""), AUDIT[ARRAY_COUNT(AUDIT) - 1]));
+        answer_to("cairn", numbered("DROP DATABASE IF EXISTS twin", i, " WITH (FORCE)"));
+    }
+}
+
 static void drop_every(unsigned step)
 {
     for (unsigned i = 0; i < run.branch_count; i += step) {
-        answer_to("cairn", numbered("SELECT cairn.drop_branch('b", i, "', true)"));
+        for (int attempt = 0; attempt < 10 && moment_of(numbered("b", i, "")) != 0; attempt++) change_branch(DROP, i);
         run.branches[i].state = IS_GONE;
     }
 }
@@ -380,7 +518,8 @@ static void start_cluster(struct world *world, unsigned nodes, bool splits)
     world_run(run.world, 5 * NS_PER_S);
     scenario_act(run.cluster, create_bucket);
     answer_to("cairn", "CREATE DATABASE shop");
-    if (seed % 2 != 0) /* so that copies divide their ranges */
+    answer_to("cairn", "SELECT cairn.set_retention('1 day')"); /* for the names of the databases */
+    if (seed % 2 != 0)                                         /* so that copies divide their ranges */
         answer_to("cairn", "ALTER DATABASE cairn SET cairn.statement_memory = '1MB'");
     for (size_t i = 0; i < ARRAY_COUNT(SCHEMA); i++) answer_to("shop", SCHEMA[i]);
 }
@@ -409,6 +548,7 @@ struct scenario_result branches_under_faults(struct world *world, uint64_t secon
     unsigned existing = learn_outcomes();
     audit_all(true);
     if (!sim_cluster_agrees(run.cluster, stdout)) found("replicas differ");
+    audit_and_drop_twins();
     drop_every(2);
     answer_to("shop", "DELETE FROM items");
     answer_to("cairn", "DROP DATABASE IF EXISTS shop WITH (FORCE)");
@@ -428,9 +568,11 @@ static void kill_server(void *server)
     server_restart_later(server, 3 * NS_PER_S);
 }
 
-/* The dead coordinator leaves intents. Only keys are branched, because any other read would have those resolved first. */
+/* The dead coordinator leaves intents. */
 static void branch_keys_after_kill(unsigned number, struct sim_server *coordinator)
 {
+    char branch[8], keys[ANSWER_BYTES];
+    snprintf(branch, sizeof branch, "k%u", number % 100);
     for (size_t i = 0; i < WRITERS; i++) {
         run.writers[i].address = coordinator->address;
         run.writers[i].rest_ms_max = 2;
@@ -439,21 +581,34 @@ static void branch_keys_after_kill(unsigned number, struct sim_server *coordinat
     world_run(run.world, rng_between(&run.rng, 300, 400) * NS_PER_MS);
     run.is_writing = false;
     kill_server(coordinator);
-    if (!ask("cairn", "SELECT cairn.create_branch('k%u', tables => '{default}')", number)) return;
+    if (await_order(give_order(CREATE, branch, "")) != ST_OK) return;
     await_whole_cluster();
-    if (ask("shop",
-            "SELECT 'the keys differ from the rows' WHERE ARRAY(SELECT key::int FROM cairn.entries('default_k%u') ORDER BY 1) <> "
-            "ARRAY(SELECT id FROM cairn.past(NULL::items, (SELECT branched_at FROM cairn.branches() WHERE branch = 'k%u')) ORDER BY 1)",
-            number, number))
-        run.compared++;
-    found(run.answer);
+    snprintf(keys, sizeof keys, "%s",
+             answer_to(branch, "SELECT string_agg(key, ' ' ORDER BY key::int) FROM cairn.entries('default')"));
+    if (!ask("shop", "SELECT string_agg(id::text, ' ' ORDER BY id) FROM cairn.past(NULL::items, " AT_MOMENT ")",
+             moment_of(branch)))
+        return;
+    if (strcmp(keys, run.answer) != 0) found("the keys differ from the rows");
+    run.compared++;
 }
+
+static void kill_driver_soon(void)
+{
+    world_at(run.world, world_now_ns(run.world) + rng_between(&run.rng, 100, 300) * NS_PER_MS, kill_server,
+             &run.cluster->servers[0]);
+}
+
+/* Keys are copied after the files and before all else. So an item has no file here, whose read would resolve the intents. */
+static const char SPREAD_TO_KEYS[] =
+    "CREATE OR REPLACE FUNCTION spread() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN IF TG_OP = 'INSERT' THEN "
+    "PERFORM cairn.set_key('default', NEW.id, 'x'); ELSE PERFORM cairn.delete_key('default', OLD.id); END IF; RETURN NULL; END $$";
 
 struct scenario_result branches_with_dead_coordinators(struct world *world, uint64_t seconds)
 {
     uint64_t seed = world_seed(world);
     start_cluster(world, 3, true);
     scenario_act(run.cluster, keep_history_of_keys);
+    answer_to("shop", SPREAD_TO_KEYS);
     create_branch(false);
     for (unsigned i = 0; i < BRANCH_KILLS && run.finding[0] == 0; i++) {
         run.driver.address = run.cluster->servers[(i + 1) % 3].address;
@@ -461,9 +616,12 @@ struct scenario_result branches_with_dead_coordinators(struct world *world, uint
         await_whole_cluster();
     }
     run.driver.address = run.cluster->servers[0].address;
-    world_at(run.world, world_now_ns(run.world) + rng_between(&run.rng, 100, 300) * NS_PER_MS, kill_server,
-             &run.cluster->servers[0]);
+    kill_driver_soon();
     create_branch(false);
+    world_run(run.world, NS_PER_S);
+    await_whole_cluster();
+    kill_driver_soon();
+    ask("cairn", "CREATE DATABASE twin TEMPLATE shop");
     world_run(run.world, NS_PER_S);
     await_whole_cluster();
     learn_outcomes();
@@ -473,7 +631,7 @@ struct scenario_result branches_with_dead_coordinators(struct world *world, uint
 
 /* ---- mishaps in the middle of a clone ---- */
 
-/* Of the SQL database with the lowest or the highest oid, apart from the default one. */
+/* Of the oldest or the newest table of the database shop, which has one name in all projects. */
 static struct replica *replica_of_database(struct sim_server *server, bool of_newest)
 {
     struct replica *chosen = NULL, *r;
@@ -568,9 +726,9 @@ struct scenario_result branches_with_failed_clones(struct world *world, uint64_t
         run.branch_count += is_contested(run.branch_count);
         run.mishap = mishaps[i];
         watch_for_clone(&run.cluster->servers[(seed + 1) % 3]);
-        create_branch(false);
-        made += run.asking == SUCCEEDED;
-        if (run.asking != SUCCEEDED) printf("mishap %zu: %s\n", i, run.error);
+        bool is_made = create_branch(false) == ST_OK;
+        made += is_made;
+        if (!is_made) printf("mishap %zu: %s\n", i, run.error);
         if (run.mishap != NULL) found("nothing was cloned");
         run.mishap = NULL;
         run.is_writing = false;

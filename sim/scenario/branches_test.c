@@ -51,8 +51,7 @@ static void test_planted_bugs_are_found(void **state)
                 {"branch_leaves_intents", branches_with_dead_coordinators, "the keys differ from the rows"},
                 {"shared_chunk_is_freed", branches_under_faults, "a file can't be read"},
                 {"owner_never_leaves", branches_under_faults, "the chunks are not those that the files need"},
-                {"branch_reads_newest_keys", branches_under_faults, "the keys differ from the rows"},
-                {"branch_writes_to_its_parent", branches_under_faults, "the keys differ from the rows"},
+                {"project_copy_reads_newest_keys", branches_under_faults, "the keys differ from the rows"},
                 {"divided_copy_ends_early", branches_under_faults, "a table lacks rows"}};
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
         mutation_set(bugs[i].name);

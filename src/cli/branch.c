@@ -1,5 +1,7 @@
-/* branch.c - cairn branch: creates, lists, resets, compares and drops branches, through SQL's functions or branch_project.h.
- * SPDX-License-Identifier: Apache-2.0 */
+/* branch.c - cairn branch: its options, and the suffixed branches, which SQL's functions list and drop.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * branch_project.h does the work for all other branches. */
 #include "cli/branch.h"
 
 #include <stdio.h>
@@ -9,23 +11,19 @@
 #include "cli/cli.h"
 #include "cli/connection.h"
 #include "cli/escape.h"
+#include "cli/sql_client.h"
 #include "scalar/value/value.h"
+#include "sql/branch/diff.h"
 
 static struct {
-    const char *address, *project, *mask, *database, *mongo_database, *tables, *buckets, *topics, *at, *expires_in;
+    const char *address, *project, *mask, *database, *at, *expires_in;
     bool since_branching, if_exists, json;
 } options;
 static const struct cli_option option_table[] = {
-    {"project", CLI_TEXT, &options.project, "NAME",
-     "the project that is branched whole; create prints an environment file", 0, 0},
+    {"project", CLI_TEXT, &options.project, "NAME", "the branch's parent [the project that this user logs in to]", 0,
+     0},
     {"mask", CLI_TEXT, &options.mask, "FILE",
-     "create, reset, for a project: a list of what the branch keeps or replaces, or a SQL script", 0, 0},
-    {"database", CLI_TEXT, &options.database, "NAME", "create: the SQL database to branch; otherwise one to log in to",
-     0, 0},
-    {"mongo-database", CLI_TEXT, &options.mongo_database, "NAME", "create: a MongoDB database", 0, 0},
-    {"table", CLI_TEXT, &options.tables, "NAME,…", "create: key-value tables", 0, 0},
-    {"bucket", CLI_TEXT, &options.buckets, "NAME,…", "create: buckets", 0, 0},
-    {"topic", CLI_TEXT, &options.topics, "NAME,…", "create: topics, of which the branch gets empty ones", 0, 0},
+     "create, reset: a list of what the branch keeps or replaces, or a SQL script", 0, 0},
     {"at", CLI_TEXT, &options.at, "TIME",
      "create, reset: such as -5m, or 2030-01-31T12:00:00Z; UTC unless it has a zone [now]", 0, 0},
     {"expires-in", CLI_TEXT, &options.expires_in, "TIME",
@@ -33,16 +31,18 @@ static const struct cli_option option_table[] = {
     {"since-branching", CLI_FLAG, &options.since_branching, NULL,
      "diff: compares with the parent as it was at the branch's moment", 0, 0},
     {"if-exists", CLI_FLAG, &options.if_exists, NULL, "drop: it is no error if there is no such branch", 0, 0},
-    {"json", CLI_FLAG, &options.json, NULL, "create, list, reset: prints JSON", 0, 0},
+    {"database", CLI_TEXT, &options.database, "NAME", "for a suffixed branch: a SQL database to log in to [cairn]", 0,
+     0},
+    {"json", CLI_FLAG, &options.json, NULL, "create, list, reset, diff: prints JSON", 0, 0},
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of any node [" DEFAULT_ADDRESS "]", 0, 0},
 };
 
 void branch_help(void)
 {
     cli_options_help(option_table, ARRAY_COUNT(option_table));
-    printf("\nExample: cairn branch create pr42 --project shop --expires-in 2d > pr42.env\n");
+    printf("\nExample: cairn branch create rehearsal > rehearsal.env\n");
+    printf("Example: cairn branch create pr42 --project shop --expires-in 2d > pr42.env\n");
     printf("Example: cairn branch draft-mask --project shop > shop.mask\n");
-    printf("Example: cairn branch create rehearsal --database shop --table default --bucket uploads --at -5m\n");
 }
 
 /* ---- queries ---- */
@@ -57,8 +57,8 @@ static void keep_row(void *ctx, const struct bytes *values, size_t count)
 
 static void print_notice(void *ctx, const char *severity, const char *message) { cli_error("%s", message); }
 
-enum status text_rows_read(struct sql_client *client, const char *sql, struct arena *arena, struct text_rows *out,
-                           struct error *err)
+static enum status text_rows_read(struct sql_client *client, const char *sql, struct arena *arena,
+                                  struct text_rows *out, struct error *err)
 {
     *out = (struct text_rows){arena};
     return sql_client_query(client, sql,
@@ -88,7 +88,7 @@ struct command {
     struct error err;
 };
 
-/* ---- listing ---- */
+/* ---- suffixed branches ---- */
 
 enum { BRANCH, STATE, BRANCHED_AT, EXPIRES_AT, KIND, SOURCE, NAME, REDIS_DATABASE };
 
@@ -177,16 +177,24 @@ static enum status list(struct command *c)
     return ST_OK;
 }
 
-static enum status list_new(struct command *c)
+static enum status drop(struct command *c)
 {
-    enum status st = list(c);
-    if (st != ST_NOT_FOUND) return st;
-    cli_error("branch %s was created, but has already expired or been dropped", printable_of(&c->arena, c->name));
-    if (options.json) print_json(&(struct text_rows){0}, NULL);
-    return ST_OK;
+    const char *sql = arena_printf(&c->arena, "SELECT cairn.drop_branch(%s)", literal_of(&c->arena, c->name));
+    enum status st = text_rows_read(c->client, sql, &c->arena, &(struct text_rows){0}, &c->err);
+    if (st == ST_OK) printf("Branch %s is gone.\n", printable_of(&c->arena, c->name));
+    return st;
 }
 
-/* ---- the other verbs ---- */
+static enum status refuse_suffixed(struct command *c)
+{
+    return error_set(
+        &c->err, ST_UNSUPPORTED,
+        "'%.80s' can only be listed and dropped, as suffixed branches are no longer made: 'cairn branch create' "
+        "makes one that can be reset and compared",
+        c->name);
+}
+
+/* ---- times ---- */
 
 /* An interval goes by the node's clock. */
 static const char *moment(struct arena *arena)
@@ -197,71 +205,34 @@ static const char *moment(struct arena *arena)
     return arena_printf(arena, "now() %c %s::interval", has_sign ? '-' : '+', literal_of(arena, options.at + has_sign));
 }
 
-static const char *names(struct arena *arena, const char *list_of_names)
-{
-    return arena_printf(arena, "regexp_split_to_array(%s, ',')", literal_of(arena, list_of_names));
-}
-
-static enum status call(struct command *c, const char *function, const char *more_arguments)
-{
-    const char *sql = arena_printf(&c->arena, "SELECT cairn.%s(%s, %s)", function, literal_of(&c->arena, c->name),
-                                   more_arguments);
-    return text_rows_read(c->client, sql, &c->arena, &(struct text_rows){0}, &c->err);
-}
-
-static enum status create(struct command *c)
-{
-    struct arena *a = &c->arena;
-    enum status st = call(c, "create_branch",
-                          arena_printf(a, "%s, %s, %s, %s, %s, %s, %s::interval", literal_of(a, options.database),
-                                       literal_of(a, options.mongo_database), names(a, options.tables),
-                                       names(a, options.buckets), names(a, options.topics), moment(a),
-                                       literal_of(a, options.expires_in)));
-    return st == ST_OK ? list_new(c) : st;
-}
-
-static enum status reset(struct command *c)
-{
-    enum status st = call(c, "reset_branch", moment(&c->arena));
-    return st == ST_OK ? list_new(c) : st;
-}
-
-static enum status drop(struct command *c)
-{
-    enum status st = call(c, "drop_branch", options.if_exists ? "true" : "false");
-    if (st == ST_OK) printf("Branch %s is gone.\n", printable_of(&c->arena, c->name));
-    return st;
-}
-
-static enum status diff(struct command *c)
-{
-    return branch_print_diff(c->client, options.address, c->name, options.since_branching, &c->err);
-}
-
 /* ---- the command ---- */
 
 static const struct verb {
     const char *name;
-    enum status (*run)(struct command *c); /* NULL: it needs --project, and takes no name */
-    bool (*run_for_project)(const struct project_branch_command *command);
-    const char *options; /* beside --address, --project and --database, each between spaces */
-} verbs[] = {
-    {"create", create, cli_create_project_branch, " mask mongo-database table bucket topic at expires-in json "},
-    {"list", list, cli_list_project_branches, " json "},
-    {"reset", reset, cli_reset_project_branch, " mask at json "},
-    {"draft-mask", NULL, cli_draft_mask, ""},
-    {"diff", diff, cli_diff_project_branch, " since-branching "},
-    {"drop", drop, cli_drop_project_branch, " if-exists "}};
+    bool (*run)(const struct project_branch_command *command);
+    enum status (*run_for_suffixed)(struct command *c); /* may be NULL */
+    int names_min, names_max;
+    const char *options; /* beside --address and --project, each between spaces */
+} verbs[] = {{"create", cli_create_project_branch, NULL, 1, 1, " mask at expires-in json "},
+             {"list", cli_list_project_branches, list, 0, 1, " database json "},
+             {"reset", cli_reset_project_branch, refuse_suffixed, 1, 1, " database mask at json "},
+             {"draft-mask", cli_draft_mask, NULL, 0, 0, ""},
+             {"diff", cli_diff_project_branch, refuse_suffixed, 1, 1, " database since-branching json "},
+             {"drop", cli_drop_project_branch, drop, 1, 1, " database if-exists "}};
 
-/* The last one would win, and the branch would lack a part. */
-static bool repeats_an_option(int argc, char **argv)
+/* These options chose the sources of a suffixed branch. */
+static bool names_parts(int argc, char **argv)
 {
-    for (int i = 1; i < argc; i++)
-        for (int k = 1; k < i && strncmp(argv[i], "--", 2) == 0; k++) {
-            struct bytes name = bytes_of(argv[i], strcspn(argv[i], "="));
-            if (!bytes_equal(name, bytes_of(argv[k], strcspn(argv[k], "=")))) continue;
-            cli_error("%.*s is given twice; --table, --bucket and --topic take several names with commas", (int)name.n,
-                      argv[i]);
+    static const char *const former[] = {"--database", "--mongo-database", "--table", "--bucket", "--topic"};
+    bool creates = false;
+    for (int i = 1; i < argc; i++) creates |= strcmp(argv[i], "create") == 0;
+    for (int i = 1; creates && i < argc; i++)
+        for (size_t k = 0; k < ARRAY_COUNT(former); k++) {
+            if (!bytes_equal(bytes_of(argv[i], strcspn(argv[i], "=")), bytes_str(former[k]))) continue;
+            cli_error(
+                "%s is gone, as suffixed branches are no longer made: without it, 'cairn branch create' copies "
+                "the whole project and prints how to connect, and CREATE DATABASE with TEMPLATE copies one database",
+                former[k]);
             return true;
         }
     return false;
@@ -273,26 +244,17 @@ static bool takes_its_options(const struct verb *verb)
         char word[32];
         bool is_given = option->type == CLI_FLAG ? *(bool *)option->out : *(const char **)option->out != NULL;
         snprintf(word, sizeof word, " %s ", option->name);
-        if (!is_given || strstr(" address project database ", word) != NULL || strstr(verb->options, word) != NULL)
-            continue;
+        if (!is_given || strstr(" address project ", word) != NULL || strstr(verb->options, word) != NULL) continue;
         cli_error("'cairn branch %s' takes no --%s", verb->name, option->name);
         return false;
     }
-    bool has_parts = options.database != NULL || options.mongo_database != NULL || options.tables != NULL ||
-                     options.buckets != NULL || options.topics != NULL;
-    if (options.project != NULL && has_parts)
-        cli_error("--project branches all of a project, and takes no list of parts");
-    else if (options.project == NULL && options.mask != NULL && verb->run == create)
-        cli_error("--mask needs --project");
-    else if (options.project == NULL && verb->run == NULL) cli_error("'cairn branch %s' needs --project", verb->name);
-    else return true;
-    return false;
+    return true;
 }
 
 static const struct verb *choose_verb(int argc, char **argv)
 {
     for (const struct verb *verb = verbs; argc > 1 && verb < verbs + ARRAY_COUNT(verbs); verb++)
-        if (strcmp(argv[1], verb->name) == 0 && (verb->run == NULL ? argc == 2 : argc > 2 || verb->run == list))
+        if (strcmp(argv[1], verb->name) == 0 && argc - 2 >= verb->names_min && argc - 2 <= verb->names_max)
             return takes_its_options(verb) ? verb : NULL;
     cli_error("say list or draft-mask, or one of create, reset, diff and drop with the name of a branch");
     return NULL;
@@ -316,17 +278,6 @@ static enum status connect_sql(struct command *c)
                        : st;
 }
 
-/* Without --project, a name means the branch of a project only if no other branch has it. */
-static bool names_project_branch(struct command *c, const struct verb *verb)
-{
-    if (c->name == NULL || verb->run == create || read_parts(c, &(struct text_rows){0}) == ST_OK) return false;
-    json_t *found = cli_find_project_branches(&(struct project_branch_command){options.address, c->name}, true);
-    bool exists = json_array_size(found) != 0;
-    json_decref(found);
-    return exists;
-}
-
-/* SQL reads them, so that they are written alike for both kinds of branches. */
 static enum status read_times(struct command *c, json_t *out)
 {
     static const char *const members[] = {"at_us", "lifetime_ms"};
@@ -341,18 +292,34 @@ static enum status read_times(struct command *c, json_t *out)
     return st;
 }
 
+/* A branch of a project may have been given the name of a suffixed one. */
+static enum status find_suffixed(struct command *c, const struct verb *verb, bool *out)
+{
+    enum status st = c->name != NULL ? read_parts(c, &(struct text_rows){0}) : ST_OK;
+    *out = st == ST_OK;
+    if (st != ST_OK || c->name == NULL) return st == ST_NOT_FOUND ? ST_OK : st;
+    json_t *found = cli_find_project_branches(&(struct project_branch_command){options.address, c->name}, true);
+    bool is_twice = json_array_size(found) != 0;
+    json_decref(found);
+    *out = !is_twice;
+    if (!is_twice || verb->run_for_suffixed == refuse_suffixed) return ST_OK;
+    return error_set(&c->err, ST_EXISTS,
+                     "two branches are named '%.80s': choose the newer one with --project, or the suffixed one with "
+                     "SQL's cairn.branches and cairn.drop_branch",
+                     c->name);
+}
+
 static bool run_verb(struct command *c, const struct verb *verb)
 {
-    struct project_branch_command command = {options.address, c->name,      options.project,  options.mask,
-                                             json_object(),   options.json, options.if_exists};
-    bool has_times = options.at != NULL || options.expires_in != NULL;
-    enum status st = options.project == NULL || has_times ? connect_sql(c) : ST_OK;
-    bool is_of_project = st == ST_OK &&
-                         (options.project != NULL || options.mask != NULL || names_project_branch(c, verb));
-    if (is_of_project && has_times) st = read_times(c, command.times);
-    if (st == ST_OK && !is_of_project) st = verb->run(c);
+    struct project_branch_command command = {options.address, c->name,      options.project,   options.mask,
+                                             json_object(),   options.json, options.if_exists, options.since_branching};
+    bool has_times = options.at != NULL || options.expires_in != NULL, is_suffixed = false;
+    bool may_be_suffixed = options.project == NULL && verb->run_for_suffixed != NULL;
+    enum status st = may_be_suffixed || has_times ? connect_sql(c) : ST_OK;
+    if (st == ST_OK && may_be_suffixed) st = find_suffixed(c, verb, &is_suffixed);
+    if (st == ST_OK) st = is_suffixed ? verb->run_for_suffixed(c) : has_times ? read_times(c, command.times) : ST_OK;
     if (st != ST_OK) print_failure(c);
-    bool ok = st == ST_OK && (!is_of_project || verb->run_for_project(&command));
+    bool ok = st == ST_OK && (is_suffixed || verb->run(&command));
     json_decref(command.times);
     return ok;
 }
@@ -360,7 +327,7 @@ static bool run_verb(struct command *c, const struct verb *verb)
 int branch_main(int argc, char **argv)
 {
     options.address = DEFAULT_ADDRESS;
-    if (repeats_an_option(argc, argv) || !cli_options(option_table, ARRAY_COUNT(option_table), &argc, argv, 2))
+    if (names_parts(argc, argv) || !cli_options(option_table, ARRAY_COUNT(option_table), &argc, argv, 2))
         return EXIT_USAGE;
     const struct verb *verb = choose_verb(argc, argv);
     if (verb == NULL) return EXIT_USAGE;

@@ -92,7 +92,8 @@ static json_t *find_named(const struct project_branch_command *command)
 {
     json_t *found = cli_find_project_branches(command, false);
     if (found == NULL || json_array_size(found) != 0 || command->name == NULL || command->if_exists) return found;
-    cli_error("that project has no branch '%.80s' that this user administers", command->name);
+    cli_error("%s no branch '%.80s' that this user administers",
+              command->project != NULL ? "that project has" : "there is", command->name);
     json_decref(found);
     return NULL;
 }
@@ -142,7 +143,7 @@ bool cli_create_project_branch(const struct project_branch_command *command)
 {
     json_t *body = body_of(command);
     if (body == NULL) return false;
-    json_object_set_new(body, "project", json_string(command->project));
+    if (command->project != NULL) json_object_set_new(body, "project", json_string(command->project));
     json_t *login = ask(command->address, "/api/projects/branch", body, false);
     bool ok = login != NULL && (command->json || project_print_environment(command->address, login));
     if (ok && command->json) print_page(login);
@@ -178,8 +179,7 @@ bool cli_drop_project_branch(const struct project_branch_command *command)
 
 bool cli_draft_mask(const struct project_branch_command *command)
 {
-    json_t *body = json_object();
-    json_object_set_new(body, "project", json_string(command->project));
+    json_t *body = json_pack("{ss*}", "project", command->project);
     json_t *answer = ask(command->address, "/api/projects/draft-mask", body, false);
     const char *mask = json_string_value(json_object_get(answer, "mask"));
     if (mask != NULL) fputs(mask, stdout);
@@ -189,6 +189,12 @@ bool cli_draft_mask(const struct project_branch_command *command)
 
 bool cli_diff_project_branch(const struct project_branch_command *command)
 {
-    cli_error("'cairn branch diff' can't compare the branch of a project, because no login reads both sides");
-    return false;
+    json_t *found = find_named(command);
+    if (found == NULL) return false;
+    json_t *body = json_pack("{ss sb}", "name", command->name, "since_branching", command->since_branching);
+    json_t *answer = ask(command->address, "/api/projects/diff", body, false);
+    if (answer != NULL) (command->json ? print_page : branch_print_diff)(answer);
+    json_decref(found);
+    json_decref(answer);
+    return answer != NULL;
 }

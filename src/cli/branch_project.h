@@ -10,10 +10,10 @@
 
 struct project_branch_command {
     const char *address;
-    const char *name, *project; /* NULL: any */
+    const char *name, *project; /* NULL: any; as a parent, the login's own project */
     const char *mask_path;      /* may be NULL */
     json_t *times;              /* an object with at_us and lifetime_ms, as far as they were given */
-    bool json, if_exists;
+    bool json, if_exists, since_branching;
 };
 
 /* An array of those that match, for the caller to release. With `is_quiet`, a refusal gives an empty one. */

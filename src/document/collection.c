@@ -201,15 +201,6 @@ struct collection *collection_open(struct doc_context *context, uint32_t table, 
     return collection;
 }
 
-void collection_lock_name(struct doc_context *context, uint32_t table, const char *database, const char *name)
-{
-    struct bytes key = descriptor_key(context, database, name);
-    struct data_value stored;
-    struct error err;
-    enum status st = data_get(context->session, table, &key, 1, DATA_EXCLUSIVE, DATA_LATEST, &stored, &err);
-    doc_check_status(context, st, &err);
-}
-
 void collection_save(struct collection *collection)
 {
     struct doc_context *context = collection->context;

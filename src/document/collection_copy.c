@@ -63,14 +63,6 @@ void collection_copy(struct collection *source, struct collection *target, bool 
     collection_save(target);
 }
 
-void collection_vacate(struct doc_context *context, uint32_t table, const char *database, const char *name)
-{
-    collection_lock_name(context, table, database, name);
-    txn_statement(context->session);
-    struct collection *collection = collection_open(context, table, database, name, true);
-    if (collection->exists) collection_drop(collection, "drop", &(struct doc_list){0});
-}
-
 void collections_live_ranges(struct doc_context *context, uint32_t table, struct buf *out)
 {
     struct data_range range = {BYTES_LIT("c"), BYTES_LIT("d")};

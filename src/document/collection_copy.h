@@ -11,9 +11,6 @@
  * are garbage unless its transaction commits. With `tells_streams` that transaction writes the documents, so change streams see them. */
 void collection_copy(struct collection *source, struct collection *target, bool tells_streams);
 
-/* Drops the collection if there is one. Nobody else can create it until the transaction ends, which is at READ COMMITTED. */
-void collection_vacate(struct doc_context *context, uint32_t table, const char *database, const char *name);
-
 /* Appends a struct data_range for the descriptors of all collections, and one for each of their indexes. */
 void collections_live_ranges(struct doc_context *context, uint32_t table, struct buf *out);
 

@@ -42,7 +42,6 @@ void collection_check_unchanged(struct collection *collection, const struct data
 /* An error that follows from a cached descriptor alone becomes ST_STALE if the descriptor is outdated. */
 void collection_confirm_failure(struct collection *collection);
 
-void collection_lock_name(struct doc_context *context, uint32_t table, const char *database, const char *name);
 void collection_save(struct collection *collection); /* writes its descriptor */
 uint64_t collection_new_index_id(struct doc_context *context);
 

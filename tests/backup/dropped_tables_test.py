@@ -81,26 +81,25 @@ def check_backup(place):
         cairn(node, "table", "drop", name, "--yes", "--force")  # the archive does not follow such tables
 
 
-def write_to_branch(value):
+def write_to_new_table(value):
+    cairn(node, "table", "create", "doomed_trial", "--db", "15")
     keys_client(node, "doomed_trial").set("k", value)
-    return next_second()
+    second = next_second()
+    cairn(node, "table", "drop", "doomed_trial", "--force", "--yes")
+    return second
 
 
 def check_archive(place):
-    """A reset replaces a branch's table by another with its name and number. The second reset has no archiver."""
+    """A table is replaced by another with its name and number. The last one comes and goes without an archiver."""
     seconds = {}
     with Archiver(node, place) as archiver:
         wait_until(archiver.last_second, "the archive has begun")
         began = next_second()
-        cairn(node, "branch", "create", "trial", "--table", "doomed")
-        seconds["first"] = write_to_branch("first")
-        cairn(node, "branch", "reset", "trial")
-        seconds["second"] = write_to_branch("second")
-    cairn(node, "branch", "reset", "trial")
-    seconds["third"] = write_to_branch("third")
-    cairn(node, "branch", "drop", "trial")
+        for value in "first", "second":
+            seconds[value] = write_to_new_table(value)
+    seconds["third"] = write_to_new_table("third")
     after = next_second()
-    assert kept_tables().count("doomed_trial") >= 2
+    assert "doomed_trial" in kept_tables()
     with Archiver(node, place) as archiver:
         archiver.wait_for(time.time())
         wait_until(lambda: not kept_tables(), "the tables are purged")

@@ -1,11 +1,13 @@
 #!/usr/bin/python3
-"""A backup, and an archived second, hold a branch whole: its record, its parts, and the content that it shares."""
+"""A backup, and an archived second, hold a branch whole: its record, its data, and the content that it shares."""
 # SPDX-License-Identifier: Apache-2.0
+import json
 import random
 import sys
 from pathlib import Path
 
 from cluster import Cluster, wait_until
+from projects import Project
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "backup"))
 from backup_client import Archiver, cairn, keys_client, next_second, put_file, request, sql, time_text  # noqa: E402
@@ -21,11 +23,13 @@ def check_restore(*options):
     with Cluster(sys.argv[1], 1, ["--free-deleted-after", "1s"]) as cluster:  # the test waits for that
         node = cluster.nodes[0]
         cairn(node, "backup", "restore", "--from", place, *options)
-        sql(node, "SELECT cairn.set_key('default', 'k', (SELECT count(*) FROM numbers))", database="cairn_old")
-        assert (keys_client(node).get("k"), keys_client(node, "default_old").get("k")) == (b"parent", b"3000")
-        assert sql(node, "SELECT count(*) FROM cairn.documents('store', 'c')", database="cairn_old") == [(1,)]
-        assert {name: request(node, "GET", f"/files-old/{name}")[1] for name in FILES} == FILES
-        put_file(node, "/files-old/own", FILES["shared"])
+        login = f"{old.user}:{old.password}"
+        sql(node, "SELECT cairn.set_key('default', 'k', (SELECT count(*) FROM numbers))", **old.login)
+        assert keys_client(node).get("k") == b"parent"
+        assert keys_client(node, username=old.user, password=old.password).get("k") == b"3000"
+        assert sql(node, "SELECT count(*) FROM cairn.documents('store', 'c')", **old.login) == [(1,)]
+        assert {name: request(node, "GET", f"/files/{name}", login=login)[1] for name in FILES} == FILES
+        assert request(node, "PUT", "/files/own", FILES["shared"], login)[0] == 200
         await_chunks(node, 3)
         cairn(node, "branch", "drop", "old")
         await_chunks(node, 2)  # the parent's retention keeps the deleted file
@@ -47,8 +51,8 @@ with Cluster(sys.argv[1], 1, aged=False) as source:  # an aged one's partitions 
         wait_until(archiver.last_second, "the archive has begun")
         moment = next_second()
         request(first, "DELETE", "/files/deleted")
-        cairn(first, "branch", "create", "old", "--database", "cairn", "--mongo-database", "store", "--table",
-              "default", "--bucket", "files", "--at", time_text(moment))
+        old = Project.from_answer(json.loads(cairn(first, "branch", "create", "old", "--at", time_text(moment),
+                                                   "--json")))
         assert first.disk_mib("*.sst.map") != 0, "the rows are shared"
         branched = next_second()
         archiver.wait_for(branched)

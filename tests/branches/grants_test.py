@@ -1,11 +1,12 @@
 #!/usr/bin/python3
-"""Branching takes an administrator of every source. Grants and policies are copied, and go with the branch."""
+"""Branching the default project takes an administrator. Roles, grants and policies are copied, and no secret is."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import sys
 from pathlib import Path
 
 from cluster import Cluster
+from projects import Project
 from statements import ONE_SHARD, connect, fails, run
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "backup"))
@@ -16,7 +17,6 @@ PUBLIC = {"Statement": [{"Effect": "Allow", "Principal": "*", "Action": "s3:GetO
                          "Resource": "arn:aws:s3:::site/open/*"},
                         {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject",
                          "Resource": "arn:aws:s3:::*ite/open/denied"}]}
-CREATE = "SELECT cairn.create_branch('{}', 'shop', tables => '{{default}}', buckets => '{{site}}')".format
 
 
 def user(words):
@@ -43,30 +43,31 @@ with Cluster(sys.argv[1], 1, ONE_SHARD) as cluster:
         ALTER TABLE notes ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON notes USING (owner = current_user)""")
     run(login("root", "shop"), "GRANT SELECT ON notes TO app")
     user("grant app write --table default")
-    user("grant lead write --database shop")
-    lead = login("lead", "shop")
-    for source in ("--database shop", "--table default", "--bucket site"):
-        assert fails(lead, CREATE("test")) == "42501"
-        user(f"grant lead admin {source}")
-    user("grant app admin --database shop_live")
-    assert fails(lead, CREATE("live")) == "42501", "that name is meant for another user"
+    user("grant lead admin --database shop")
+    user("share app --weight 2")
+    as_lead, as_root = ({"CAIRN_USER": name, "CAIRN_PASSWORD": PASSWORD} for name in ("lead", "root"))
+    cairn(node, "project", "create", "other", **as_root)
+    assert "only an administrator" in cairn(node, "branch", "create", "test", code=1, **as_lead)
 
     before = user("list")
-    run(lead, CREATE("test"))
-    run(lead, "SELECT cairn.reset_branch('test')")
-    as_lead = {"CAIRN_USER": "lead", "CAIRN_PASSWORD": PASSWORD}
-    assert "add --database" in cairn(node, "branch", "diff", "test", code=1, **as_lead)
-    assert "does not differ" in cairn(node, "branch", "diff", "test", "--database", "shop", **as_lead)
-    app = login("app", "shop_test")
+    test = Project.from_answer(json.loads(cairn(node, "branch", "create", "test", "--json", **as_root)))
+    cairn(node, "branch", "reset", "test", **as_root)
+    assert test.user == "root~test" and "does not differ" in cairn(node, "branch", "diff", "test", **as_root)
+    as_test = {"CAIRN_USER": test.user, "CAIRN_PASSWORD": test.password}
+    for name in "root~test", "app~test":
+        cairn(node, "query", "PING", code=1, CAIRN_USER=name, CAIRN_PASSWORD=PASSWORD)
+    run(connect(node.port, **test.login), f"ALTER USER app PASSWORD '{PASSWORD}'")
+    app = login("app~test", "shop")
     assert run(app, "TABLE notes") == [("app",)]
     assert fails(app, "TABLE secrets") == fails(app, "DELETE FROM notes") == "42501"
-    assert keys_client(node, "default_test", username="app", password=PASSWORD).set("k", 1)
-    assert request(node, "GET", "/site-test/open/page")[0] == 200
-    assert request(node, "GET", "/site-test/closed")[0] in (401, 403)
-    assert request(node, "GET", "/site-test/open/denied")[0] in (401, 403)
-    assert run(app, "SELECT * FROM cairn.branches()") == []
-    for function in ("drop_branch", "reset_branch", "branch_changes"):
-        assert fails(login("app", "shop"), f"SELECT * FROM cairn.{function}('test')") == "42501"
-    assert "shop_test" in user("list")
-    run(lead, "SELECT cairn.drop_branch('test')")
+    assert keys_client(node, username="app~test", password=PASSWORD).set("k", 1)
+    assert keys_client(node, username="app", password=PASSWORD).get("k") is None
+    assert request(node, "GET", "/site~test/open/page")[0] == 200
+    assert request(node, "GET", "/site~test/closed")[0] in (401, 403)
+    assert request(node, "GET", "/site~test/open/denied")[0] in (401, 403)
+    assert "only an administrator" in cairn(node, "branch", "create", "up", "--project", "default", code=1, **as_test)
+    for stranger in as_lead, as_test:
+        for verb in "reset", "diff", "drop":
+            assert "no branch 'test'" in cairn(node, "branch", verb, "test", "--database", "shop", code=1, **stranger)
+    cairn(node, "branch", "drop", "test", **as_root)
     assert user("list") == before

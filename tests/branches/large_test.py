@@ -34,7 +34,7 @@ with Cluster(sys.argv[1], 3) as cluster:
     run(shop, "DROP TABLE dropped")
     cluster.nodes[2].stop()
     run(shop, "SET cairn.statement_memory = '4MB'")
-    run(shop, "SELECT cairn.create_branch('copy')")
+    run(shop, "CREATE DATABASE shop_copy TEMPLATE shop")
     assert content("shop_copy") == content("shop")
     assert node.disk_mib("*.sst.map") == 0
     assert "Checked 2 tables and 0 collections: 0 problems" in cairn(node, "check", "--database", "shop_copy")

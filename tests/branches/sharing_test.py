@@ -1,11 +1,13 @@
 #!/usr/bin/python3
 """A branch shares its rows' bytes on each node, also if those are encrypted, and needs nothing else of its parent."""
 # SPDX-License-Identifier: Apache-2.0
+import json
 import sys
 from contextlib import closing
 from pathlib import Path
 
 from cluster import Cluster, by_tier, wait_until
+from projects import Project
 from statements import connect, run
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "backup"))
@@ -26,13 +28,14 @@ CHANGES = """UPDATE plain SET tag = tag || '+' WHERE id % 500 = 0; DELETE FROM p
 UPDATE wide SET noise = reverse(noise) WHERE id = 3; DELETE FROM spread WHERE id = (SELECT min(id) FROM spread)"""
 
 
-def execute(database, *statements):
-    with closing(connect(node.port, database)) as connection:
+def execute(database, *statements, **login):
+    with closing(connect(node.port, database, **login)) as connection:
         return [run(connection, statement) for statement in statements]
 
 
-def content(database):
-    return execute(database, *(f"SELECT count(*), sum(hashtext(t::text)) FROM {table} t" for table in TABLES))
+def content(database, **login):
+    return execute(database, *(f"SELECT count(*), sum(hashtext(t::text)) FROM {table} t" for table in TABLES),
+                   **login)
 
 
 def check_own_files_are_small(branches):
@@ -52,27 +55,29 @@ with Cluster(sys.argv[1], 0, ["--shards", "2", "--undo-retention", "0s"], aged=F
         node.start()
         node.wait_ready()
     cluster.wait_healthy()
-    execute("cairn", "CREATE DATABASE shop")
+    execute("cairn", "SELECT cairn.set_retention('1h')", "CREATE DATABASE shop")
     execute("shop", "SELECT cairn.set_retention('1h')", *SCHEMA)
     before = content("shop")
     [[(moment, _)], _] = execute("shop", "SELECT clock_timestamp()::text, pg_sleep(0.01)", CHANGES)
 
-    assert "copied" not in cairn(node, "branch", "create", "past", "--database", "shop", "--at", moment)
+    past = Project.from_answer(json.loads(cairn(node, "branch", "create", "past", "--at", moment, "--json"))).login
     check_own_files_are_small(1)
-    assert content("shop_past") == before != content("shop")
-    execute("cairn", "CREATE DATABASE second TEMPLATE shop_past")
+    assert content("shop", **past) == before != content("shop")
+    execute("cairn", "CREATE DATABASE second TEMPLATE shop", **past)
     check_own_files_are_small(2)
-    execute("shop_past", CHANGES)
-    assert content("shop_past") == content("shop")
+    execute("shop", CHANGES, **past)
+    assert content("shop", **past) == content("shop")
 
     execute("shop", "SELECT cairn.set_retention('0')")
-    execute("cairn", "DROP DATABASE shop", "SELECT cairn.drop_branch('past')")
+    for login in {}, past:
+        execute("cairn", "DROP DATABASE shop", **login)
     for each in cluster.nodes:
         each.kill()
     for each in cluster.nodes:
         each.start()
     cluster.wait_healthy()
-    assert content("second") == before
-    assert "Checked 3 tables and 0 collections: 0 problems" in cairn(node, "check", "--database", "second")
-    execute("cairn", "DROP DATABASE second")
+    assert content("second", **past) == before
+    assert "Checked 3 tables and 0 collections: 0 problems" in cairn(
+        node, "check", "--database", "second", CAIRN_USER=past["user"], CAIRN_PASSWORD=past["password"])
+    cairn(node, "branch", "drop", "past")
     wait_until(lambda: max(each.disk_mib("*.sst*") for each in cluster.nodes) < 2, "the space is back")

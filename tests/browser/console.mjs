@@ -178,18 +178,17 @@ async function backups() {
 
 async function branches() {
   await go('Branches');
+  await page.getByLabel('Branch default').click();
   await page.getByLabel('Name', { exact: true }).fill('trial');
-  await page.getByLabel('Key-value tables').fill('default');
-  await page.getByLabel('Expires in').fill('2 days');
   await page.keyboard.press('Enter');
-  await sees('Branch trial is ready.');
-  await sees(`redis://${address}/15`, row('default_trial'));
+  await sees('trial is ready');
+  await page.getByRole('button', { name: 'Done' }).click();
+  await page.getByLabel('Compare trial').click();
+  await sees('How trial differs from its parent');
   await done('branches');
-  for (const [verb, outcome] of [['Reset', 'Branch trial was reset.'], ['Drop', 'There are no branches.']]) {
-    page.once('dialog', dialog => dialog.accept());
-    await page.getByLabel(`${verb} branch trial`).click();
-    await sees(outcome);
-  }
+  await page.getByLabel('Drop trial').click();
+  await page.getByRole('button', { name: 'Drop branch' }).click();
+  await sees('None that you administer.');
 }
 
 async function keysAndFiles() {
@@ -305,16 +304,8 @@ async function logins() {
   await page.getByRole('button', { name: 'Run' }).click();
   await sees('Error 42501.');
   await done('guest');
-  await ask('give the guest a database');
   await go('Branches');
-  await sees('Enter a SQL database that you may connect to.');
-  await page.getByLabel('Name', { exact: true }).fill('mine');
-  await page.getByLabel('SQL database').fill('till');
-  await page.getByLabel('How long ago').fill('-2s');
-  await page.keyboard.press('Enter');
-  await sees(`postgresql://${address}/till_mine`);
-  await page.getByLabel('Compare branch mine').click();
-  await sees('placements are not compared');
+  await sees('None that you administer.');
 }
 
 try {

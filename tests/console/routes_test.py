@@ -12,6 +12,8 @@ import sys
 from pathlib import Path
 
 from cluster import PATIENCE_SECONDS, Cluster, wait_until
+from projects import change_projects, create_branch
+from statements import connect, run
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "upgrade"))
 from steps import must_run  # noqa: E402
@@ -174,14 +176,14 @@ def records_are_paged():
 def a_branch_is_compared():
     must_run_sql("CREATE DATABASE shop")
     must_run_sql("CREATE TABLE item (id int PRIMARY KEY, n int); INSERT INTO item VALUES (1), (2), (3)", "shop")
-    must_run_sql("SELECT cairn.create_branch('trial', 'shop')")
-    assert post("diff", branch="trial") == {"differences": [], "cut": False}
-    must_run_sql("UPDATE item SET n = 1 WHERE id < 3; ALTER TABLE item ADD note text", "shop_trial")
+    trial = create_branch(node, "trial")
+    assert change_projects(node, "diff", name="trial")["differences"] == []
+    run(connect(node.port, "shop", **trial.login), "UPDATE item SET n = 1 WHERE id < 3; ALTER TABLE item ADD note text")
     must_run_sql("INSERT INTO item VALUES (4)", "shop")
-    assert post("diff", branch="trial")["differences"] == [
-        {"side": "branch", "object": "column public.item.note", "text": "text"},
-        {"kind": "table", "name": "public.item", "added": 0, "changed": 2, "removed": 1}]
-    post("diff", 404, branch="it's")
+    assert change_projects(node, "diff", name="trial")["differences"] == [
+        {"database": "shop", "side": "branch", "object": "column public.item.note", "text": "text"},
+        {"database": "shop", "kind": "table", "name": "public.item", "added": 0, "changed": 2, "removed": 1}]
+    assert node.http("POST", "/api/projects/diff", '{"name": "absent"}')[0] == 404
 
 
 def keys_are_listed():
@@ -239,7 +241,6 @@ def grants_apply():
     post("keys", 403, "guest", table="default")
     post("value", 403, "guest", table="default", key=b"key:1".hex())
     post("records", 403, "guest", topic="orders")
-    post("diff", 403, "guest", branch="trial")
     post("backups", 403, "guest")
     for path in ("nodes/2/hot.json", "history/0", "statements/1/0"):
         assert request("GET", f"/api/console/{path}", user="guest")[0] == 403

@@ -204,8 +204,7 @@ def check_projects_and_branches():
     s3_client(node, masked).put_object(**bucket, Key="afterwards")
     assert events("shared", (masked["user"], masked["password"])) == [("ObjectCreated:Put", "afterwards")]
     expected.append(("ObjectCreated:Put", "personal"))
-    run("branch", "create", "twig", "--bucket", "shared")
-    s3.put_object(Bucket="shared-twig", Key="in-the-twig")
+    s3_client(node, json.loads(run("branch", "create", "twig", "--json"))).put_object(**bucket, Key="in-the-twig")
     assert (events("shared", login), events("shared")) == (expected, [])
 
 

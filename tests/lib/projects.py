@@ -20,6 +20,11 @@ class Project:
     def from_answer(cls, answer: dict[str, Any]) -> "Project":
         return cls(*(answer[field] for field in ("name", "user", "password", "key", "secret")))
 
+    @property
+    def login(self) -> dict[str, str]:
+        """For statements.connect."""
+        return {"user": self.user, "password": self.password}
+
 
 def change_projects(node: Node, verb: str, **fields: object) -> dict[str, Any]:
     status, body = node.http("POST", f"/api/projects/{verb}", json.dumps(fields))
@@ -30,3 +35,8 @@ def change_projects(node: Node, verb: str, **fields: object) -> dict[str, Any]:
 
 def create_project(node: Node, name: str) -> Project:
     return Project.from_answer(change_projects(node, "create", name=name))
+
+
+def create_branch(node: Node, name: str, **fields: object) -> Project:
+    """Of the project that the node's login belongs to, unless `project` names another."""
+    return Project.from_answer(change_projects(node, "branch", name=name, **fields))

@@ -125,8 +125,7 @@ def a_copy_has_new_credentials():
     assert projects_of(node)["copy"]["limits"]["connections"] == 500
     assert client.sql("SELECT subenabled, subslotname FROM pg_subscription") == [(False, None)]
     client.keys().flushall()
-    cairn(node, "branch", "drop", "twig", CAIRN_USER=copy.user, CAIRN_PASSWORD=copy.password)
-    assert buckets_of_key(node, copy) == ["files"] and buckets_of_key(node, shop) == ["files", "files-twig"]
+    assert buckets_of_key(node, copy) == buckets_of_key(node, shop) == ["files"]
     assert client.http("PUT", "/files/own", "x" * 100000)[0] == 200
     await_chunks(node, 7)
     assert client.http("DELETE", "/files/own")[0] == 204
@@ -174,7 +173,7 @@ def its_own_name_keeps_the_credentials():
     assert "AWS_" not in cairn(node, *restore, "--project", "shop")
     change_projects(node, "undo", **{"name": "shop", "as": "former"})
     Client(node, shop).check("shop")
-    assert buckets_of_key(node, shop) == ["files", "files-twig"]
+    assert buckets_of_key(node, shop) == ["files"]
     assert Client(node, shop).sql("SELECT subslotname FROM pg_subscription") == [("inbound",)]
 
 
@@ -207,7 +206,6 @@ with Cluster(sys.argv[1], 0, OPTIONS) as cluster:
     for each in (shop, None, blog, old):
         Client(node, each).fill(each.name if each else "plain")
     Client(node, shop).sql(SUBSCRIPTION)
-    cairn(node, "branch", "create", "twig", "--bucket", "files", CAIRN_USER=shop.user, CAIRN_PASSWORD=shop.password)
     draft = Project.from_answer(change_projects(node, "branch", name="draft", project="blog"))
     change_projects(node, "share", name="shop", weight=3, connections=500)
     change_projects(node, "drop", name="old")

@@ -188,10 +188,13 @@ def test_copy_and_reset():
     keys(copy).flushall()
     sql(copy, "DROP TABLE spread", "SELECT cairn.delete_file('/uploads/a'), cairn.produce('events', 'k', 'new')")
     assert content(shop) == before and "new" not in outcome(shop, RECORDS.format("names"))
+    differences = " ".join(command("diff", "pr42", by=shop).split())
+    for text in ("- table public.spread", "1 0 0 table public.people of store", "1 0 0 table dynamodb.items of cairn",
+                 "0 0 1 key-value table default", "0 0 1 bucket uploads", "1 0 0 topic events"):
+        assert text in differences, (text, differences)
     command("reset", "pr42", by=shop)
     assert content(copy) == before
     assert "pr42 (ready) of project shop" in command("list")
-    command("diff", "pr42", refusal="can't compare the branch of a project")
     command("drop", "pr42", by=shop)
     assert is_locked_out(copy)
     wait_until(lambda: not states("pr42"), "the branch is purged")
@@ -230,18 +233,23 @@ def test_script_forgets_nothing():
     script = "UPDATE people SET name = 'masked';"
     command("create", "ward", "--project", "clinic", mask_option(script), refusal='added rows to the table "audit"')
     script += "TRUNCATE audit;"
+    command("create", "ward", "--project", "clinic", mask_option(script), refusal='the trigger "record" on "people"')
+    script += "/* record writes only there */"
+    keys(clinic).set("visit:1", "masked")
     copy = branch("ward", mask_option(script), parent="clinic")
     sql(copy, "DROP TABLE people CASCADE", database="cairn")
     command("reset", "ward")
     assert sql(copy, "TABLE stored UNION ALL TABLE audit", database="cairn") == [("masked",)]
     for change, refusal in (("ALTER TABLE people ADD phone text DEFAULT 'secret'", '"phone" is newer than the mask'),
                             ("CREATE TABLE cards AS SELECT 1", "public.cards of database cairn: it is newer"),
-                            ("SELECT cairn.insert_document('d', 'notes', '{}')", "collection d.notes: it is newer")):
+                            ("SELECT cairn.insert_document('d', 'notes', '{}')", "collection d.notes: it is newer"),
+                            ("SELECT cairn.set_key('default', 'card:1', 'secret')", '"card:*" is newer')):
         sql(clinic, change, database="cairn")
         command("reset", "ward", refusal=refusal)
         command("reset", "ward", mask_option(script), refusal=refusal)
         script += "UPDATE people SET phone = NULL;"
         command("reset", "ward", mask_option(script))
+    keys(clinic).set("visit:2", "masked")
     command("reset", "ward")
     assert sql(copy, "TABLE people", database="cairn") == [("masked", None)]
 
@@ -268,6 +276,7 @@ def test_branch_of_branch():
     child = branch("child", parent="root", by=root)
     grandchild = branch("grandchild", parent="child", by=child)
     command("create", "sibling", "--project", "child", by=root, refusal="only an administrator")
+    command("diff", "grandchild", by=root, refusal="only an administrator")
     command("reset", "child", by=root)
     keys(child).set("k", "later")
     command("reset", "grandchild", by=root)

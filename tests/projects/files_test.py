@@ -213,18 +213,14 @@ def lifecycle_rules_are_the_projects_own():
 
 
 def a_purge_frees_the_content():
-    """Also that of an upload, and that which a branch within the project shares."""
+    """Also that of an upload."""
     upload = FILE | {"UploadId": shop.s3.create_multipart_upload(**FILE)["UploadId"]}
     shop.s3.upload_part(**upload, PartNumber=1, Body=content(CHUNKED_BYTES))
-    branching = json.dumps({"sql": "SELECT cairn.create_branch('b', buckets => ARRAY['uploads'])"})
-    status, answer = shop.ask("POST", "/api/console/sql", branching, **{"Content-Type": "application/json"})
-    assert status == 200 and "error" not in json.loads(answer), answer
     wait_for_chunks(node, "the chunks are counted", chunks=2)
-    for bucket in ("uploads", "uploads-b"):
-        for listed in shop.s3.list_object_versions(Bucket=bucket)["Versions"]:
-            version = {"Bucket": bucket, "Key": listed["Key"], "VersionId": listed["VersionId"]}
-            shop.s3.put_object_legal_hold(**version, LegalHold={"Status": "OFF"})
-            shop.s3.put_object_retention(**version, Retention={}, BypassGovernanceRetention=True)
+    for listed in shop.s3.list_object_versions(**BUCKET)["Versions"]:
+        version = BUCKET | {"Key": listed["Key"], "VersionId": listed["VersionId"]}
+        shop.s3.put_object_legal_hold(**version, LegalHold={"Status": "OFF"})
+        shop.s3.put_object_retention(**version, Retention={}, BypassGovernanceRetention=True)
     change_projects(node, "drop", name="shop", purge=True)
     assert error_of(shop.s3.get_object, **FILE) == "InvalidAccessKeyId"
     assert shop.ask("GET", "/webhdfs/v1/?op=LISTSTATUS")[0] == 401
@@ -239,12 +235,12 @@ def object_lock_keeps_projects_and_branches():
     def branch(name, **more):
         return s3_client(node, change_projects(node, "branch", name=name, project="vault", **more))
 
-    def sql(text):
-        login = {"Authorization": f"Bearer {vault.key}.{vault.secret}", "Content-Type": "application/json"}
-        return json.loads(request(node, "POST", "/api/console/sql", json.dumps({"sql": text}), login)[2])
+    def states(name):
+        return [each["state"] for each in json.loads(node.http("GET", "/api/projects")[1])["projects"]
+                if each["name"] == name]
 
     vault = create_project(node, "vault")
-    s3, lock = s3_client(node, vars(vault)), {"ObjectLockMode": "COMPLIANCE", "ObjectLockRetainUntilDate": "2100-01-01"}
+    s3 = s3_client(node, vars(vault))
     s3.create_bucket(**BUCKET, ObjectLockEnabledForBucket=True)
     s3.put_object_lock_configuration(**BUCKET, ObjectLockConfiguration={
         "ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 1}}})
@@ -255,15 +251,11 @@ def object_lock_keeps_projects_and_branches():
     branch("copied").put_object(**FILE)  # neither the parent's locks nor its default retention keep a branch
     change_projects(node, "reset", name="copied")
     change_projects(node, "drop-branch", name="copied")
+    assert "dropped" in states("copied"), "it is closed, and then read again for a lock that came meanwhile"
     branch("extended").put_object_retention(**version,
                                             Retention={"Mode": "COMPLIANCE", "RetainUntilDate": "2100-01-01"})
     for verb in ("drop-branch", "reset"):
         refused(verb, name="extended")
-    for name in ("free", "held"):
-        assert "error" not in sql(f"SELECT cairn.create_branch('{name}', buckets => ARRAY['uploads'])")
-    s3.put_object(Bucket="uploads-held", Key="own", **lock)
-    assert "error" not in sql("SELECT cairn.drop_branch('free')")
-    assert "protected by object lock" in str(sql("SELECT cairn.drop_branch('held')"))
 
     assert node.http("POST", "/api/cluster-settings?name=undo-retention&value=1s")[0] == 200
     create_project(node, "plain")
@@ -272,6 +264,7 @@ def object_lock_keeps_projects_and_branches():
     wait_until(lambda: "plain" not in str(node.http("GET", "/api/projects")), "the later project has expired")
     refused("drop", name="vault", purge=True)
     change_projects(node, "undo", name="vault")
+    wait_until(lambda: not states("copied"), "the branch without locks of its own is purged")
     assert s3.get_object(**version)["Body"].read() == b"kept"
 
 

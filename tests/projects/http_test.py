@@ -137,11 +137,6 @@ def every_route():
     shop.sql(f"SELECT cairn.produce('{shop.marker}', NULL, v) FROM t")
     call("POST /api/console/records", {"topic": shop.marker}, marked=True)
     assert shop.ask("POST", "/api/console/records", {"topic": blog.marker})[0] == 404
-    shop.sql("SELECT cairn.create_branch('trial')")
-    shop.sql(f"CREATE TABLE {shop.marker} ()")
-    call("POST /api/console/diff", {"branch": "trial"}, marked=True)
-    assert blog.ask("POST", "/api/console/diff", {"branch": "trial"})[0] == 404
-    shop.sql("SELECT cairn.drop_branch('trial')")
     assert call("POST /api/console/project", {}).count('"_jobs"') == 1
     call("GET /api/jobs/1/logs")
     call("POST /api/jobs/1/cancel", {}, statuses=[409])
@@ -160,7 +155,9 @@ def every_route():
     call("GET /api/projects/branches", marked=True)
     call("POST /api/projects/draft-mask", {"project": "shop"})
     call("POST /api/projects/draft-mask", {"project": "blog"}, statuses=[403, 404])
-    for verb in ("reset", "drop-branch"):
+    shop.sql(f"CREATE TABLE {shop.marker} ()")
+    call("POST /api/projects/diff", {"name": shop.marker}, marked=True)
+    for verb in ("diff", "reset", "drop-branch"):
         call(f"POST /api/projects/{verb}", {"name": shop.marker})
         assert shop.ask("POST", f"/api/projects/{verb}", {"name": blog.marker})[0] in (403, 404)
     for route, is_for_projects in listed_routes().items():

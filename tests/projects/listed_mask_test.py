@@ -433,7 +433,7 @@ def test_list():
     assert not (found := finders(copy)), found
     assert not (found := finders(branch("child", parent="masked", by=copy)[0])), found
     command("create", "older", "--project", "masked", "--at", filled_at, by=copy, refusal="did not exist at that time")
-    command("diff", "masked", by=shop, refusal="can't compare")
+    assert "table public.people" in command("diff", "masked", by=shop).stdout
     command("draft-mask", "--project", "shop", by=copy, refusal="only an administrator")
     for name in ("child", "masked"):
         assert ("masked)" in command("list", name).stdout) == (name == "masked")
@@ -506,6 +506,8 @@ def test_refusals():
             "keys default\nkeep *\ndrop token:*": '"token:*" can\'t match, because "*" in line 3',
             "keys default\nkeep [a-z]?*\nreplace t[12]:* with 1": "matches first",
             "keys default\nkeep l*\ndrop *:token\nkeep *": '"l*" in line 3 keeps what "*:token" in line 4 is to hide',
+            "keys default\ndrop *:tokn\nkeep *": '"*:tokn" in line 3 matches nothing, so "*" in line 4 may keep',
+            "keys default\noptional keep *": "drop or replace after optional",
             **{f"keys default\ndrop {pattern}\nkeep *": "can't match what it means"
                for pattern in ("token:%", "token:.*", "^token", "token:")},
             "bucket b\ndrop /private/*": "does not begin with /", "bucket b\ndrop private/": "add *"}.items():
@@ -513,6 +515,8 @@ def test_refusals():
     assert "open" not in states("failed")
     copy, _ = branch("narrow", mask_option("mask list\nkeys default\nkeep l:token\ndrop *:token, 5\\%\ndrop *"),
                      parent="small")
+    assert keys(copy).keys() == ["l:token"]
+    command("reset", "narrow", mask_option("mask list\nkeys default\noptional drop session:*\nkeep *:token"))
     assert keys(copy).keys() == ["l:token"]
 
 

@@ -71,8 +71,7 @@ OWN_CALLS = {
     "delete_document": BOTH_NAMES + ", '{}', true", "put_file": "'/same/a.csv', 'new'", "delete_file": "'/same/a.csv'",
     "register_bucket": "'outer', 'ENDPOINT', 'here', 'new', 'dummy'", "unregister_bucket": "'outer'",
     "undoable": "", "undo": "'MARK'", "undo_database": "'MARK'", "undo_collection": "'MARK.MARK'",
-    "create_branch": "'twig', 'postgres'", "branches": "", "branch_changes": "'twig'", "reset_branch": "'twig'",
-    "drop_branch": "'twig'",
+    "branches": "", "drop_branch": "'twig', true",
     "next_run": "'@daily', now()", "check_schedule_user": "'same'", "start_schedules": "",
     "run_job": """'{"type": "sql", "sql": "DELETE FROM same WHERE false"}'""",
 }
@@ -146,7 +145,7 @@ def read_every_view(tenant):
 
 def call_own_functions(tenant):
     names = {name for (name,) in tenant.rows("SELECT proname FROM pg_proc WHERE pronamespace = 'cairn'::regnamespace")}
-    names -= FUNCTIONS_OF_CLUSTER
+    names -= FUNCTIONS_OF_CLUSTER | {"create_branch", "reset_branch", "branch_changes"}  # these only refuse
     names.add("undo")  # a procedure that pg_proc does not list
     assert names == set(OWN_CALLS), names ^ set(OWN_CALLS)
     tenant.rows("CREATE EXTENSION pg_cron")

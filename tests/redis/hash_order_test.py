@@ -7,7 +7,7 @@ import sys
 
 from cluster import Cluster, by_tier, wait_until
 from peer import Connection, redis_server
-from statements import connect, run
+from projects import create_branch
 
 KEYS = ["{a}1", "{a}2", "b", "c"]  # in one slot, and in others
 SCRIPT = """redis.call('HDEL', KEYS[1], ARGV[1]); redis.call('HSET', KEYS[1], ARGV[2], 1, ARGV[1], 2)
@@ -59,6 +59,7 @@ def cairn(cluster, *words):
 
 with Cluster(sys.argv[1]) as cluster, redis_server() as port:
     ours, theirs = Connection(cluster.port), Connection(port)
+    assert ours("SELECT", 1) == b"OK"  # the table `default` can't be repartitioned
     seeded = random.Random(1)
     for _ in range(by_tier(300, 5000)):
         change(seeded)
@@ -82,16 +83,17 @@ with Cluster(sys.argv[1]) as cluster, redis_server() as port:
     assert ours("HKEYS", "timed") == ours("HKEYS", "restored") == [b"z", b"x", b"w", b"v", b"y"]
 
     # A branch is exported and imported, and a repartitioning hands the keys over.
-    run(connect(cluster.port), "SELECT cairn.create_branch('t', tables => '{default}')")
-    assert ours("SELECT", 15) == b"OK"
-    assert ours("TABLE", "REPARTITION", "default_t", "PARTITIONING", "range") == b"OK"
-    wait_until(lambda: b"range" in ours("TABLE", "SHOW", "default_t"), "the table is repartitioned")
+    branch = create_branch(cluster.nodes[0], "t")
+    assert ours("AUTH", branch.user, branch.password) == ours("SELECT", 1) == b"OK"
+    assert ours("TABLE", "REPARTITION", "db1", "PARTITIONING", "range") == b"OK"
+    wait_until(lambda: b"range" in ours("TABLE", "SHOW", "db1"), "the table is repartitioned")
     for each in KEYS:
         compare(each)
     cairn(cluster, "backup", "create", "--to", str(cluster.directory / "backup"))
     with Cluster(sys.argv[1]) as restored:
         cairn(restored, "backup", "restore", "--from", str(cluster.directory / "backup"))
         ours = Connection(restored.port)
+        assert ours("SELECT", 1) == b"OK"
         both("HSET", "b", "newest", 1)
         for each in KEYS:
             compare(each)

@@ -12,6 +12,7 @@ import psycopg2
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from cluster import Cluster  # noqa: E402
 from postgres import BIN, Postgres  # noqa: E402
+from projects import create_branch  # noqa: E402
 from recording import RecordedPostgres, recorded_whole  # noqa: E402
 from scripts import statements  # noqa: E402
 from statements import connect, fails, run  # noqa: E402
@@ -31,8 +32,8 @@ def outcome(session, statement):
 
 
 @recorded_whole
-def observe(port, script, database="cairn"):
-    session = connect(port, database)
+def observe(port, script, database="cairn", **login):
+    session = connect(port, database, **login)
     return [outcome(session, statement) for statement in script]
 
 
@@ -55,8 +56,10 @@ with Cluster(sys.argv[1]) as cluster, RecordedPostgres() as oracle, Postgres() a
     expected, sql = observe(oracle.port, AFTERWARDS), connect(cluster.port)
     assert fails(sql, "CREATE EVENT TRIGGER e ON table_rewrite EXECUTE FUNCTION note()") == "0A000"
 
-    run(sql, "SELECT cairn.create_branch('twig', 'cairn')")
-    [(twig,)] = run(sql, "SELECT datname FROM pg_database WHERE datname ~ 'twig'")
+    compare(AFTERWARDS, observe(cluster.port, AFTERWARDS, **create_branch(cluster.nodes[0], "trial").login), expected)
+    twig = "twig"
+    run(sql, f"CREATE DATABASE {twig} TEMPLATE cairn")
+    run(sql, f"COMMENT ON DATABASE {twig} IS 'the first'")  # as in PostgreSQL, a template does not give its own
     dump = client("pg_dump", cluster.port, "--create", twig).replace(twig, "reloaded")
     compare(AFTERWARDS, observe(cluster.port, AFTERWARDS, twig), expected)
     for port in cluster.port, postgres.port:

@@ -9,6 +9,7 @@ sys.path[:0] = [str(Path(__file__).resolve().parents[1] / folder) for folder in 
 from backup_client import cairn  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from postgres import Postgres  # noqa: E402
+from projects import create_branch  # noqa: E402
 from scripts import dump_and_restore  # noqa: E402
 from statements import connect, run  # noqa: E402
 
@@ -40,13 +41,13 @@ QUESTIONS = [
 ]
 
 
-def answers(port, database):
-    connection = connect(port, database)
+def answers(port, database, **login):
+    connection = connect(port, database, **login)
     return [run(connection, question) for question in QUESTIONS]
 
 
-def check(port, database):
-    got = answers(port, database)
+def check(port, database, **login):
+    got = answers(port, database, **login)
     assert got == wanted, (database, got, wanted)
 
 
@@ -68,9 +69,9 @@ with Cluster(sys.argv[1], 1) as cluster, Postgres() as postgres:
         dump_and_restore(source, "cairn", target, "restored")
         check(target, "restored")
 
-    cairn(node, "branch", "create", "trial", "--database", "cairn")
-    check(node.port, "cairn_trial")
-    run(connect(node.port, "cairn_trial"), "ALTER TABLE cave NO INHERIT site; DROP STATISTICS gaps")
+    trial = create_branch(node, "trial")
+    check(node.port, "cairn", **trial.login)
+    run(connect(node.port, **trial.login), "ALTER TABLE cave NO INHERIT site; DROP STATISTICS gaps")
     differences = str(cairn(node, "branch", "diff", "trial"))
     assert "parents of public.cave" in differences and "statistics public.gaps" in differences, differences
 

@@ -6,6 +6,7 @@ import sys
 
 import psycopg2
 from cluster import Cluster
+from projects import create_branch
 from projects import create_project
 
 SETTING = "cairn.postgresql_version"
@@ -79,8 +80,8 @@ def own_commands(cluster):
         assert done.returncode == 0, done
 
     Session(cluster.port, dbname="newer").rows("CREATE VIEW locales AS SELECT datlocale FROM pg_database")
-    cairn("branch", "create", "twig", "--database", "newer")
-    Session(cluster.port).rows(f"ALTER DATABASE newer_twig SET {SETTING} = 15")
+    twig = create_branch(cluster.nodes[0], "twig")
+    Session(cluster.port, **twig.login).rows(f"ALTER DATABASE newer SET {SETTING} = 15")
     cairn("branch", "diff", "twig")
     cairn("check")
 

@@ -9,7 +9,7 @@ from typing import Any
 import psycopg2
 from cluster import Cluster, Node, wait_until
 from levels import make_administrator
-from projects import Project, change_projects, create_project
+from projects import Project, change_projects, create_branch, create_project
 from scripts import dump_and_restore
 from statements import connect, fails, run
 
@@ -169,8 +169,7 @@ def check_copies(cluster: Cluster, db: Any) -> None:
     run(dumped, "DROP EXTENSION pg_cron")
     assert run(dumped, "SELECT to_regnamespace('cron')") == [(None,)]
 
-    run(shop, "SELECT cairn.create_branch('trial')")
-    branch = connect(node.port, "shop_trial")
+    branch = connect(node.port, "shop", **create_branch(node, "trial").login)
     schedule(branch, "own", "SELECT")
     assert "do not run in a branch" in branch.notices[-1]
     runs = count(branch, "cron.job_run_details")

@@ -11,6 +11,7 @@ from pathlib import Path
 import pymongo
 from cluster import WITHOUT_UNDO, Cluster, wait_until
 from pgoutput import follow, messages
+from projects import create_branch
 from statements import ONE_SHARD, connect, run
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "backup"))
@@ -48,8 +49,8 @@ def update_each_table():
         run(sql, ";".join(f"UPDATE {table} SET n = n + 3, note = repeat('n', n) WHERE id = {i}" for i in range(ROWS)))
 
 
-def dump(port, database="cairn"):
-    connection = connect(port, database)
+def dump(port, database="cairn", **login):
+    connection = connect(port, database, **login)
     return {table: run(connection, ROW.format(table)) for table in BODIES}
 
 
@@ -120,12 +121,12 @@ def check_copies():
         for table in BODIES:
             run(sql, f"UPDATE {table} SET n = n + 1 WHERE id % 2 = 0")
         rows, moment = dump(node.port), next_second()
-        cairn(node, "branch", "create", "copy", "--database", "cairn")
+        copy = create_branch(node, "copy")
         for table in BODIES:
             run(sql, f"UPDATE {table} SET note = 'later'")
         archiver.wait_for(moment)
-    assert dump(node.port, "cairn_copy") == rows
-    assert run(connect(node.port, "cairn_copy"), "UPDATE texts SET n = -1 WHERE id = 2 RETURNING body") == \
+    assert dump(node.port, **copy.login) == rows
+    assert run(connect(node.port, **copy.login), "UPDATE texts SET n = -1 WHERE id = 2 RETURNING body") == \
         [(f"2{TEXT}kept",)]
     cairn(node, "branch", "drop", "copy")
     with Cluster(sys.argv[1], 1) as restored:

@@ -14,7 +14,7 @@ from cluster import Cluster, Node, wait_until
 from copies import redirect
 from dump import CLUSTER_QUERIES, Part, dump_part, mongo_client, rows_of, sql_session
 from steps import Outcome, login_of, login_variables, must_run, run_step, with_login
-from trial import FIRST, SECOND, Trial, add_node, found, log_in
+from trial import ADMINISTRATOR, FIRST, SECOND, Trial, add_node, found, log_in
 from workload import Workload
 
 CAIRN_DATABASE = Part("database", "cairn")
@@ -24,8 +24,6 @@ MISTAKES = ('cairn sql --address $address "DROP TABLE notes CASCADE; UPDATE publ
             'cql "TRUNCATE meters.hits"', """dynamo DeleteTable '{"TableName": "ranked"}'""")
 # A project can't have these tables, nor assign tenants.
 CLUSTER_TABLES = r"cairn table (?:salt|create(?=.*(?:replication (?:primary|multi)|round-robin|salted))) (\S+)"
-BRANCH_KINDS = {"database": "database", "MongoDB database": "mongo-database", "key-value table": "table",
-                "bucket": "bucket", "topic": "topic"}
 
 
 def fill(trial: Trial, node: Node) -> None:
@@ -171,56 +169,6 @@ def run_when_repartitioned(node: Node, step: str) -> Outcome:
     return wait_until(attempt, "no table is being repartitioned")[0]
 
 
-def create_branch(trial: Trial, node: Node, name: str, parts: list[Part]) -> dict[Part, str | None]:
-    """Returns the names of the copies, and None for each part that was refused."""
-    copies: dict[Part, str | None] = {}
-    while True:
-        sources = {kind: [part.name for part in parts if part.kind == kind and part not in copies]
-                   for kind in BRANCH_KINDS.values()}
-        options = " ".join(f"--{kind} {','.join(names)}" for kind, names in sources.items() if names)
-        outcome = run_when_repartitioned(node, f"cairn branch create {name} {options} --json --address $address")
-        if not outcome.failed:
-            break
-        named = re.search(r'key-value table "([^"]+)"', outcome.output)
-        assert named and Part("table", named[1]) not in copies, outcome
-        trial.note_failure(None, "branch", outcome)
-        copies[Part("table", named[1])] = None
-    made = json.loads(outcome.output)["branches"][0]["parts"]
-    for protocol in ("cql", "dynamo"):
-        if CAIRN_DATABASE in parts and not any(protocol in part["kind"].lower() for part in made):
-            trial.note(None, f"{protocol}: the branch has no such part")
-    return copies | {Part(BRANCH_KINDS[part["kind"]], part["source"]): part["name"] for part in made}
-
-
-def branch(trial: Trial, cluster: Cluster) -> None:
-    """A branch has one SQL and one MongoDB database at most. So the database cairn is branched with all tables,
-    buckets and topics, every other database alone, and both together for a workload that joins them."""
-    def translate(workload: Workload, step: str) -> str | None:
-        return redirect(step, copies | joint_copies.get(workload.name, {}))
-
-    first, second, third = cluster.nodes
-    fill(trial, first)
-    main = [part for part in trial.dump if part.kind in ("table", "bucket", "topic") or part == CAIRN_DATABASE]
-    copies = create_branch(trial, second, "main", main)
-    databases = [part for part in trial.dump if part.kind.endswith("database") and part not in main]
-    for number, part in enumerate(databases):
-        copies |= create_branch(trial, second, f"b{number}", [part])
-    joint_copies = {}
-    for number, workload in enumerate(trial.workloads):
-        text = " ".join(step for _, step in workload.lines)
-        if named := re.search(r"cairn\.\w*documents?\('([\w-]+)'", text):
-            parts = [part for part in main if copies[part] and re.search(rf"\b{part.name}\b", text)]
-            parts.append(Part("mongo-database", named[1]))
-            joint_copies[workload.name] = create_branch(trial, second, f"joint{number}", parts)
-    trial.say(f"branched {len(copies)} parts")
-
-    trial.compare_parts(third, {part: name for part, name in copies.items() if name is not None})
-    trial.compare_answers(third, translate)
-    trial.use(first, translate)
-    trial.compare_parts(second, {part: part.name for part in copies}, "parent")  # no write has reached it
-    trial.check_indexes(first)
-
-
 def for_project(workload: Workload) -> Workload:
     absent: dict[Part, str | None] = {Part("table", named[1]): None for _, step in workload.lines
                                       if (named := re.match(CLUSTER_TABLES, step))}
@@ -228,13 +176,23 @@ def for_project(workload: Workload) -> Workload:
                                     if redirect(step, absent) and not step.startswith("cairn table assign ")])
 
 
+def branch(trial: Trial, cluster: Cluster) -> None:
+    """The workloads run in the default project."""
+    branch_and_compare(trial, cluster, "default", cluster.nodes, f"{ADMINISTRATOR}~offshoot")
+
+
 def branch_project(trial: Trial, cluster: Cluster) -> None:
-    """The workloads run in a project, whose branch has all under the same names."""
-    parent, child = ([with_login(node, f"app~{name}") for node in cluster.nodes] for name in ("origin", "offshoot"))
-    trial.workloads = [for_project(workload) for workload in trial.workloads if not workload.needs_cluster]
     must_run(cluster.nodes[0], "project origin")
+    branch_and_compare(trial, cluster, "origin", [with_login(node, "app~origin") for node in cluster.nodes],
+                       "app~offshoot")
+
+
+def branch_and_compare(trial: Trial, cluster: Cluster, project: str, parent: list[Node], child_user: str) -> None:
+    """The branch has all under the same names."""
+    child = [with_login(node, child_user) for node in cluster.nodes]
+    trial.workloads = [for_project(workload) for workload in trial.workloads if not workload.needs_cluster]
     fill(trial, parent[0])
-    outcome = run_when_repartitioned(cluster.nodes[1], "project offshoot origin")
+    outcome = run_when_repartitioned(cluster.nodes[1], f"project offshoot {project}")
     assert not outcome.failed, outcome
     with sql_session(child[0]) as query:  # a branch has no passwords
         for step in (step for workload in trial.workloads for step in workload.steps("setup")):
@@ -252,19 +210,12 @@ def branch_project(trial: Trial, cluster: Cluster) -> None:
 # ---- undo ----
 
 def undo_database(trial: Trial, cluster: Cluster) -> None:
-    """The database cairn can't be dropped, so a branch of it stands in."""
+    """The database cairn can't be dropped, so a copy of it stands in."""
     first, second, third = cluster.nodes
     fill(trial, first)
-    copies = create_branch(trial, first, "spare", [CAIRN_DATABASE])
-    spare = Part("database", str(copies[CAIRN_DATABASE]))
-    must_run(first, f'cairn sql --address $address --database {spare.name} '  # which would forbid the drop
-                    '"DROP SUBSCRIPTION inbound"')
-    trial.findings.clear()  # those of branches are another operation's
+    must_run(first, 'cairn sql --address $address "CREATE DATABASE spare TEMPLATE cairn"')
+    must_run(first, 'cairn sql --address $address --database spare "DROP SUBSCRIPTION inbound"')  # it forbids a drop
     trial.take_dump(first)
-    with sql_session(first) as query:
-        (before,), = query("SELECT now()::text")
-    with sql_session(first, "office") as query:
-        visits = rows_of(query, "TABLE visits")
     for name in names_of(trial, "database"):
         other = "postgres" if name == "cairn" else "cairn"
         drop = f'cairn sql --address $address --database {other} "DROP DATABASE {name}"'
@@ -276,14 +227,10 @@ def undo_database(trial: Trial, cluster: Cluster) -> None:
         must_run(first, f"""mongo {name} '{{"dropDatabase": 1}}'""")
         if (outcome := run_step(second, f"cairn undo --address $address --kind collection {name}")).failed:
             trial.note_failure(None, f"undo {name}", outcome)
-    trial.say(f"dropped and brought back every database, also {spare.name}")
+    trial.say("dropped and brought back every database")
     trial.compare(third)
     trial.use(first)
     trial.check_indexes(first)
-    must_run(first, f"cairn branch create earlier --database office --at '{before}' --address $address")
-    with sql_session(second, "office_earlier") as query:
-        if rows_of(query, "TABLE visits") != visits:
-            trial.note(None, "a branch of the time before the drop has other rows")
     for name, drop in (("tills", "cairn table drop tills --yes --force --address $address"),
                        ("bells", "kafka delete bells"), ("homed-empty", "http DELETE /homed-empty")):
         must_run(first, drop)

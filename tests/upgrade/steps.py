@@ -9,7 +9,7 @@
     kafka VERB TOPIC [ARGUMENT …]       see kafka_steps.py
     until STEP                          repeats the step until it succeeds
     login USER                          creates that user, if the cluster has users already
-    project NAME [PARENT]               creates that project or branch, with the user app~NAME
+    project NAME [PARENT]               creates that project or branch, with the user app~NAME, or its parent's first
     as USER STEP                        the step, as such a user
     denied STEP                         succeeds if the step is refused for lack of a grant
 
@@ -193,7 +193,8 @@ def create_project(node: Node, name: str, parent: str | None = None) -> Outcome:
         return outcome
     made, client = json.loads(outcome.output), copy.copy(node)
     client.login = made["user"], made["password"]
-    return run_cairn(client, "sql", "--address", "$address", f"ALTER USER app PASSWORD '{login_of(made['user'])[1]}'")
+    return run_cairn(client, "sql", "--address", "$address",
+                     f"ALTER USER CURRENT_USER PASSWORD '{login_of(made['user'])[1]}'")
 
 
 def is_in_project(step: str) -> bool:

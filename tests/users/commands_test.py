@@ -35,8 +35,8 @@ COMMANDS = [
     ("sql 'SELECT name FROM people'", "bob"), ("check", ""), ("undo", ""), ("topic create news", "news"),
     ("bucket create logs", ""), ("fs cp people.csv cairn:/logs/people.csv", ""), ("fs cat /logs/people.csv", "bob"),
     ("job sql 'SELECT count(*) FROM people' --output /logs/count", ""), ("job list", "sql"),
-    ("branch create trial --database cairn --bucket logs", "cairn_trial"), ("branch list", "logs-trial"),
-    ("branch diff trial", ""), ("branch reset trial", "cairn_trial"), ("branch drop trial", ""),
+    ("branch create trial", "CAIRN_USER=root~trial"), ("branch list", "of project default"),
+    ("branch diff trial", ""), ("branch reset trial", "trial (ready)"), ("branch drop trial", ""),
     ("project create shop", "CAIRN_USER=app~shop"), ("project list", "shop"), ("project drop shop", ""),
     ("sizes", "public.people"), ("standby show", "takes writes"),
     ("checkpoint", "checkpoints"), ("backup create --to backups --quiet", ""),
@@ -95,12 +95,10 @@ def the_console_opens_under_the_names_of_the_certificate(root):
     reads = ["/console/", "/console/main.js", "/logs/people.csv", *re.findall(r"\bget\('(/.*?)'", scripts),
              *(f"/api/console/nodes/2/{page}" for page in pages)]
     posts = {"sql": {"sql": "SELECT 1"}, "keys": {"table": "default"}, "value": {"table": "default", "key": "6b"},
-             "backups": {}, "topics": {"search": ""}, "project": {}, "records": {"topic": "feed"},
-             "diff": {"branch": "compared"}}
-    for line in ("branch create compared --database cairn",
-                 "sql \"CREATE MATERIALIZED VIEW feed WITH (continuous, topic = 'feed') AS TABLE people\""):
-        code, printed = cairn(line, root.node.address)
-        assert code == 0, printed
+             "backups": {}, "topics": {"search": ""}, "project": {}, "records": {"topic": "feed"}}
+    code, printed = cairn("sql \"CREATE MATERIALIZED VIEW feed WITH (continuous, topic = 'feed') AS TABLE people\"",
+                          root.node.address)
+    assert code == 0, printed
     wait_until(lambda: root.http("POST", "/api/console/records", posts["records"])[0] == 200, "the topic exists")
     assert set(re.findall(r"\bpost\('(\w+)'", scripts)) == set(posts) and len(reads) > 10
     for path, body in [*((path, None) for path in reads), *((f"/api/console/{name}", posts[name]) for name in posts)]:

@@ -267,8 +267,8 @@ def copies_run_no_code_as_another(owner):
     run(owner.own, owner.text("INSERT INTO {s}.t (id, n) VALUES (300, 1)"))
     run(owner.root, owner.text("DROP TABLE {s}.t"))
     run(owner.root, owner.text("CALL cairn.undo('{s}.t')"))
-    run(owner.root, f"SELECT cairn.create_branch('of_{owner.name}', '{owner.database}')")
-    owner.expect("undo and a branch", set())
+    run(owner.root, f"CREATE DATABASE copy_of_{owner.name} TEMPLATE {owner.database}")
+    owner.expect("undo and a template", set())
 
 
 def other_protocols_run_code_as_their_user(owner):

@@ -4,6 +4,7 @@
 Further arguments choose cases by name. A wait for a lock shows as an error, by lock_timeout."""
 # SPDX-License-Identifier: Apache-2.0
 import io
+import json
 import sys
 import threading
 from contextlib import closing
@@ -153,8 +154,8 @@ def a_branch_of_the_past_opens():
     run(root, f"{INSERT}; SELECT pg_sleep(0.01)")
     moment = run(root, "SELECT now()::text FROM pg_sleep(0.01)")[0][0]
     run(root, "REVOKE ALL ON t FROM ann")
-    run(root, f"SELECT cairn.create_branch('{kind}', 'cairn', at => '{moment}')")
-    with closing(login("root", 0, f"cairn_{kind}")) as branch:
+    made = json.loads(Client(cluster.nodes[0], "root").cairn("branch", "create", kind, "--at", moment, "--json"))
+    with closing(connect(cluster.port, user=made["user"], password=made["password"])) as branch:
         assert run(branch, "SELECT n FROM t") == [(1,)]
 
 

@@ -47,8 +47,8 @@ ROUTES = {
         projects/branch projects/draft-mask projects/enter projects/leave
         alerts/silence alerts/settings""".split()], ADMIN),
     **dict.fromkeys(["GET /api/users", "GET /api/users/cluster-key", "GET /api/projects"], ADMIN),
-    **dict.fromkeys(["GET /api/projects/branches", "POST /api/projects/reset", "POST /api/projects/drop-branch"],
-                    LOGIN),  # these find only the branches that the user administers
+    **dict.fromkeys(["GET /api/projects/branches", "POST /api/projects/reset", "POST /api/projects/drop-branch",
+                     "POST /api/projects/diff"], LOGIN),  # these find only the branches that the user administers
 }
 BODIES = {  # well-formed, and without effect
     "POST /api/projects/branch": {"name": "absent", "project": "absent"},

@@ -4,6 +4,7 @@
 Further arguments choose cases by name. tests/queries/random_grants_test.py compares the rules with PostgreSQL's."""
 # SPDX-License-Identifier: Apache-2.0
 import json
+import re
 import sys
 from contextlib import closing
 
@@ -372,10 +373,12 @@ def a_branch_of_the_past_revives_nothing(root, database):
               "ALTER TABLE s.t ENABLE ROW LEVEL SECURITY; GRANT SELECT ON s.t TO ann;"
               "REVOKE ALL ON LARGE OBJECT 7 FROM ann; ALTER DEFAULT PRIVILEGES REVOKE ALL ON TABLES FROM ann")
     run(root, "DROP TABLE s.gone, s.kept")
-    warnings(root, f"SELECT cairn.create_branch('then', '{database}', at => '{moment}')")
-    assert 'row-level security of table "t" has changed' in "".join(root.notices), root.notices
-    run(login("root", f"{database}_then"), "CREATE TABLE s.later ()")
-    ann = login("ann", f"{database}_then")
+    printed = Client(cluster.nodes[0], "root").cairn("branch", "create", "then", "--at", moment)
+    assert 'row-level security of table "t" has changed' in printed, printed
+    password = re.search("PGPASSWORD=(.*)", printed)[1]
+    run(connect(cluster.port, database, "root~then", password=password),
+        f"CREATE TABLE s.later (); ALTER USER ann PASSWORD '{password_of('ann~then')}'")
+    ann = login("ann~then", database)
     for relation in "s.t", "s.other", "s.gone", "s.later", "public.open", "s.f()", "lo_get(7)":
         assert fails(ann, f"SELECT * FROM {relation}") == DENIED, relation
     assert fails(ann, "TABLE s.kept") is None and run(ann, "SELECT lo_get(8)::text") == [(r"\x79",)]

@@ -16,7 +16,6 @@
 #include "blob/files/files_internal.h"
 #include "blob/files/homes.h"
 #include "blob/files/lock.h"
-#include "blob/files/policy_rename.h"
 #include "blob/service_internal.h"
 
 enum { BATCH_ROWS = 1024, BATCH_BYTES = 1 << 20, LAYOUT_BYTES = 2 };
@@ -148,30 +147,18 @@ enum status bucket_copy_check_source(struct blob_client *c, const struct bucket_
     return error_set(&c->err, ST_TOO_OLD, "deleted files are not kept for so long");
 }
 
-static void put_policy(const struct bucket_copy *copy, const char *policy, struct buf *attributes)
-{
-    struct buf renamed = {0};
-    bucket_policy_rename(policy, copy->source, copy->name, &renamed);
-    pairs_put(attributes, BUCKET_POLICY, (const char *)renamed.p);
-    buf_deinit(&renamed);
-}
-
 /* The settings are those of today, so that no access returns that was taken away, and because the chunks are at today's home. A bucket
  * never loses versioning or object lock, so they suit older files too. The copy leaves the moving of those chunks to its source.
- * A copy in its source's project gets no notifications, which would go to the source's topics. No copy gets a default
- * retention, with which any upload would keep the branch from being dropped. */
-static void choose_attributes(struct filling *f, bool is_in_same_project)
+ * It gets no default retention, with which any upload would keep the branch from being dropped. */
+static void choose_attributes(struct filling *f)
 {
     struct id_text id;
-    bool is_renamed = strcmp(f->copy->source, f->copy->name) != 0;
     char no_default[LOCK_TEXT_MAX];
     lock_format_default((struct default_retention){0}, no_default);
     struct bytes source = f->bucket.root.attributes;
     for (struct pair a; pairs_next(&source, &a);) {
-        if (is_in_same_project && strcmp(a.name, BUCKET_EVENTS) == 0) continue;
         if (strcmp(a.name, BUCKET_REHOMED) == 0) pairs_put(&f->attributes, BUCKET_CONVERTED, a.value);
-        if (strcmp(a.name, BUCKET_POLICY) == 0 && is_renamed) put_policy(f->copy, a.value, &f->attributes);
-        else if (strcmp(a.name, BUCKET_LOCK) == 0) pairs_put(&f->attributes, a.name, no_default);
+        if (strcmp(a.name, BUCKET_LOCK) == 0) pairs_put(&f->attributes, a.name, no_default);
         else if (strcmp(a.name, BUCKET_CONVERTED) != 0 && strcmp(a.name, BUCKET_RETENTION) != 0 &&
                  strcmp(a.name, BUCKET_BRANCH) != 0)
             pairs_put(&f->attributes, a.name, a.value);
@@ -261,8 +248,9 @@ enum status bucket_copy_fill(struct blob_client *c, const struct bucket_copy *co
 {
     struct filling f = {copy};
     struct bucket then;
+    ASSERT(blob_project(c) != data_project(data_of(copy->reader)) && strcmp(copy->source, copy->name) == 0);
     enum status st = read_source(c, copy, &f.bucket, &then);
-    choose_attributes(&f, blob_project(c) == data_project(data_of(copy->reader)));
+    choose_attributes(&f);
     if (st == ST_OK) st = blob_transact(c, BLOB_LATEST, take_name, &f);
     for (size_t i = 0; st == ST_OK && i < ARRAY_COUNT(rows_of_files); i++) st = copy_rows(c, &f, rows_of_files[i]);
     if (st == ST_OK) st = commit_batch(c, &f);

@@ -4,7 +4,7 @@
  * Purpose:    a copy is filled and emptied by many transactions. Meanwhile it is hidden: it has its name, but clients do not find it.
  *             It bears the id of its branch, and no call here changes a bucket that does not.
  * Grants:     none are checked.
- * Threading:  a fiber. FEATURE_BRANCHES. */
+ * Threading:  a fiber. */
 #ifndef CAIRN_BLOB_FILES_BUCKET_COPY_H
 #define CAIRN_BLOB_FILES_BUCKET_COPY_H
 
@@ -12,7 +12,7 @@
 #include "blob/files/files.h"
 
 struct bucket_copy {
-    const char *source, *name;
+    const char *source, *name; /* they differ only for a suffixed branch, which is never filled any more */
     uint64_t branch_id;
     struct data_session *reader; /* in a transaction at the moment, and in the source's project */
     struct data_session *caller; /* the filling ends early if that one is cancelled */

@@ -114,7 +114,9 @@ bool catalog_hold_covers(const struct catalog *c, const struct catalog_hold *hol
     if (hold->table == HOLD_ALL_DATABASES)
         return is_of_database(table) && !has_shorter_retention(c, table, hold->window_ms);
     if (hold->table == table->id) return true;
-    if (definition_project(&table->is) != PROJECT_DEFAULT && covers_within_project(c, hold, table)) return true;
+    bool has_branches = definition_project(&table->is) != PROJECT_DEFAULT ||
+                        c->cluster_version >= FEATURE_DEFAULT_BRANCHES;
+    if (has_branches && table->id != TABLE_CATALOG && covers_within_project(c, hold, table)) return true;
     const struct catalog_table *named = definition_is_internal(&table->is) ? catalog_table(c, hold->table) : NULL;
     if (named == NULL || !definition_is_internal(&named->is)) return false;
     size_t length = strlen(named->is.name);

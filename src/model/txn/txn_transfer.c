@@ -392,7 +392,10 @@ enum status txn_op_export(struct txn_run *run)
     if (MUTATION("branch_leaves_intents")) awaits_intents = false;
     enum status st = awaits_intents ? txn_check_others(run, read_ts) : ST_OK;
     if (!txn_going(run, st)) return st;
-    if (read_ts != 0 && !txn_has_history(view, read_ts)) return txn_verdict(run, VERDICT_TOO_OLD, 0);
+    /* A partition that has never had a key needs no history. So an unused table does not prevent a branch of the past. */
+    bool was_empty = view->counters->keys == 0 && view->counters->last_delete == 0 &&
+                     !(run->header.flags & TXN_EXPORT_STAMP);
+    if (read_ts != 0 && !was_empty && !txn_has_history(view, read_ts)) return txn_verdict(run, VERDICT_TOO_OLD, 0);
     if (run->header.flags & TXN_EXPORT_STAMP) {
         if (has_whole_range && view->counters->handover.state == HANDOVER_NONE) buf_put_u8(&run->rest, 1);
         return ST_OK;

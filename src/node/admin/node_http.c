@@ -595,6 +595,8 @@ static const struct route {
      .scope = ROUTE_OF_PROJECT},
     {"/api/projects/draft-mask", "POST", project_branches_draft_mask, NEEDS_LOGIN, true, .needs_catalog = true,
      .scope = ROUTE_OF_PROJECT},
+    {"/api/projects/diff", "POST", project_branches_diff, NEEDS_LOGIN, true, .needs_catalog = true,
+     .scope = ROUTE_OF_PROJECT},
     {"/api/projects/drop-branch", "POST", project_branches_drop, NEEDS_LOGIN, true, .needs_catalog = true,
      .scope = ROUTE_OF_PROJECT},
     {"/api/users", "GET", accounts_list, NEEDS_ADMIN, true, .needs_catalog = true, .scope = ROUTE_OF_PROJECT},

@@ -180,10 +180,13 @@ static const struct route {
     enum status (*answer)(struct console_request *r);
     enum route_scope scope;
 } routes[] = {
-    {"sql", console_sql, ROUTE_OF_PROJECT},         {"keys", console_keys, ROUTE_OF_PROJECT},
-    {"value", console_value, ROUTE_OF_PROJECT},     {"topics", console_topics, ROUTE_OF_PROJECT},
-    {"project", console_project, ROUTE_OF_PROJECT}, {"records", console_records, ROUTE_OF_PROJECT},
-    {"diff", console_diff, ROUTE_OF_PROJECT},       {"backups", console_backups},
+    {"sql", console_sql, ROUTE_OF_PROJECT},
+    {"keys", console_keys, ROUTE_OF_PROJECT},
+    {"value", console_value, ROUTE_OF_PROJECT},
+    {"topics", console_topics, ROUTE_OF_PROJECT},
+    {"project", console_project, ROUTE_OF_PROJECT},
+    {"records", console_records, ROUTE_OF_PROJECT},
+    {"backups", console_backups},
 };
 
 static const struct route *find_route(const char *name)

@@ -9,9 +9,6 @@
 #include "data/projects.h"
 #include "node/console/console.h"
 
-struct sql_error;
-struct sql_session;
-
 struct console_request {
     struct shard *shard;
     struct principal principal;
@@ -30,11 +27,7 @@ static inline const char *console_field(const struct console_request *r, const c
 }
 
 void console_put_hex(struct json *j, const char *name, struct bytes data);
-/* Starts a new session as the request's user. The database "" is the default one. */
-bool console_start_session(struct console_request *r, struct sql_session *session, const char *database,
-                           struct sql_error *err);
 
-enum status console_diff(struct console_request *r);
 enum status console_records(struct console_request *r);
 enum status console_project(struct console_request *r);
 enum status console_sql(struct console_request *r);

@@ -144,8 +144,9 @@ static bool run_text(struct sql_session *session, struct bytes text, bool is_tri
            sql_session_query(session, text, error);
 }
 
-bool console_start_session(struct console_request *r, struct sql_session *session, const char *database,
-                           struct sql_error *err)
+/* As the request's user. The database "" is the default one. */
+static bool start_session(struct console_request *r, struct sql_session *session, const char *database,
+                          struct sql_error *err)
 {
     const char *user = access_name(data_access(r->data), r->principal);
     sql_session_set_principal(session, r->principal);
@@ -166,7 +167,7 @@ enum status console_sql(struct console_request *r)
     if (engine == NULL) return error_set(&r->err, ST_UNAVAILABLE, "the node does not serve SQL now");
     e.session = sql_session_new(engine, &editor_frontend, &e);
     bool started = (!reads_only || sql_session_configure(e.session, "default_transaction_read_only", "on", &error)) &&
-                   console_start_session(r, e.session, console_field(r, "database"), &error);
+                   start_session(r, e.session, console_field(r, "database"), &error);
     json_begin_array(e.json, "results");
     bool ok = started && run_text(e.session, bytes_str(console_field(r, "sql")), is_trial, &error);
     on_complete(&e, NULL);

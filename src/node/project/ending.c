@@ -3,10 +3,12 @@
 #include "node/project/ending.h"
 
 #include "blob/files/scope.h"
+#include "data/clock.h"
 #include "data/projects.h"
 #include "sql/branch/project/origin.h"
 
-enum { ROUNDS_MAX = 4 }; /* a third is needed only if the name has passed to another project meanwhile */
+enum { ROUNDS_MAX = 4 };    /* a third is needed only if the name has passed to another project meanwhile */
+enum { CLOSING_MS = 5000 }; /* in which all nodes stop serving a project */
 
 /* A source that is itself being purged protects nothing. */
 static struct lock_sources sources_of(const struct policy *policy, const struct project *project)
@@ -14,7 +16,8 @@ static struct lock_sources sources_of(const struct policy *policy, const struct 
     struct lock_sources sources = {0};
     struct branch_origin origin;
     if (!branch_origin_decode(buf_view(&project->branch), &origin)) return sources;
-    if (project_is_whole(policy_project(policy, origin.parent))) sources.projects[sources.count++] = origin.parent;
+    if (origin.parent == PROJECT_DEFAULT || project_is_whole(policy_project(policy, origin.parent)))
+        sources.projects[sources.count++] = origin.parent;
     if (origin.family != origin.parent && project_is_whole(policy_project(policy, origin.family)))
         sources.projects[sources.count++] = origin.family;
     return sources;
@@ -23,6 +26,11 @@ static struct lock_sources sources_of(const struct policy *policy, const struct 
 enum status project_end(struct project_ending *ending, const struct policy *policy, struct project *project,
                         struct error *err)
 {
+    if (project->state == PROJECT_OPEN && project->id == ending->cleared && ending->may_lock) {
+        project->state = PROJECT_DROPPED;
+        project->expires_ms = ending->read_ms + CLOSING_MS;
+        return ST_OK;
+    }
     if (!project_is_whole(project) || project->id == ending->cleared) {
         project->state = PROJECT_PURGING;
         return ST_OK;
@@ -56,5 +64,6 @@ enum status project_edit_ending(struct data *d, struct project_ending *ending,
         st = check_files(d, ending, err);
         if (st != ST_OK) return st;
         ending->cleared = ending->asked;
+        ending->read_ms = data_wall_ms(d);
     }
 }

@@ -1,8 +1,9 @@
-/* branch.h - writable copies of one moment of a SQL database, a MongoDB database, key-value tables and buckets.
+/* branch.h - copies a SQL database as a template, and keeps the suffixed branches that releases up to 0.5.0 have made.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   creates, resets, lists, compares and drops branches. docs/internals/branches.md has the design.
- * Grants:    the transaction's user must administer every source. Listing and dropping also take an administrator of the copies.
+ * Purpose:   a suffixed branch is a set of copies, its parts, within their sources' project. Stored ones are listed, dropped and expired.
+ *            New branches are projects (node/project/branch). docs/internals/branches.md has the design.
+ * Grants:    to list or drop a branch, the transaction's user must administer each source or its copy.
  * Threading: the session's fiber. Nothing here is a part of the session's transaction. */
 #ifndef CAIRN_SQL_BRANCH_BRANCH_H
 #define CAIRN_SQL_BRANCH_BRANCH_H
@@ -11,23 +12,9 @@
 
 struct sql_engine;
 
-/* The caller sets the name, the moment (0: now), the lifetime, and each part's kind and source. */
-bool branch_create(struct sql_txn *txn, struct branch *branch, struct sql_error *err);
-/* Drops the branch, and creates it again from the same sources. They are checked first. */
-bool branch_reset(struct sql_txn *txn, const char *name, hlc_t moment, struct sql_error *err);
 bool branch_drop(struct sql_txn *txn, const char *name, struct sql_error *err); /* 42704: there is none */
 bool branch_list(struct sql_txn *txn, struct arena *arena, struct branch **out, size_t *out_count,
                  struct sql_error *err);
-
-/* How a collection, a key-value table or a bucket differs from its source. */
-struct branch_change {
-    const char *kind, *name;
-    const char *definition; /* "added", "dropped" or "changed"; NULL: the same */
-    uint64_t added, changed, removed;
-};
-/* Compares with the sources as they are, or as they were at the branch's moment. The user must be able to read both sides. */
-bool branch_compare(struct sql_txn *txn, const char *name, bool at_moment, struct arena *arena,
-                    struct branch_change **out, size_t *out_count, struct sql_error *err);
 
 /* CREATE DATABASE with TEMPLATE. The caller has checked the grants. */
 bool database_create_like(struct sql_txn *txn, const char *name, const char *template_name, struct sql_error *err);

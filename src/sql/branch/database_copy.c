@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "data/txn/compatible.h"
+#include "data/txn/counter.h"
 #include "model/catalog/catalog.h"
 #include "router/gate/gate.h"
 #include "sql/branch/branch_internal.h"
@@ -45,7 +46,6 @@ struct database_copy {
     struct later_grants later;
     struct later_policies policies;
     struct data_session *present; /* for reads outside the branch's moment, also during a scan */
-    struct buf aliases;           /* the source's, if that is a branch */
     bool has_locale, has_subscriptions, has_public;
 };
 
@@ -168,9 +168,9 @@ static bool are_defaults_copied(const struct database_copy *copy, uint32_t kind)
     switch (kind) {
     case DEFAULT_PRIVILEGES: return !copy->branching->is_of_the_past;
     case DEFAULT_DATABASE_GRANTS: return is_of_whole_project(copy) && !copy->branching->is_of_the_past;
-    case DEFAULT_COMMENT: return is_of_whole_project(copy) || !branch_is_template(copy->branching->branch);
-    case DEFAULT_SETTINGS:
-    case DEFAULT_BRANCH_NAMES: return is_of_whole_project(copy);
+    case DEFAULT_COMMENT:
+    case DEFAULT_SETTINGS: return is_of_whole_project(copy);
+    case DEFAULT_BRANCH_NAMES: return true; /* or the copy of a suffixed branch would write to that one's parent */
     default: return false;
     }
 }
@@ -185,10 +185,7 @@ static enum status take_catalog_row(struct database_copy *copy, const struct dat
         return take_object(copy, row->value, out_is_copied, err);
     case PREFIX_LARGE_OBJECT: return take_large_object(copy, row, out_is_copied, err);
     case PREFIX_GARBAGE: *out_is_copied = take_garbage(copy, row); break;
-    case PREFIX_DEFAULTS:
-        *out_is_copied = are_defaults_copied(copy, get_be32(row->key.p + 4));
-        if (get_be32(row->key.p + 4) == DEFAULT_BRANCH_NAMES) buf_put_bytes(&copy->aliases, row->value);
-        break;
+    case PREFIX_DEFAULTS: *out_is_copied = are_defaults_copied(copy, get_be32(row->key.p + 4)); break;
     case PREFIX_SUBSCRIPTION:
         copy->has_subscriptions = true;
         *out_is_copied = false;
@@ -415,7 +412,7 @@ static enum status put_granted_objects(struct database_copy *copy)
         if (object->kind != OBJECT_POLICY || !later_policies_differ(&copy->policies, object->namespace_oid))
             st = put_object(copy, object, compatible_since(stored));
         object_unref(object);
-        if (st == ST_OK) st = data_yield(branching_caller(b), copy->err);
+        if (st == ST_OK) st = data_yield(b->txn->data, copy->err);
     }
     return st;
 }
@@ -433,11 +430,8 @@ static enum status start_view(struct database_copy *copy, struct bytes stored)
     if (copy_is_before_mask(copy->branching->purpose) && view->continuous.sinks.files != NULL)
         buf_put(&copy->branching->sink_directories,
                 &(const char *){arena_strdup(&work->arena, view->continuous.sinks.files)}, sizeof(const char *));
-    enum status st = gate_require_version(branch_work_gate(work), FEATURE_BRANCHES, "a template with a continuous view",
-                                          copy->err);
-    if (st == ST_OK)
-        st = work->engine->options.start_view(copy->branching->publisher, copy->part->name, view->oid, name,
-                                              &view->continuous.job, copy->err);
+    enum status st = work->engine->options.start_view(copy->branching->publisher, copy->part->name, view->oid, name,
+                                                      &view->continuous.job, copy->err);
     if (st == ST_OK) st = put_object(copy, view, compatible_since(stored));
     object_unref(view);
     return st;
@@ -483,38 +477,22 @@ static enum status detach_subscriptions(struct database_copy *copy)
               : error_set(copy->err, ST_UNAVAILABLE, "the subscriptions can't be copied: %.300s", cause.message);
 }
 
-/* The triggers of a branch of a branch still use the first names. Those lead to the newest copy that there is, and that can be written
- * only if it is this branch's. */
-static void inherit_alias(const struct branch *branch, struct branch_alias alias, struct buf *out)
+/* A sequence that was in use a moment ago has a ceiling in its key, and its copy would begin with a gap. */
+enum status database_settle_sequences(struct branching *b, uint32_t database_oid)
 {
-    alias.allowed = BRANCH_READS;
-    for (const struct branch_part *part = branch->parts; part < branch->parts + branch->part_count; part++)
-        if (part->kind == alias.kind && bytes_equal(bytes_str(part->source), alias.meaning))
-            alias = (struct branch_alias){alias.kind, BRANCH_WRITES, alias.name, bytes_str(part->name)};
-    branch_alias_put(&alias, out);
-}
-
-static enum status store_aliases(struct database_copy *copy)
-{
-    const struct branch *branch = copy->branching->branch;
+    struct branch_work *work = b->work;
+    struct database_table_name name;
     struct catalog_key key;
-    struct branch_alias alias;
-    struct buf all = {0};
-    if (branch_is_template(branch)) {
-        buf_put_bytes(&all, buf_view(&copy->aliases));
-    } else {
-        for (const struct branch_part *part = branch->parts; part < branch->parts + branch->part_count; part++)
-            branch_alias_put(
-                &(struct branch_alias){part->kind, BRANCH_WRITES, bytes_str(part->source), bytes_str(part->name)},
-                &all);
-        for (struct reader in = reader_of(buf_view(&copy->aliases)); branch_alias_get(&in, &alias);)
-            inherit_alias(branch, alias, &all);
-    }
-    enum status st = all.n == 0 ? ST_OK
-                                : data_put(copy->branching->publisher, copy->to,
-                                           catalog_key(&key, PREFIX_DEFAULTS, DEFAULT_BRANCH_NAMES), buf_view(&all),
-                                           copy->err);
-    buf_deinit(&all);
+    const struct data_row *rows;
+    size_t count;
+    uint32_t table;
+    enum status st = data_internal_table(work->session, database_table_name(&name, database_oid), &table, &work->err);
+    if (st != ST_OK || b->is_of_the_past) return st;
+    struct data_cursor *cursor = data_scan(work->session, table, catalog_range(&key, PREFIX_SEQUENCE), DATA_KEYS_ONLY,
+                                           0);
+    while ((st = data_next(cursor, &rows, &count, &work->err)) == ST_OK && count > 0)
+        for (size_t i = 0; i < count; i++) data_counter_settle(work->session, table, rows[i].key);
+    data_cursor_close(cursor);
     return st;
 }
 
@@ -525,13 +503,11 @@ enum status database_copy(struct branching *b, struct branch_part *part)
     if (st == ST_OK) st = copy_placed_tables(&copy);
     if (st == ST_OK) st = put_granted_objects(&copy);
     if (st == ST_OK && b->is_of_the_past) st = put_present_defaults(&copy, DEFAULT_PRIVILEGES);
-    if (st == ST_OK && b->is_of_the_past && is_of_whole_project(&copy))
-        st = put_present_defaults(&copy, DEFAULT_DATABASE_GRANTS);
+    if (st == ST_OK && b->is_of_the_past) st = put_present_defaults(&copy, DEFAULT_DATABASE_GRANTS);
     for (struct reader in = reader_of(buf_view(&copy.views)); st == ST_OK && reader_left(&in) != 0;)
         st = start_view(&copy, reader_lp(&in));
     if (st == ST_OK && !copy.has_locale && !is_of_whole_project(&copy)) st = store_locale(&copy);
-    if (st == ST_OK && copy.has_subscriptions && !branch_is_template(b->branch)) st = detach_subscriptions(&copy);
-    if (st == ST_OK && !is_of_whole_project(&copy)) st = store_aliases(&copy);
+    if (st == ST_OK && copy.has_subscriptions && is_of_whole_project(&copy)) st = detach_subscriptions(&copy);
     map_deinit(&copy.storage_ids);
     buf_deinit(&copy.storage_list);
     map_deinit(&copy.erasable);
@@ -545,6 +521,5 @@ enum status database_copy(struct branching *b, struct branch_part *part)
     later_grants_deinit(&copy.later);
     later_policies_deinit(&copy.policies);
     data_session_close(copy.present);
-    buf_deinit(&copy.aliases);
     return st;
 }

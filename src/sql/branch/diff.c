@@ -6,6 +6,7 @@
 #include "sql/branch/diff.h"
 
 #include <jansson.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "scalar/value/value.h"
@@ -63,13 +64,10 @@ static const char *const DEFINITIONS[] = {
      "CASE WHEN pubviaroot THEN 'via the partition root' END) FROM pg_publication"),
     ("SELECT format('table %I.%I in publication %I', schemaname, tablename, pubname), concat_ws(' WHERE ', array_to_string(attnames, ', '), rowfilter) "
      "FROM pg_publication_tables JOIN pg_publication USING (pubname) WHERE NOT puballtables"),
+    ("SELECT format('placement of %I.%I', schema_name, name), array_to_string(options, ', ') FROM "
+     "(SELECT schema_name, name, options FROM cairn.placements UNION ALL SELECT schema_name, name, options FROM cairn.index_placements) p "
+     "WHERE " OF_USERS("schema_name")),
 };
-
-/* Likewise, but it takes the grant `monitor`. */
-static const char PLACEMENTS[] =
-    "SELECT format('placement of %I.%I', schema_name, name), array_to_string(options, ', ') FROM "
-    "(SELECT schema_name, name, options FROM cairn.placements UNION ALL SELECT schema_name, name, options FROM cairn.index_placements) p "
-    "WHERE " OF_USERS("schema_name");
 
 /* Each is hashed in pieces, as it may be larger than a value can be. */
 static const char LARGE_OBJECTS[] =
@@ -87,24 +85,24 @@ static const char TABLES[] = RELATIONS
 enum { KEY, VALUE };
 
 struct diff {
-    const struct diff_driver *driver;
-    void *ctx;
+    const struct diff_sessions *sessions;
+    const struct diff_report *report;
     unsigned open_merges;
     uint64_t counts[DIFF_COUNTS]; /* of the table at hand */
     struct arena arena;
     struct error *err;
 };
 
-static enum status run(struct diff *d, enum diff_session session, const char *sql)
+static enum status run(struct diff *d, enum diff_side session, const char *sql)
 {
-    return d->driver->query(d->ctx, session, sql, NULL, d->err);
+    return d->sessions->query(d->sessions->ctx, session, sql, NULL, d->err);
 }
 
-static enum status read_rows(struct diff *d, enum diff_session session, const char *sql, struct arena *arena,
+static enum status read_rows(struct diff *d, enum diff_side session, const char *sql, struct arena *arena,
                              struct text_rows *out)
 {
     *out = (struct text_rows){arena};
-    return d->driver->query(d->ctx, session, sql, out, d->err);
+    return d->sessions->query(d->sessions->ctx, session, sql, out, d->err);
 }
 
 static const char *quoted(struct diff *d, const char *text)
@@ -116,6 +114,24 @@ static const char *quoted(struct diff *d, const char *text)
     return kept;
 }
 
+/* ---- reporting ---- */
+
+void diff_report_counts(const struct diff_report *report, const char *kind, const char *name,
+                        const uint64_t counts[DIFF_COUNTS])
+{
+    if ((counts[DIFF_ADDED] | counts[DIFF_CHANGED] | counts[DIFF_REMOVED]) != 0)
+        report->counts(report->ctx, kind, name, counts);
+}
+
+void diff_report_presence(const struct diff_report *report, const char *kind, const char *name,
+                          const bool exists[DIFF_SIDES])
+{
+    char object[512];
+    if (exists[DIFF_PARENT] == exists[DIFF_BRANCH]) return;
+    snprintf(object, sizeof object, "%s %s", kind, name);
+    report->definition(report->ctx, exists[DIFF_PARENT] ? DIFF_PARENT : DIFF_BRANCH, object, "");
+}
+
 /* ---- merging ---- */
 
 struct cursor {
@@ -125,7 +141,7 @@ struct cursor {
     const char **row; /* NULL at the end */
 };
 
-static enum status advance(struct diff *d, enum diff_session side, struct cursor *cursor)
+static enum status advance(struct diff *d, enum diff_side side, struct cursor *cursor)
 {
     enum status st = ST_OK;
     if (cursor->next == cursor->page.count) {
@@ -172,26 +188,16 @@ static enum status merge(struct diff *d, const char *query,
 static enum status compare_definition(struct diff *d, const char *object, const char *in_parent, const char *in_branch)
 {
     if (in_parent != NULL && in_branch != NULL && strcmp(in_parent, in_branch) == 0) return ST_OK;
-    if (in_parent != NULL) d->driver->definition(d->ctx, DIFF_PARENT, object, in_parent);
-    if (in_branch != NULL) d->driver->definition(d->ctx, DIFF_BRANCH, object, in_branch);
+    if (in_parent != NULL) d->report->definition(d->report->ctx, DIFF_PARENT, object, in_parent);
+    if (in_branch != NULL) d->report->definition(d->report->ctx, DIFF_BRANCH, object, in_branch);
     return ST_OK;
-}
-
-static enum status compare_placements(struct diff *d)
-{
-    enum status st = run(d, DIFF_BRANCH, "SAVEPOINT probe; TABLE cairn.placements");
-    if (st == ST_OK) return merge(d, PLACEMENTS, compare_definition);
-    if (st != ST_DENIED) return st;
-    d->driver->left_out(d->ctx, "placements are not compared, as that takes the grant 'monitor'");
-    return run(d, DIFF_BRANCH, "ROLLBACK TO probe");
 }
 
 /* ---- rows ---- */
 
 static void report_counts(struct diff *d, const char *kind, const char *name)
 {
-    if ((d->counts[DIFF_ADDED] | d->counts[DIFF_CHANGED] | d->counts[DIFF_REMOVED]) == 0) return;
-    d->driver->counts(d->ctx, kind, name, d->counts);
+    diff_report_counts(d->report, kind, name, d->counts);
     memset(d->counts, 0, sizeof d->counts);
 }
 
@@ -230,7 +236,7 @@ static const char *query_of_rows(struct arena *arena, const char *table, const c
     return query;
 }
 
-static enum status count_all_rows(struct diff *d, enum diff_session side, const char *table)
+static enum status count_all_rows(struct diff *d, enum diff_side side, const char *table)
 {
     struct text_rows answer;
     enum status st = read_rows(d, side, arena_printf(&d->arena, "SELECT count(*) FROM ONLY %s", table), &d->arena,
@@ -251,83 +257,45 @@ static enum status compare_table(struct diff *d, const char *table, const char *
 
 /* ---- the whole ---- */
 
-struct diff_request {
-    const char *parent_database, *database; /* NULL: the branch has no SQL database */
-    const char *as_of;                      /* when the parent is read; NULL: now */
-};
-
-static enum status find_branch(struct diff *d, const char *branch, bool since_branching, struct diff_request *out)
+/* A policy that would hide rows is an error. The queries are written for the catalogs of version 15. */
+static enum status begin_reading(struct diff *d)
 {
-    enum { KIND, SOURCE, NAME, BRANCHED_AT };
-    struct text_rows parts;
-    const char *sql = arena_printf(
-        &d->arena, "SELECT kind, source, name, to_json(branched_at) #>> '{}' FROM cairn.branches() WHERE branch = %s",
-        quoted(d, branch));
-    enum status st = read_rows(d, DIFF_CALLER, sql, &d->arena, &parts);
-    if (st == ST_OK && parts.count == 0)
-        return error_set(d->err, ST_NOT_FOUND, "there is no branch '%.80s' that this user administers", branch);
-    for (size_t i = 0; st == ST_OK && i < parts.count; i++) {
-        const char *const *part = parts.rows[i];
-        if (strcmp(part[KIND], "database") == 0)
-            *out = (struct diff_request){part[SOURCE], part[NAME], since_branching ? part[BRANCHED_AT] : NULL};
-    }
-    return st;
-}
-
-/* A policy that would hide rows is an error. */
-static enum status open_databases(struct diff *d, const struct diff_request *request)
-{
-    enum status st = d->driver->open(d->ctx, DIFF_PARENT, request->parent_database, d->err);
-    if (st == ST_OK) st = d->driver->open(d->ctx, DIFF_BRANCH, request->database, d->err);
-    if (st == ST_OK)
-        st = run_on_both(
-            d,
-            "SET search_path = pg_catalog; SET row_security = off; SET TimeZone = 'UTC'; SET DateStyle = 'ISO'; "
-            "SET IntervalStyle = 'postgres'; SET bytea_output = 'hex'; SET extra_float_digits = 1; SET statement_timeout = 0; "
-            "SET idle_in_transaction_session_timeout = 0; "
-            /* The queries are written for the catalogs of version 15. An older cluster lacks the setting, or refuses it. */
-            "SELECT set_config(name, '15', false) FROM pg_settings WHERE name = 'cairn.postgresql_version' AND setting <> '15'");
-    if (st == ST_OK && request->as_of != NULL)
-        st = run(d, DIFF_PARENT, arena_printf(&d->arena, "SET cairn.as_of = %s", quoted(d, request->as_of)));
+    const char *as_of = d->sessions->as_of;
+    enum status st = run_on_both(
+        d,
+        "SET search_path = pg_catalog; SET row_security = off; SET TimeZone = 'UTC'; SET DateStyle = 'ISO'; "
+        "SET IntervalStyle = 'postgres'; SET bytea_output = 'hex'; SET extra_float_digits = 1; SET statement_timeout = 0; "
+        "SET idle_in_transaction_session_timeout = 0; SET cairn.postgresql_version = '15'");
+    if (st == ST_OK && as_of != NULL)
+        st = run(d, DIFF_PARENT, arena_printf(&d->arena, "SET cairn.as_of = %s", quoted(d, as_of)));
     return st == ST_OK ? run_on_both(d, "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY") : st;
 }
 
-enum { OTHER_KIND = DIFF_COUNTS, OTHER_NAME, OTHER_DEFINITION };
-
-static void report_other_definition(struct diff *d, const char *const *other)
+enum status diff_databases(const struct diff_sessions *sessions, const struct diff_report *report, struct error *err)
 {
-    const char *object = arena_printf(&d->arena, "%s %s", other[OTHER_KIND], other[OTHER_NAME]),
-               *how = other[OTHER_DEFINITION];
-    if (how[0] != 0)
-        d->driver->definition(d->ctx, strcmp(how, "dropped") == 0 ? DIFF_PARENT : DIFF_BRANCH, object,
-                              strcmp(how, "changed") == 0 ? "other indexes or options" : "");
+    struct diff d = {sessions, report, .err = err};
+    enum status st = begin_reading(&d);
+    for (size_t i = 0; st == ST_OK && i < ARRAY_COUNT(DEFINITIONS); i++)
+        st = merge(&d, DEFINITIONS[i], compare_definition);
+    if (st == ST_OK) st = merge(&d, TABLES, compare_table);
+    if (st == ST_OK) st = merge(&d, LARGE_OBJECTS, count_row);
+    if (st == ST_OK) report_counts(&d, "large", "objects");
+    arena_deinit(&d.arena);
+    return st;
 }
 
-enum status branch_diff(const struct diff_driver *driver, void *ctx, const char *branch, bool since_branching,
+enum status diff_topics(const struct diff_sessions *sessions, const char *topic, const struct diff_report *report,
                         struct error *err)
 {
-    struct diff d = {driver, ctx, .err = err};
-    struct diff_request request = {0};
-    struct text_rows others = {0};
-    enum status st = find_branch(&d, branch, since_branching, &request);
-    bool has_sql = request.database != NULL;
-    const char *sql = arena_printf(
-        &d.arena,
-        "SELECT added, changed, removed, kind, name, definition FROM cairn.branch_changes(%s, %s) ORDER BY kind, name",
-        quoted(&d, branch), since_branching ? "true" : "false");
-    if (st == ST_OK) st = read_rows(&d, DIFF_CALLER, sql, &d.arena, &others);
-    if (st == ST_OK && has_sql) st = open_databases(&d, &request);
-    for (size_t i = 0; st == ST_OK && has_sql && i < ARRAY_COUNT(DEFINITIONS); i++)
-        st = merge(&d, DEFINITIONS[i], compare_definition);
-    if (st == ST_OK && has_sql) st = compare_placements(&d);
-    for (size_t i = 0; st == ST_OK && i < others.count; i++) report_other_definition(&d, others.rows[i]);
-    if (st == ST_OK && has_sql) st = merge(&d, TABLES, compare_table);
-    if (st == ST_OK && has_sql) st = merge(&d, LARGE_OBJECTS, count_row);
-    if (st == ST_OK && has_sql) report_counts(&d, "large objects of", request.parent_database);
-    for (size_t i = 0; st == ST_OK && i < others.count; i++) {
-        for (int k = 0; k < DIFF_COUNTS; k++) d.counts[k] = strtoull(others.rows[i][k], NULL, 10);
-        report_counts(&d, others.rows[i][OTHER_KIND], others.rows[i][OTHER_NAME]);
-    }
+    struct diff d = {sessions, report, .err = err};
+    const char *records = arena_printf(&d.arena,
+                                       "SELECT _partition || ' ' || _offset, md5(ROW(_key, _value, _headers)::text) "
+                                       "FROM read_topic(%s) AS t (_partition int, _offset bigint, _key bytea, "
+                                       "_value bytea, _headers jsonb)",
+                                       quoted(&d, topic));
+    enum status st = begin_reading(&d);
+    if (st == ST_OK) st = merge(&d, records, count_row);
+    if (st == ST_OK) report_counts(&d, "topic", topic);
     arena_deinit(&d.arena);
     return st;
 }

@@ -1,4 +1,4 @@
-/* grants.c - who may branch, and the grants that a branch takes from its sources.
+/* grants.c - who may drop a suffixed branch, and the grants that it has from its sources.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/access/prefix_grants.h"
 #include "data/bulk/transfer.h"
@@ -25,29 +25,6 @@ static enum status check_administers(struct sql_txn *txn, const struct branch_pa
     struct access_object object = {class_of_part(part)->granted_as, name};
     return data_authorize(txn->data, part->kind == BRANCH_DOCUMENTS ? collections_of(name) : object, MAY_ADMINISTER,
                           err);
-}
-
-/* A prefix that also covers the source gives nobody anything new. */
-static bool has_grants(const struct policy *policy, const struct branch_part *part)
-{
-    for (size_t i = 0; i < policy->grant_count; i++)
-        if (is_grant_on(&policy->grants[i], part, part->name, 0) &&
-            !(grant_is_on_prefix(&policy->grants[i]) && is_grant_on(&policy->grants[i], part, part->source, 0)))
-            return true;
-    return false;
-}
-
-/* Grants go by name, and can be older than their object. A name that has some is meant for their holders. */
-enum status branch_check_creator(struct branch_work *work, struct sql_txn *txn, const struct branch *branch)
-{
-    enum status st = ST_OK;
-    for (const struct branch_part *part = branch->parts; st == ST_OK && part < branch->parts + branch->part_count;
-         part++) {
-        st = check_administers(txn, part, part->source, &work->err);
-        if (st == ST_OK && branch->state == BRANCH_CREATING && has_grants(policy_of(work), part))
-            st = check_administers(txn, part, part->name, &work->err);
-    }
-    return st;
 }
 
 enum status branch_check_keeper(struct sql_txn *txn, const struct branch *branch, struct error *err)

@@ -1,14 +1,14 @@
-/* record.h - the stored description of a branch.
+/* record.h - the stored description of a suffixed branch, or of the copy of a template while that is being made.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Threading: pure. FEATURE_BRANCHES. */
+ * Threading: pure. */
 #ifndef CAIRN_SQL_BRANCH_RECORD_H
 #define CAIRN_SQL_BRANCH_RECORD_H
 
 #include "base/hlc.h"
 #include "sql/catalog/branch_names.h"
 
-enum { BRANCH_NAME_MAX = 40, BRANCH_PARTS_MAX = 256 };
+enum { BRANCH_PARTS_MAX = 256 };
 
 /* These numbers are stored.
  *
@@ -35,7 +35,7 @@ struct branch_part {
 
 struct branch {
     const char *name; /* "": it is the copy of a template, which has no record once it is made */
-    uint64_t id;      /* random; a reset gives it another */
+    uint64_t id;      /* random */
     enum branch_state state;
     hlc_t moment;
     uint64_t created_ms;

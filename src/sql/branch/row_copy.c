@@ -35,23 +35,22 @@ enum status branching_create_table(struct branching *b, const struct catalog_tab
     *out_is_cloned = false;
     enum status st = may_clone ? data_is_worth_cloning(b->reader, from, out_is_cloned, &b->work->err) : ST_OK;
     definition.extra[TABLE_EXTRA_PROJECT] = data_project(data_of(b->publisher));
-    if (gate_has_feature(gate, FEATURE_BRANCHES)) definition.extra[TABLE_EXTRA_COPIED_AT] = b->branch->moment;
+    definition.extra[TABLE_EXTRA_COPIED_AT] = b->branch->moment;
     /* The tables of a group follow its base, however small that is. */
     if (*out_is_cloned || (is_base && may_clone)) definition.extra[TABLE_EXTRA_BESIDE] = from;
-    if (gate_has_feature(gate, FEATURE_STORE_MOVES))
-        definition.extra[TABLE_EXTRA_FAMILY] = *out_is_cloned ? family : CLONE_FAMILY_OWN;
+    definition.extra[TABLE_EXTRA_FAMILY] = *out_is_cloned ? family : CLONE_FAMILY_OWN;
     return st == ST_OK ? branching_create_like(b, from, definition, &out->load.table) : st;
 }
 
 enum status branching_copy_rows(struct branching *b, const struct range_copy *rows)
 {
-    return data_copy_rows(copier(b), rows, branching_caller(b), &b->work->err);
+    return data_copy_rows(copier(b), rows, b->txn->data, &b->work->err);
 }
 
 enum status branching_clone_rows(struct branching *b, const struct range_copy *rows, struct bytes ranges)
 {
     struct range_clone clone = {*rows, ranges, b->reader};
-    enum status st = data_clone_rows(copier(b), &clone, branching_caller(b), &b->work->err);
+    enum status st = data_clone_rows(copier(b), &clone, b->txn->data, &b->work->err);
     b->so_far->clone_has_failed = clone.has_failed;
     return st;
 }

@@ -1,10 +1,9 @@
-/* upkeep.c - finishes and removes branches, for a client or in the place of one that has failed.
+/* upkeep.c - removes suffixed branches, and ends what a failed node has begun.
  * SPDX-License-Identifier: Apache-2.0
  *
  * No lock says who does this. Each step may be repeated, and touches only what bears the branch's ids, so a node that is slow
- * can't harm a later branch of the same name. */
+ * can't harm a later branch of the same name. Only a node of 0.5.0 or earlier can have left a suffixed branch unfinished. */
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "base/diag.h"
 #include "base/mutation.h"
@@ -18,23 +17,11 @@
 #define SWEEP_PERIOD_NS (3 * NS_PER_S)
 #define LEFT_ALONE_MS   10000u /* after a record has changed, its client is taken to be at work for so long */
 
-/* ---- holds ---- */
+/* ---- removing ---- */
 
-static const char *hold_prefix(struct branch_work *work, const struct branch *branch)
+static enum status drop_holds(struct branch_work *work, const struct branch *branch)
 {
-    return arena_printf(&work->arena, "branch.%016" PRIx64 ".", branch->id);
-}
-
-enum status branching_hold(struct branching *b, uint32_t table)
-{
-    struct catalog_hold hold = {.note = "branch", .table = table, .need = HOLD_NEEDS_HISTORY};
-    snprintf(hold.name, sizeof hold.name, "%s%u", hold_prefix(b->work, b->branch), table);
-    return data_hold_ensure(b->work->session, &hold, &b->work->err);
-}
-
-enum status branch_drop_holds(struct branch_work *work, const struct branch *branch)
-{
-    const char *prefix = hold_prefix(work, branch);
+    const char *prefix = arena_printf(&work->arena, "branch.%016" PRIx64 ".", branch->id);
     struct catalog_hold hold;
     for (size_t at = 0; data_next_hold(data_of(work->session), &at, &hold);) {
         if (strncmp(hold.name, prefix, strlen(prefix)) != 0) continue;
@@ -44,8 +31,6 @@ enum status branch_drop_holds(struct branch_work *work, const struct branch *bra
     }
     return ST_OK;
 }
-
-/* ---- removing ---- */
 
 /* The database goes first, so that its views and triggers do not miss the other parts. */
 static enum status remove_parts(struct branch_work *work, const struct branch *branch)
@@ -78,7 +63,7 @@ static enum status remove_by_state(struct branch_work *work, struct branch *bran
     return st == ST_OK ? branch_delete(work, branch) : st;
 }
 
-enum status branch_remove(struct branch_work *work, struct branch *branch)
+static enum status branch_remove(struct branch_work *work, struct branch *branch)
 {
     bool freed = data_set_frees_space(work->session, true);
     enum status st = remove_by_state(work, branch);
@@ -98,17 +83,15 @@ enum status branch_remove(struct branch_work *work, struct branch *branch)
 }
 
 /* The parts are removed even if the branch has no record: it may have been dropped while the attempt went on. */
-enum status branch_undo_attempt(struct branch_work *work, struct branch attempt, bool *out_had_name)
+enum status branch_undo_attempt(struct branch_work *work, struct branch attempt)
 {
     struct branch unpublished = attempt;
     ASSERT(attempt.state == BRANCH_CREATING);
     unpublished.state = BRANCH_ABANDONED;
     bool freed = data_set_frees_space(work->session, true);
     enum status st = data_catch_up_settings(work->session, &work->err);
-    if (st == ST_OK) st = branch_drop_holds(work, &attempt);
+    if (st == ST_OK) st = drop_holds(work, &attempt);
     if (st == ST_OK) st = remove_parts(work, &unpublished);
-    *out_had_name = st == ST_OK && !branch_is_template(&attempt) &&
-                    branch_set_state(work, &attempt, BRANCH_ABANDONED) == ST_OK;
     if (st == ST_OK && !branch_is_template(&attempt)) st = branch_remove(work, &attempt);
     ASSERT(attempt.state != BRANCH_DROPPING); /* branch invariant 2 */
     if (st == ST_OK && work->table != 0)
@@ -117,7 +100,7 @@ enum status branch_undo_attempt(struct branch_work *work, struct branch attempt,
     return st;
 }
 
-bool branch_find_to_drop(struct branch_work *work, struct sql_txn *txn, const char *name, struct branch *out,
+static bool find_to_drop(struct branch_work *work, struct sql_txn *txn, const char *name, struct branch *out,
                          struct sql_error *err)
 {
     enum status st = branch_find(work, name, out);
@@ -136,7 +119,7 @@ bool branch_drop(struct sql_txn *txn, const char *name, struct sql_error *err)
     struct branch_work work;
     struct branch branch;
     branch_work_init(&work, txn->engine);
-    bool ok = branch_find_to_drop(&work, txn, name, &branch, err);
+    bool ok = find_to_drop(&work, txn, name, &branch, err);
     if (ok) {
         enum status st = branch_remove(&work, &branch);
         audit_object(data_audited_user(txn->data), st, "drop", "branch", name);
@@ -157,22 +140,14 @@ static enum status show_parts(struct branch_work *work, struct branch *branch)
     return st == ST_OK ? branch_set_state(work, branch, BRANCH_READY) : st;
 }
 
-/* Only a lack of room for the grants is final. After any other failure the sweep goes on. */
-enum status branch_finish(struct branch_work *work, struct branch *branch)
+/* From PUBLISHED to READY. Only a lack of room for the grants is final. After any other failure the next sweep goes on. */
+static enum status finish(struct branch_work *work, struct branch *branch)
 {
-    struct branch ready = *branch;
     ASSERT(branch->state == BRANCH_PUBLISHED);
-    ready.state = BRANCH_READY;
     bool freed = data_set_frees_space(work->session, true); /* it adds no data */
     enum status st = show_parts(work, branch);
     data_set_frees_space(work->session, freed);
-    struct error cause = work->err;
-    if (st == ST_OK || branch_expect(work, work->session, &ready) == ST_OK) return ST_OK;
-    if (st == ST_TOO_LARGE) (void)!branch_remove(work, branch);
-    work->err = cause;
-    return st == ST_TOO_LARGE
-               ? st
-               : error_prefix(&work->err, ST_OUTCOME_UNKNOWN, "branch \"%s\" is not ready yet: ", branch->name);
+    return st == ST_TOO_LARGE ? branch_remove(work, branch) : st;
 }
 
 /* ---- the sweep ---- */
@@ -191,7 +166,7 @@ static void sweep_attempt(struct branch_work *work, const struct stored_branch *
     if (MUTATION("failed_attempt_stays")) return;
     if (data_claim(work->session, record, may_have_runs, arena_alloc(&work->arena, attempt->bytes), &work->err) ==
         ST_OK)
-        note_outcome(work, &attempt->branch, branch_undo_attempt(work, attempt->branch, &(bool){false}));
+        note_outcome(work, &attempt->branch, branch_undo_attempt(work, attempt->branch));
 }
 
 /* A creator that was taken for dead may add its branch's record after its attempt's has gone. */
@@ -212,7 +187,7 @@ static enum status sweep_branch(struct branch_work *work, struct stored_branch *
         return branch_remove(work, branch);
     }
     if (now_ms < hlc_ms(stored->version) + LEFT_ALONE_MS) return ST_OK;
-    if (branch->state == BRANCH_PUBLISHED) return branch_finish(work, branch);
+    if (branch->state == BRANCH_PUBLISHED) return finish(work, branch);
     if (branch->state != BRANCH_CREATING) return branch_remove(work, branch);
     /* If the attempt has just committed instead, the record is no longer as expected. */
     return has_lost_its_attempt(work, branch) ? branch_set_state(work, branch, BRANCH_ABANDONED) : ST_OK;

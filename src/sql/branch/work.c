@@ -108,7 +108,7 @@ enum status branch_expect(struct branch_work *work, struct data_session *s, cons
     struct branch stored = {0};
     enum status st = read_record(work, s, branch->name, &stored);
     if (st == ST_NOT_FOUND || (st == ST_OK && (stored.id != branch->id || stored.state != branch->state)))
-        return error_set(&work->err, ST_NOT_FOUND, "branch \"%s\" was dropped or reset meanwhile", branch->name);
+        return error_set(&work->err, ST_NOT_FOUND, "branch \"%s\" was dropped meanwhile", branch->name);
     return st;
 }
 
@@ -156,7 +156,7 @@ bool branch_list(struct sql_txn *txn, struct arena *arena, struct branch **out, 
 
 /* ---- writing ---- */
 
-enum status branch_put(struct branch_work *work, struct data_session *s, const struct branch *branch)
+static enum status branch_put(struct branch_work *work, struct data_session *s, const struct branch *branch)
 {
     struct buf value = {0};
     ASSERT(txn_active(s) && !branch_is_template(branch));
@@ -168,17 +168,13 @@ enum status branch_put(struct branch_work *work, struct data_session *s, const s
 
 struct replacement {
     struct branch_work *work;
-    const struct branch *expected, *wanted; /* NULL: no record */
+    const struct branch *expected;
+    const struct branch *wanted; /* NULL: no record */
 };
 
 static enum status replace_record(struct data_session *s, void *ctx, struct error *err)
 {
     const struct replacement *r = ctx;
-    if (r->expected == NULL) {
-        enum status st = read_record(r->work, s, r->wanted->name, &(struct branch){0});
-        if (st == ST_OK) return error_set(err, ST_EXISTS, "branch \"%s\" already exists", r->wanted->name);
-        return st == ST_NOT_FOUND ? branch_put(r->work, s, r->wanted) : st;
-    }
     enum status st = branch_expect(r->work, s, r->expected);
     if (st != ST_OK) return st;
     return r->wanted != NULL ? branch_put(r->work, s, r->wanted)
@@ -191,18 +187,11 @@ static enum status replace(struct branch_work *work, const struct branch *expect
                    &work->err);
 }
 
-enum status branch_add(struct branch_work *work, const struct branch *branch)
-{
-    ASSERT(branch->state == BRANCH_CREATING);
-    return replace(work, NULL, branch);
-}
-
 enum status branch_set_state(struct branch_work *work, struct branch *branch, enum branch_state state)
 {
     struct branch next = *branch;
     ASSERT(state > branch->state);
-    ASSERT((state == BRANCH_ABANDONED) ==
-           (branch->state == BRANCH_CREATING)); /* only the publishing commit does more */
+    ASSERT((state == BRANCH_ABANDONED) == (branch->state == BRANCH_CREATING));
     next.state = state;
     enum status st = replace(work, branch, &next);
     if (st == ST_OK) *branch = next;

@@ -5,7 +5,6 @@
  * has the database's own name. An alias is: kind u8 | allowed u8 | name lp | meaning lp | a zero. */
 #include "sql/catalog/branch_names.h"
 
-#include "base/mutation.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/txn.h"
 
@@ -67,7 +66,7 @@ bool branch_resolve(struct sql_runtime *runtime, enum branch_kind kind, enum bra
                                                 runtime_database_table(runtime));
     if (!load_names(runtime, database, err)) return false;
     struct reader in = reader_of(buf_view(&database->branch_names));
-    if (reader_left(&in) == 0 || (use == BRANCH_WRITES && MUTATION("branch_writes_to_its_parent"))) return true;
+    if (reader_left(&in) == 0) return true;
     while (branch_alias_get(&in, &alias)) {
         if (alias.kind != kind || !(bytes_equal(alias.name, *name) || bytes_equal(alias.meaning, *name))) continue;
         if (use > alias.allowed) break;
@@ -80,7 +79,7 @@ bool branch_resolve(struct sql_runtime *runtime, enum branch_kind kind, enum bra
     if (!runtime_require_txn(runtime, "write", &txn, err)) return false;
     sql_error_set(err, "42501", "database \"%s\" is a branch, and can't write to %s \"%.*s\", which is no part of it",
                   sql_txn_database(txn), branch_kind_name(kind), (int)MIN(name->n, 300), (const char *)name->p);
-    return sql_hint(err, "Name the %s when you create the branch.", branch_kind_name(kind));
+    return sql_hint(err, "'cairn branch create' makes a branch that has all of the project.");
 }
 
 bool branch_resolve_text(struct sql_runtime *runtime, enum branch_kind kind, enum branch_use use, const char **name,

@@ -1,15 +1,15 @@
-/* branch_functions.c - the SQL functions that create, reset, list, compare and drop branches.
+/* branch_functions.c - the SQL functions that list and drop suffixed branches.
  * SPDX-License-Identifier: Apache-2.0
  *
- * scalar/func/registry.c has the names of their parameters. */
+ * Those that made, reset and compared them keep their signatures, because stored routines may call them, and say what replaces them.
+ * scalar/func/registry.c has the names of the parameters. */
 #include "scalar/func/support.h"
-#include "scalar/value/array.h"
 #include "scalar/value/datetime.h"
 #include "sql/branch/branch.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/past_functions.h"
 
-enum { ARGUMENT_BYTES_MAX = 255, LIFETIME_DAYS_MAX = 3650 };
+enum { ARGUMENT_BYTES_MAX = 255 };
 
 /* ---- arguments ---- */
 
@@ -28,90 +28,38 @@ static bool read_name(struct sql_context *context, struct value name, const char
     return true;
 }
 
-static bool read_moment(struct sql_context *context, struct value time, hlc_t *out)
-{
-    *out = 0;
-    if (time.null) return true;
-    if (time.i <= 0 || time.i > sql_txn_clock_us(context->txn))
-        return sql_fail(context->error, "22023", "the time of a branch must lie in the recent past");
-    *out = hlc_from_us((uint64_t)(time.i + SQL_EPOCH_UNIX_US));
-    return true;
-}
-
-static bool read_lifetime(struct sql_context *context, struct value interval, uint64_t *out_ms)
-{
-    if (interval.null) return true;
-    __int128 span_us = interval_span(interval_of(interval));
-    if (span_us < SECOND_US || span_us > (__int128)LIFETIME_DAYS_MAX * DAY_US)
-        return sql_fail(context->error, "22023", "a branch expires after 1 second to %d days", LIFETIME_DAYS_MAX);
-    *out_ms = (uint64_t)(span_us / 1000);
-    return true;
-}
-
-static bool add_part(struct sql_context *context, struct branch *branch, enum branch_kind kind, struct value source)
-{
-    if (branch->part_count == BRANCH_PARTS_MAX)
-        return sql_fail(context->error, "54000", "a branch has at most %d parts", BRANCH_PARTS_MAX);
-    branch->parts = arena_grow(context->arena, branch->parts, branch->part_count, sizeof *branch->parts);
-    branch->parts[branch->part_count].kind = kind;
-    return read_name(context, source, &branch->parts[branch->part_count++].source);
-}
-
-static bool add_parts(struct sql_context *context, struct branch *branch, enum branch_kind kind, struct value sources)
-{
-    if (sources.null) return true;
-    if (kind == BRANCH_DATABASE || kind == BRANCH_DOCUMENTS) return add_part(context, branch, kind, sources);
-    for (size_t i = 0; i < array_count(sources); i++)
-        if (!add_part(context, branch, kind, array_at(sources, i))) return false;
-    return true;
-}
-
 /* ---- changes ---- */
 
-/* As with CREATE DATABASE, no rollback would undo it. */
-static bool begin_change(struct call *call, const struct value *args, const char **out_name, struct value *out)
+static bool refuse(struct call *call, const char *instead)
 {
-    struct sql_context *context = call->context;
-    if (!sql_txn_check_writable(context->txn, call->function->name, context->error) ||
-        !sql_txn_check_alone(context->txn, call->function->name, context->error))
-        return false;
-    context->txn->run->irrevocable = true;
-    *out = value_string("");
-    return read_name(context, args[0], out_name);
+    return sql_fail(call->context->error, "0A000", "%s is gone, as suffixed branches are no longer made: %s",
+                    call->function->name, instead);
 }
 
 static bool create_branch(struct call *call, const struct value *args, struct value *out)
 {
-    static const enum branch_kind kinds[] = {BRANCH_DATABASE, BRANCH_DOCUMENTS, BRANCH_TABLE, BRANCH_BUCKET,
-                                             BRANCH_TOPIC};
-    enum { AT = 1 + ARRAY_COUNT(kinds), EXPIRES_IN };
-    struct sql_context *context = call->context;
-    struct branch branch = {0};
-    bool ok = begin_change(call, args, &branch.name, out) &&
-              read_moment(context, argument(call, args, AT), &branch.moment) &&
-              read_lifetime(context, argument(call, args, EXPIRES_IN), &branch.lifetime_ms);
-    for (size_t i = 0; ok && i < ARRAY_COUNT(kinds); i++)
-        ok = add_parts(context, &branch, kinds[i], argument(call, args, 1 + i));
-    if (ok && branch.part_count == 0)
-        ok = add_part(context, &branch, BRANCH_DATABASE, value_string(sql_txn_database(context->txn)));
-    return ok && branch_create(context->txn, &branch, context->error);
+    return refuse(call,
+                  "run 'cairn branch create NAME', which copies the whole project, or CREATE DATABASE with TEMPLATE");
 }
 
 static bool reset_branch(struct call *call, const struct value *args, struct value *out)
 {
-    const char *name = NULL;
-    hlc_t moment;
-    return begin_change(call, args, &name, out) && read_moment(call->context, argument(call, args, 1), &moment) &&
-           branch_reset(call->context->txn, name, moment, call->context->error);
+    return refuse(call,
+                  "drop the branch and run 'cairn branch create NAME', whose branch 'cairn branch reset' can reset");
 }
 
+/* As with DROP DATABASE, no rollback would undo it. */
 static bool drop_branch(struct call *call, const struct value *args, struct value *out)
 {
-    struct sql_error *err = call->context->error;
+    struct sql_context *context = call->context;
     const char *name = NULL;
-    return begin_change(call, args, &name, out) &&
-           (branch_drop(call->context->txn, name, err) ||
-            (is_true(argument(call, args, 1)) && strcmp(err->sqlstate, "42704") == 0));
+    if (!sql_txn_check_writable(context->txn, call->function->name, context->error) ||
+        !sql_txn_check_alone(context->txn, call->function->name, context->error) || !read_name(context, args[0], &name))
+        return false;
+    context->txn->run->irrevocable = true;
+    *out = value_string("");
+    return branch_drop(context->txn, name, context->error) ||
+           (is_true(argument(call, args, 1)) && strcmp(context->error->sqlstate, "42704") == 0);
 }
 
 /* ---- cairn.branches ---- */
@@ -174,34 +122,9 @@ static const struct function_column change_columns[] = {{"kind", TYPE_TEXT},
                                                         {"removed", TYPE_INT8},
                                                         {0}};
 
-struct change_listing {
-    struct branch_change *all;
-    size_t count;
-};
-
 static bool changes_next(struct call *call, const struct value *args, struct set_state *state, struct value *row)
 {
-    struct sql_context *context = call->context;
-    struct change_listing *listing = state->data;
-    if (listing == NULL) {
-        const char *name = NULL;
-        listing = state->data = ARENA_NEW(call->state_arena, struct change_listing);
-        if (!read_name(context, args[0], &name) ||
-            !branch_compare(context->txn, name, is_true(argument(call, args, 1)), call->state_arena, &listing->all,
-                            &listing->count, context->error))
-            return false;
-    }
-    state->done = (size_t)state->position == listing->count;
-    if (state->done) return true;
-    const struct branch_change *change = &listing->all[state->position++];
-    const struct value values[] = {value_string(change->kind),
-                                   value_string(change->name),
-                                   change->definition != NULL ? value_string(change->definition) : value_null(),
-                                   value_int((int64_t)change->added),
-                                   value_int((int64_t)change->changed),
-                                   value_int((int64_t)change->removed)};
-    memcpy(row, values, sizeof values);
-    return true;
+    return refuse(call, "run 'cairn branch diff NAME', which compares the branch of a project with its parent");
 }
 
 enum { IN_SESSION = FUNCTION_VOLATILE | FUNCTION_SESSION };

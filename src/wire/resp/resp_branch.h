@@ -1,4 +1,4 @@
-/* resp_branch.h - what keeps the clients of a branch away from the keys of its parent.
+/* resp_branch.h - what keeps the clients of a suffixed branch away from the keys and the subscribers of its parent.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Threading: the shard's loop. */
@@ -8,7 +8,10 @@
 #include "model/catalog/catalog_vacated.h"
 #include "wire/resp/resp_internal.h"
 
-/* `name` is that of the table which SELECT would create. sql/branch/table_part.c makes the hidden tables. */
+#define RESP_BRANCH_CANT_PUBLISH \
+    "ERR not executed: a suffixed branch would publish to its parent's subscribers: use the branch of a project"
+
+/* `name` is that of the table which SELECT would create. A copy is hidden while it is filled. */
 static inline bool resp_number_awaits_branch(const struct resp_door *d, unsigned number, const char *name)
 {
     const struct catalog *catalog = gate_catalog(d->gate);

@@ -7,11 +7,13 @@
 #include "model/kv/types/kv_bit.h"
 #include "model/op_table.h"
 #include "wire/resp/command_build.h"
+#include "wire/resp/resp_branch.h"
 #include "wire/resp/resp_projects.h"
 
 static uint32_t asked_for(const struct resp_door *d, const struct catalog_table *t)
 {
     if (t == NULL || t->is.database == TABLE_NO_DATABASE || is_dealt(t->is.by)) return 0;
+    if (!resp_table_is_in_branch(t, 0)) return 0; /* a suffixed branch has only its parent's channels */
     if (t->is.extra[TABLE_EXTRA_NOTIFY] == 0) t = gate_table(d->gate, d->config.table);
     uint32_t classes = t != NULL ? (uint32_t)t->is.extra[TABLE_EXTRA_NOTIFY] : 0;
     return classes & (NOTIFY_KEYSPACE | NOTIFY_KEYEVENT) ? classes : 0;

@@ -8,6 +8,7 @@
 #include "model/view/row_tree.h"
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/cmd/cmd_sentinel.h"
+#include "wire/resp/resp_branch.h"
 #include "wire/resp/resp_peers.h"
 #include "wire/resp/resp_sequence.h"
 
@@ -375,6 +376,10 @@ void resp_pubsub_announce(struct resp_door *d, struct bytes channel,
 void cmd_publish(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     struct buf body = {0};
+    if (c->branch != 0) {
+        resp_put_errorf(resp_conn_out(c), RESP_BRANCH_CANT_PUBLISH);
+        return;
+    }
     resp_pubsub_message(&body, kind_of(argv[0], strlen("publish")), argv[1], argv[2]);
     resp_peers_command(c, PEERS_PUBLISH, buf_view(&body), peers_reply_sum);
     buf_deinit(&body);

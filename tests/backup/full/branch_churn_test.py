@@ -10,14 +10,15 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from backup_client import Archiver, cairn, keys_client, next_second, refused, sql, time_text  # noqa: E402
 from cluster import WITHOUT_UNDO, Cluster, wait_until  # noqa: E402
+from projects import create_branch  # noqa: E402
 
 BACKUPS = 3
 
 
 def churn():
     while not stopping.is_set():
-        cairn(node, "branch", "create", "trial", "--database", "shop", "--table", "carts")
-        keys_client(node, "carts_trial").set("k", "branch")
+        trial = create_branch(node, "trial")
+        keys_client(node, "carts", username=trial.user, password=trial.password).set("k", "branch")
         cairn(node, "branch", "reset", "trial")
         cairn(node, "branch", "drop", "trial")
         rounds.append(time.time())

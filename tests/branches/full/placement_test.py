@@ -91,9 +91,9 @@ def fill(nodes, disk_mib=None):
 
 
 def make_branches(count):
-    """Returns the content of each, which differs a little."""
+    """Returns the content of each, which differs a little. A template is cloned as a branch's database is."""
     for i in range(count):
-        assert "copied" not in cairn(running()[0], "branch", "create", f"b{i}", "--database", "shop")
+        assert "copied" not in cairn(running()[0], "sql", f"CREATE DATABASE shop_b{i} TEMPLATE shop")
         execute(f"shop_b{i}", f"UPDATE items SET noise = 'changed' WHERE id = {1 + 1000 * i}")
     return {f"shop_b{i}": content(f"shop_b{i}") for i in range(count)}
 

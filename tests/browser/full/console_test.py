@@ -170,12 +170,8 @@ def create_users():
         "CREATE ROLE analysts; GRANT SELECT ON sale TO analysts; CREATE USER ann IN ROLE analysts; COMMIT")
 
 
-def give_the_guest_a_database():
-    cairn("user", "grant", "guest", "admin", "--database", "till", CAIRN_USER="root", CAIRN_PASSWORD="a password")
-
-
 ACTIONS = {"stop the load": load_stops.set, "split": split, "try the tables": try_tables, "create users": create_users,
-           "back up": back_up, "give the guest a database": give_the_guest_a_database,
+           "back up": back_up,
            "block a session": block_a_session, "wait for that session": lambda: blocked.pop().result(),
            "pause the other nodes": lambda: send(signal.SIGSTOP, cluster.nodes[1:]),
            "pause this node": lambda: send(signal.SIGSTOP, [node]),

@@ -9,14 +9,13 @@ import psycopg2
 from cluster import Cluster
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
-from projects import create_project
+from projects import create_branch, create_project
 
 ODD = "<img src=x> it's \\ 100%"
 
 
-def sql(*statements, database="cairn"):
-    connection = psycopg2.connect(host=node.host, port=node.port, user=shop.user, password=shop.password,
-                                  dbname=database)
+def sql(*statements, project=None):
+    connection = psycopg2.connect(host=node.host, port=node.port, dbname="cairn", **(project or shop).login)
     connection.autocommit = True
     for statement in statements:
         connection.cursor().execute(statement)
@@ -46,10 +45,10 @@ with Cluster(sys.argv[1], 5) as cluster:
         "CREATE SEQUENCE tickets; CREATE VIEW ticket AS SELECT nextval('tickets')",
         f"""SELECT cairn.insert_document('crm', 'a/b %', jsonb_build_object('n', n, 'note', $${ODD}$$ || n))
             FROM generate_series(1, 60) n""",
-        f"""CREATE USER clerk PASSWORD '{shop.password}'; GRANT SELECT (email) ON "{ODD}" TO clerk""",
-        "SELECT cairn.create_branch('trial', 'cairn', 'crm', topics => '{orders}')",
-        "CREATE TABLE later ()")
+        f"""CREATE USER clerk PASSWORD '{shop.password}'; GRANT SELECT (email) ON "{ODD}" TO clerk""")
+    trial = create_branch(node, "trial", project="shop")
+    sql("CREATE TABLE later ()")
     sql(f'DELETE FROM "{ODD}" WHERE id <= 7', f'ALTER TABLE "{ODD}" ALTER email SET NOT NULL',
-        """SELECT cairn.delete_document('crm', 'a/b %', '{"n": 1}')""", database="cairn_trial")
+        """SELECT cairn.delete_document('crm', 'a/b %', '{"n": 1}')""", project=trial)
     subprocess.run(["node", Path(__file__).parent.parent / "data.mjs", node.address, shop.password, ODD,
                     *sys.argv[2:]], check=True)

@@ -17,11 +17,11 @@ enum { NOTICES_MAX = 100, LIFETIME_DAYS_MAX = 3650, SECOND_MS = 1000, DAY_MS = 2
 static void put_branch(const struct policy *policy, const struct project *project, const struct branch_origin *origin,
                        struct json *j)
 {
-    const struct project *parent = policy_project(policy, origin->parent);
+    const struct project *parent = project_branch_parent(policy, origin);
     bool is_open = project->state == PROJECT_OPEN;
     json_begin_object(j, NULL);
     json_put_text(j, "name", project->name);
-    if (project_has_servers(parent)) json_put_text(j, "project", parent->name);
+    if (parent != NULL) json_put_text(j, "project", parent->name);
     json_put_text(j, "state", is_open ? "ready" : "creating");
     json_put_bool(j, "masked", origin->mask.n != 0);
     if (is_open) json_put_u64(j, "branched_ms", hlc_ms(origin->moment));
@@ -50,7 +50,9 @@ struct branch_call {
     struct http_exchange *exchange;
     struct branch_request request;
     json_t *body, *notices;
-    struct buf draft; /* of a mask, with a zero behind it */
+    struct buf draft;  /* of a mask, with a zero behind it */
+    struct buf answer; /* an open object */
+    struct json json;
     struct error err;
 };
 
@@ -69,16 +71,17 @@ static void begin_call(struct branch_call *call, struct shard *s, struct http_ex
         {s->data, r->principal, "", .is_cancelled = has_hung_up, .notice = keep_notice, .ctx = call},
         json_loadb((const char *)r->body.p, r->body.n, JSON_REJECT_DUPLICATES, NULL),
         json_array()};
+    call->json = (struct json){&call->answer, false};
+    json_begin_object(&call->json, NULL);
 }
 
+/* `action` is for the audit log, and NULL if nothing was to change. */
 static void end_call(struct branch_call *call, enum status st, const char *action, const struct project_login *login)
 {
     const struct role *user = access_role_of(data_access(call->request.data), call->request.principal);
-    project_audit(user != NULL ? user->login_name : NULL, st, action, call->request.name);
+    if (action != NULL) project_audit(user != NULL ? user->login_name : NULL, st, action, call->request.name);
     if (st == ST_OK) {
-        struct buf answer = {0};
-        struct json j = {&answer, false};
-        json_begin_object(&j, NULL);
+        struct json j = call->json;
         if (login != NULL) project_login_put_json(call->request.name, login, &j);
         else json_put_text(&j, "name", call->request.name);
         if (call->draft.n != 0) json_put_text(&j, "mask", (const char *)call->draft.p);
@@ -88,6 +91,7 @@ static void end_call(struct branch_call *call, enum status st, const char *actio
         json_end_array(&j);
         accounts_answer(call->exchange, &j);
     } else {
+        buf_deinit(&call->answer);
         answer_error(call->exchange, st == ST_TOO_OLD || st == ST_QUOTA ? 409 : accounts_http_status(st),
                      call->err.text);
     }
@@ -134,10 +138,10 @@ void project_branches_create(struct shard *s, struct http_exchange *x, const str
     json_t *at = NULL, *lifetime = NULL;
     const char *mask = NULL;
     begin_call(&call, s, x, r);
-    enum status st = json_unpack(call.body, "{s:s s:s s?o s?o s?s !}", "name", &call.request.name, "project",
+    enum status st = json_unpack(call.body, "{s:s s?s s?o s?o s?s !}", "name", &call.request.name, "project",
                                  &call.request.parent, "at_us", &at, "lifetime_ms", &lifetime, "mask", &mask) == 0
                          ? read_moment(&call, at)
-                         : refuse_body(&call, "name and project, and perhaps at_us, lifetime_ms and mask");
+                         : refuse_body(&call, "a name, and perhaps project, at_us, lifetime_ms and mask");
     if (st == ST_OK) st = read_lifetime(&call, lifetime);
     if (st == ST_OK) st = read_mask(&call, mask);
     if (st == ST_OK) st = project_branch_create(&call.request, &login, &call.err);
@@ -163,12 +167,24 @@ void project_branches_draft_mask(struct shard *s, struct http_exchange *x, const
 {
     struct branch_call call;
     begin_call(&call, s, x, r);
-    enum status st = json_unpack(call.body, "{s:s !}", "project", &call.request.parent) == 0
+    enum status st = json_unpack(call.body, "{s?s !}", "project", &call.request.parent) == 0
                          ? project_branch_draft_mask(&call.request, &call.draft, &call.err)
-                         : refuse_body(&call, "a project");
+                         : refuse_body(&call, "perhaps a project");
     if (call.request.parent != NULL) call.request.name = call.request.parent;
     buf_put_u8(&call.draft, 0);
     end_call(&call, st, "draft-mask", NULL);
+}
+
+void project_branches_diff(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    struct branch_call call;
+    int since_branching = 0;
+    begin_call(&call, s, x, r);
+    enum status st = json_unpack(call.body, "{s:s s?b !}", "name", &call.request.name, "since_branching",
+                                 &since_branching) == 0
+                         ? project_branch_diff(&call.request, since_branching != 0, &call.json, &call.err)
+                         : refuse_body(&call, "a name, and perhaps since_branching");
+    end_call(&call, st, NULL, NULL);
 }
 
 void project_branches_drop(struct shard *s, struct http_exchange *x, const struct http_request *r)

@@ -1,4 +1,4 @@
-/* branch_http.h - the routes for branches of projects. docs/reference/projects.md describes them.
+/* branch_http.h - the routes for branches of projects. docs/reference/branches.md describes them.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Threading:  a fiber of the shard. */
@@ -11,6 +11,7 @@ void project_branches_list(struct shard *s, struct http_exchange *x, const struc
 void project_branches_create(struct shard *s, struct http_exchange *x, const struct http_request *r);
 void project_branches_reset(struct shard *s, struct http_exchange *x, const struct http_request *r);
 void project_branches_draft_mask(struct shard *s, struct http_exchange *x, const struct http_request *r);
+void project_branches_diff(struct shard *s, struct http_exchange *x, const struct http_request *r);
 void project_branches_drop(struct shard *s, struct http_exchange *x, const struct http_request *r);
 
 #endif

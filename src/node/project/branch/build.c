@@ -6,7 +6,6 @@
  *
  * A copy has no history. So the second copy leaves a masked branch nothing of the original values to find, by whichever way a client
  * reads the past. */
-#include "base/cluster_version.h"
 #include "data/access/project_life.h"
 #include "data/account.h"
 #include "data/bulk/transfer.h"
@@ -158,8 +157,7 @@ static enum status fill_and_open(struct branch_build *build)
 static enum status prepare(const struct branch_request *request, struct error *err)
 {
     struct data_session *session = data_session_open(request->data, PRINCIPAL_NODE);
-    enum status st = gate_require_version(data_gate(request->data), FEATURE_PROJECTS, "projects", err);
-    if (st == ST_OK) st = data_catch_up_settings(session, err);
+    enum status st = data_catch_up_settings(session, err);
     data_session_close(session);
     if (st != ST_OK) return st == ST_OUTCOME_UNKNOWN ? ST_UNAVAILABLE : st;
     if (data_check_writable(request->data, err) != ST_OK) return ST_READ_ONLY;

@@ -42,6 +42,9 @@ struct branch_build {
 enum status build_plan_creation(struct branch_build *build);
 enum status build_plan_reset(struct branch_build *build);
 enum status build_find_parent(struct branch_build *build, const struct project **out); /* and checks the rights */
+/* Finds an open branch whose parent the principal administers. The origin lasts until the fiber blocks. */
+enum status branch_find_to_compare(const struct branch_request *request, uint32_t *out_id, struct branch_origin *out,
+                                   struct error *err);
 enum status draft_add(struct branch_build *build, uint32_t source, struct draft_project *out);
 enum status draft_take_users(struct branch_build *build, struct draft_project *draft); /* with build->login */
 enum status draft_open(struct branch_build *build, struct draft_project *draft);       /* does that too */

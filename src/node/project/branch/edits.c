@@ -1,11 +1,11 @@
 /* edits.c - who may branch a project, and the changes of the cluster's policy that add, open and drop a branch.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "base/cluster_version.h"
 #include "base/mutation.h"
 #include "data/access/project_life.h"
 #include "data/clock.h"
 #include "data/projects.h"
 #include "model/catalog/catalog_access.h"
+#include "model/catalog/catalog_project_hold.h"
 #include "node/project/branch/build_internal.h"
 #include "node/project/ending.h"
 #include "router/gate/gate.h"
@@ -18,6 +18,19 @@ enum { BRANCHES_OF_FAMILY_MAX = 100, SHARED_POLICY_BYTES_MAX = CATALOG_ACCESS_BY
 static const struct policy *known_policy(const struct branch_build *build)
 {
     return access_cluster_policy(data_access(build->request->data));
+}
+
+/* The default project has no record, and is always open. */
+static const struct project *find_project(const struct policy *policy, uint32_t id)
+{
+    static const struct project of_default = {PROJECT_DEFAULT, "default", PROJECT_OPEN};
+    return id == PROJECT_DEFAULT ? &of_default : policy_project(policy, id);
+}
+
+const struct project *project_branch_parent(const struct policy *policy, const struct branch_origin *origin)
+{
+    const struct project *parent = find_project(policy, origin->parent);
+    return project_has_servers(parent) ? parent : NULL;
 }
 
 static bool administers(struct data *d, struct principal principal, uint32_t project)
@@ -62,9 +75,7 @@ static enum status choose_mask(struct branch_build *build, struct bytes stored)
                    ? mask_list_unpack(buf_view(&build->mask), &build->arena, &build->list, build->err)
                    : ST_OK;
     }
-    enum status st = gate_require_version(data_gate(build->request->data), FEATURE_LISTED_MASKS,
-                                          "a mask that is a list", build->err);
-    if (st == ST_OK) st = mask_list_parse(given, &build->arena, &build->list, build->err);
+    enum status st = mask_list_parse(given, &build->arena, &build->list, build->err);
     if (st != ST_OK) return st;
     mask_list_pack(given, &build->mask);
     if (build->mask.n <= MASK_BYTES_MAX) return ST_OK;
@@ -77,6 +88,9 @@ static enum status plan(struct branch_build *build, const struct project *parent
 {
     hlc_t moment = build->request->moment;
     enum status st = choose_mask(build, stored_mask);
+    if (st == ST_OK && parent->id == PROJECT_DEFAULT)
+        st = gate_require_version(data_gate(build->request->data), FEATURE_DEFAULT_BRANCHES,
+                                  "a branch of the default project", build->err);
     if (st != ST_OK) return st;
     if (hlc_ms(moment) > data_wall_ms(build->request->data))
         return error_set(build->err, ST_INVALID, "the time of a branch must lie in the recent past");
@@ -91,11 +105,13 @@ static enum status plan(struct branch_build *build, const struct project *parent
 enum status build_find_parent(struct branch_build *build, const struct project **out)
 {
     const struct branch_request *request = build->request;
-    const struct project *parent = policy_open_project(known_policy(build), bytes_str(request->parent));
+    const struct policy *policy = known_policy(build);
+    const struct project *parent = request->parent == NULL ? find_project(policy, request->principal.project)
+                                   : strcmp(request->parent, "default") == 0
+                                       ? find_project(policy, PROJECT_DEFAULT)
+                                       : policy_open_project(policy, bytes_str(request->parent));
     enum status st = check_creator(request, parent != NULL ? parent->id : PROJECT_DEFAULT, build->err);
     if (st != ST_OK) return st;
-    if (strcmp(request->parent, "default") == 0)
-        return error_set(build->err, ST_UNSUPPORTED, "the default project can only be branched by naming its parts");
     if (parent == NULL) return error_set(build->err, ST_NOT_FOUND, "project '%.80s' does not exist", request->parent);
     *out = parent;
     return ST_OK;
@@ -113,18 +129,35 @@ enum status build_plan_creation(struct branch_build *build)
     return plan(build, parent, request->lifetime_ms, (struct bytes){0});
 }
 
+/* The origin points into the policy. */
+static enum status find_branch(const struct branch_request *request, uint32_t *out_id, struct branch_origin *out,
+                               struct error *err)
+{
+    const struct policy *policy = access_cluster_policy(data_access(request->data));
+    const struct project *branch = policy_open_project(policy, bytes_str(request->name));
+    if (!project_branch_is_kept_by(request->data, request->principal, branch, out))
+        return refuse_unknown(request->name, err);
+    const struct project *parent = project_branch_parent(policy, out);
+    if (parent == NULL || parent->state != PROJECT_OPEN)
+        return error_set(err, ST_CONFLICT, "the parent of branch '%s' was dropped", branch->name);
+    *out_id = branch->id;
+    return ST_OK;
+}
+
 enum status build_plan_reset(struct branch_build *build)
 {
-    const struct branch_request *request = build->request;
-    const struct project *old = policy_open_project(known_policy(build), bytes_str(request->name));
     struct branch_origin origin;
-    if (!project_branch_is_kept_by(request->data, request->principal, old, &origin))
-        return refuse_unknown(request->name, build->err);
-    const struct project *parent = policy_project(known_policy(build), origin.parent);
-    if (parent == NULL || parent->state != PROJECT_OPEN)
-        return error_set(build->err, ST_CONFLICT, "the parent of branch '%s' was dropped", old->name);
-    build->replaced = old->id;
-    return plan(build, parent, origin.lifetime_ms, origin.mask);
+    enum status st = find_branch(build->request, &build->replaced, &origin, build->err);
+    return st == ST_OK ? plan(build, find_project(known_policy(build), origin.parent), origin.lifetime_ms, origin.mask)
+                       : st;
+}
+
+enum status branch_find_to_compare(const struct branch_request *request, uint32_t *out_id, struct branch_origin *out,
+                                   struct error *err)
+{
+    enum status st = find_branch(request, out_id, out, err);
+    if (st != ST_OK || administers(request->data, request->principal, out->parent)) return st;
+    return error_set(err, ST_DENIED, "only an administrator of the cluster or of a branch's parent may compare them");
 }
 
 /* ---- adding ---- */
@@ -198,22 +231,36 @@ enum status draft_add(struct branch_build *build, uint32_t source, struct draft_
 
 /* ---- opening ---- */
 
+/* Without what only the default project has: the other projects, the key of the nodes, and the shares of roles. */
+static enum status copy_users(const struct policy *source, struct policy *out, struct error *err)
+{
+    struct policy users = *source;
+    struct buf encoded = {0};
+    users.last_project_id = 0;
+    users.project_count = 0;
+    users.cluster_key[0] = 0;
+    policy_encode(&users, &encoded);
+    policy_deinit(out);
+    bool is_copied = policy_decode(buf_view(&encoded), out), fits = encoded.n <= PROJECT_POLICY_BYTES_MAX;
+    buf_deinit(&encoded);
+    ASSERT(is_copied);
+    out->is_of_project = true;
+    for (size_t i = 0; i < out->role_count; i++) out->roles[i].share = (struct role_share){0};
+    if (fits) return ST_OK;
+    return error_set(err, ST_TOO_LARGE, "the parent's users and grants take more than the %d KiB that a project has",
+                     PROJECT_POLICY_BYTES_MAX >> 10);
+}
+
 /* They are taken after the data, so that the owner of every copied object is among them. */
 static enum status take_users(struct policy *policy, void *ctx, struct error *err)
 {
     const struct draft_edit *edit = ctx;
     struct project *project = policy_project(policy, edit->draft->id);
-    const struct project *source = policy_project(policy, edit->draft->source);
-    struct buf encoded = {0};
+    const struct project *source = find_project(policy, edit->draft->source);
     if (project == NULL || project->state != PROJECT_BUILDING || !project_has_servers(source))
         return error_set(err, ST_CONFLICT, "the branch or its parent was dropped or reset meanwhile");
-    policy_encode(&source->policy, &encoded);
-    policy_deinit(&project->policy);
-    bool is_copied = policy_decode(buf_view(&encoded), &project->policy);
-    buf_deinit(&encoded);
-    ASSERT(is_copied);
-    project->policy.is_of_project = true;
-    enum status st = project_login_install(project, &edit->build->login, err);
+    enum status st = copy_users(source->id == PROJECT_DEFAULT ? policy : &source->policy, &project->policy, err);
+    if (st == ST_OK) st = project_login_install(project, &edit->build->login, err);
     return st == ST_OK ? check_room(policy, edit->build, err) : st;
 }
 
@@ -253,8 +300,11 @@ static enum status take_place(struct policy *policy, struct draft_edit *edit, st
     if (old == NULL || old->state != PROJECT_OPEN)
         return error_set(err, ST_CONFLICT, "branch '%s' was dropped or reset meanwhile", project->name);
     for (struct project *child = policy->projects; child < policy->projects + policy->project_count; child++) {
-        if (!branch_origin_decode(buf_view(&child->branch), &origin) || origin.parent != replaced) continue;
-        origin.parent = project->id;
+        if (!branch_origin_decode(buf_view(&child->branch), &origin) ||
+            (origin.parent != replaced && origin.family != replaced))
+            continue;
+        if (origin.parent == replaced) origin.parent = project->id;
+        if (origin.family == replaced) origin.family = project->id; /* a branch of the default project heads one */
         set_origin(child, &origin);
     }
     enum status st = keep_credentials(&old->policy, &project->policy, err);
@@ -271,7 +321,7 @@ static enum status open_branch(struct policy *policy, void *ctx, struct error *e
     struct draft_edit *edit = ctx;
     const struct branch_build *build = edit->build;
     struct project *project = policy_project(policy, edit->draft->id);
-    const struct project *parent = policy_project(policy, build->origin.parent);
+    const struct project *parent = find_project(policy, build->origin.parent);
     ASSERT((edit->draft->source == build->origin.parent) == (build->origin.mask.n == 0)); /* invariant 2 */
     if (project == NULL || !project_has_servers(parent))
         return error_set(err, ST_CONFLICT, "the branch or its parent was dropped or reset meanwhile");

@@ -37,7 +37,8 @@ struct parser {
     const char *database;
     const char *at; /* in the current line */
     unsigned line;
-    bool has_entry; /* a rule belongs to the last one */
+    bool has_entry;   /* a rule belongs to the last one */
+    bool is_optional; /* the line has begun with that word */
 };
 
 static bool is_blank(uint8_t c) { return c != 0 && strchr(BLANKS, c) != NULL; }
@@ -135,6 +136,9 @@ static enum status add_rule(struct parser *p, struct mask_rule rule)
     if (entry->object.kind == MASK_TOPIC && strcmp(rule.name, "key") != 0 && strcmp(rule.name, "value") != 0 &&
         strcmp(rule.name, "headers") != 0)
         return refuse(p, "key, value or headers, which are the parts of a topic's records", NULL);
+    if (p->is_optional && !kinds[entry->object.kind].has_patterns)
+        return refuse(p, "optional only before patterns", NULL);
+    rule.is_optional = p->is_optional;
     entry->rules = arena_grow(p->arena, entry->rules, entry->rule_count, sizeof *entry->rules);
     entry->rules[entry->rule_count++] = rule;
     return ST_OK;
@@ -161,9 +165,11 @@ static enum status parse_replacement(struct parser *p)
 
 static enum status parse_line(struct parser *p)
 {
-    if (take_word(p, "keep")) return parse_names(p, MASK_KEEP);
+    p->is_optional = take_word(p, "optional");
     if (take_word(p, "drop")) return parse_names(p, MASK_DROP);
     if (take_word(p, "replace")) return parse_replacement(p);
+    if (p->is_optional) return refuse(p, "drop or replace after optional", NULL);
+    if (take_word(p, "keep")) return parse_names(p, MASK_KEEP);
     for (enum mask_kind kind = 0; kind < MASK_KINDS; kind++)
         if (take_word(p, kinds[kind].word)) return parse_entry(p, kind);
     if (!take_word(p, "database"))

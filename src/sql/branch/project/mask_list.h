@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Ownership: a parsed list lies in the caller's arena.
- * Threading: pure. FEATURE_LISTED_MASKS.
+ * Threading: pure.
  * Errors:    ST_INVALID, with the number of the line. */
 #ifndef CAIRN_SQL_BRANCH_PROJECT_MASK_LIST_H
 #define CAIRN_SQL_BRANCH_PROJECT_MASK_LIST_H
@@ -31,6 +31,7 @@ struct mask_rule {
     const char *name;       /* of a column or a field; or a pattern of keys, paths or oids */
     const char *expression; /* SQL; only of MASK_REPLACE */
     unsigned line;
+    bool is_optional; /* a pattern that may match nothing. From FEATURE_KNOWN_NAMES */
     /* What mask_apply_patterns has noted. */
     uint64_t matches;
     const struct mask_rule *overruled_by; /* a rule that has kept a name which this one was to hide; or NULL */

@@ -1,19 +1,19 @@
 /* origin.h - where a project that is a branch comes from: the bytes of project.branch, and its mask script.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Threading: pure. FEATURE_PROJECTS. */
+ * Threading: pure. */
 #ifndef CAIRN_SQL_BRANCH_PROJECT_ORIGIN_H
 #define CAIRN_SQL_BRANCH_PROJECT_ORIGIN_H
 
 #include "base/bytes.h"
-#include "base/cluster_version.h"
 #include "base/hlc.h"
 #include "base/status.h"
 
 enum { MASK_BYTES_MAX = 32 << 10, KNOWN_NAME_BYTES = 4, KNOWN_NAMES_BYTES_MAX = 32 << 10 };
 
 struct branch_origin {
-    uint32_t family; /* the project whose share it counts against: the first ancestor that is no branch */
+    uint32_t
+        family; /* see project_family. A branch of the default project has PROJECT_DEFAULT, and so heads a family */
     uint32_t parent;
     hlc_t moment;
     uint64_t lifetime_ms; /* from its creation or its last reset; 0: it does not expire */

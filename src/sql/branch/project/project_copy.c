@@ -4,7 +4,7 @@
  *   list the tables ─► hold ─► choose the moment ─► list them again ─► buckets, keys, databases, functions, documents, topics
  *
  * The copies keep their names, oids and ids, and no row has the id of a table, so rows need no translation. Two tables are left out.
- * Jobs belong to the source, and only continuous views get new ones. Without the records of branches with suffixed names, their parts
+ * Jobs belong to the source, and only continuous views get new ones. Without the records of suffixed branches, their parts
  * are ordinary objects in the copy. */
 #include "sql/branch/project/project_copy.h"
 
@@ -31,6 +31,7 @@
 /* These are the target's, so they end with it if this node fails. */
 #define KEYS_HOLD  "branch.keys"
 #define FILES_HOLD "branch.files"
+enum { PINNED_IN_TIME_MS = 60000 }; /* with such a retention, the reader's pin keeps the history without a hold */
 
 void publisher_begin(struct branching *b)
 {
@@ -71,7 +72,7 @@ static void note_bucket(void *ctx, const char *name, const struct bucket *bucket
     add_part(listing->branching, listing->parts, BRANCH_BUCKET, bytes_str(name), 0);
 }
 
-static enum status list_buckets(struct branching *b, struct buf *out, uint32_t *out_table)
+enum status list_buckets(struct branching *b, struct buf *out, uint32_t *out_table)
 {
     struct blob_client client = {b->work->engine->options.files, b->work->session};
     if (data_internal_table_find(data_of(b->reader), BLOB_TABLE, out_table) != ST_OK) return ST_OK;
@@ -131,6 +132,25 @@ static enum status copy_bucket(struct branching *b, struct branch_part *part)
 
 /* ---- key-value tables ---- */
 
+/* Only the default project can have any but the last. */
+static const char *why_not_branched(const struct catalog *catalog, const struct catalog_table *table)
+{
+    if (table->is.by.kind == EVERYWHERE) return "is a multi-master table, which a project can't hold";
+    if (definition_replication(&table->is) == REPLICATION_PRIMARY)
+        return "has primary replication, which a project can't have";
+    if (keys_have_parts(table->is.by)) return "is a round-robin or salted table, which a project can't hold";
+    if (table->salted_count != 0) return "has salted keys, which a project can't hold";
+    return catalog_successor(catalog, table) != NULL ? "is being repartitioned" : NULL;
+}
+
+static enum status check_is_branchable(struct branching *b, const struct catalog_table *table)
+{
+    const char *why = why_not_branched(gate_catalog(branch_work_gate(b->work)), table);
+    if (why == NULL) return ST_OK;
+    return error_set(&b->work->err, ST_UNSUPPORTED, "no branch was made, because key-value table \"%s\" %s",
+                     table->is.name, why);
+}
+
 static bool is_key_listed(const void *entry, struct bytes key, bool is_repeat)
 {
     return mask_verb_of((is_repeat ? mask_rule_matching : mask_apply_patterns)(entry, key)) != MASK_DROP;
@@ -141,10 +161,12 @@ static enum status copy_keys(struct branching *b, struct branch_part *part)
 {
     struct error *err = &b->work->err;
     uint32_t from = (uint32_t)part->source_id, to = 0;
-    enum status st = table_part.probe(b, part);
-    if (st != ST_OK) return st;
     const struct catalog_table *source = gate_table(branch_work_gate(b->work), from);
     if (source == NULL) return error_set(err, ST_NOT_FOUND, "key-value table \"%s\" was dropped", part->source);
+    if (b->is_of_the_past && b->branch->moment < source->is.extra[TABLE_EXTRA_COPIED_AT])
+        return error_set(err, ST_NOT_FOUND, "key-value table \"%s\" did not exist at that time", part->source);
+    enum status st = check_is_branchable(b, source);
+    if (st != ST_OK) return st;
     struct table_change show = {TABLE_ALTER, source->is, TABLE_GIVEN_SHOWN};
     uint64_t *extra = show.definition.extra;
     extra[TABLE_EXTRA_PROJECT] = data_project(data_of(b->publisher));
@@ -173,8 +195,7 @@ static enum status find_database(struct data_session *s, uint64_t oid, uint32_t 
     return data_internal_table_find(data_of(s), database_table_name(&name, (uint32_t)oid), out_table);
 }
 
-/* Those that had a name at the moment. */
-static enum status list_databases(struct branching *b, struct buf *out)
+enum status list_databases(struct branching *b, struct buf *out)
 {
     struct catalog_key key;
     const struct data_row *rows;
@@ -243,8 +264,11 @@ static enum status list_sources(struct branching *b, struct buf *parts)
         if (definition_project(&table->is) != data_project(data_of(b->reader)) || !catalog_table_is_own(table) ||
             catalog_table_is_dropped(table) || table->is.extra[TABLE_EXTRA_HIDDEN] != 0)
             continue;
+        if (table->id == TABLE_CATALOG || table->id == files) continue; /* they are the whole cluster's */
         buf_put(&b->tables, &table->id, sizeof table->id);
-        if (definition_is_shown(&table->is)) add_part(b, parts, BRANCH_TABLE, bytes_str(table->is.name), table->id);
+        if (!definition_is_shown(&table->is)) continue;
+        if ((st = check_is_branchable(b, table)) != ST_OK) return st;
+        add_part(b, parts, BRANCH_TABLE, bytes_str(table->is.name), table->id);
     }
     return ST_OK;
 }
@@ -256,10 +280,12 @@ static enum status hold_table(struct branching *b, uint32_t id)
     const struct catalog_table *table = gate_table(gate, id);
     if (table == NULL) return ST_OK;
     if (catalog_is_database(gate_catalog(gate), table))
-        return database_part.hold(b, &(struct branch_part){.source_id = database_oid_of_table(table->is.name)});
+        return database_settle_sequences(b, database_oid_of_table(table->is.name));
     struct catalog_hold keys = {KEYS_HOLD, HOLD_NOTE_ALL_KEYS, id, HOLD_NEEDS_HISTORY};
     struct catalog_hold files = {FILES_HOLD, "branch", id, HOLD_NEEDS_HISTORY};
-    if (definition_is_shown(&table->is)) return data_hold_ensure(b->publisher, &keys, &b->work->err);
+    if (definition_is_shown(&table->is))
+        return table->is.retention_ms >= PINNED_IN_TIME_MS ? ST_OK
+                                                           : data_hold_ensure(b->publisher, &keys, &b->work->err);
     return strcmp(table->is.name + 1, BLOB_TABLE) == 0 ? data_hold_ensure(b->publisher, &files, &b->work->err) : ST_OK;
 }
 

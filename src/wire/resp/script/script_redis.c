@@ -7,6 +7,7 @@
 #include "model/kv/kv_build_types.h"
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/command_build.h"
+#include "wire/resp/resp_branch.h"
 #include "wire/resp/resp_cursor.h"
 #include "wire/resp/resp_peers.h"
 #include "wire/resp/resp_stats.h"
@@ -25,6 +26,11 @@ void script_call_publish(struct script *s, const struct command *command, const 
     if (!resp_access_allows(s->program->door, s->program->principal, (struct access_object){ON_CHANNELS}, MAY_WRITE,
                             &s->reply))
         return;
+    const struct catalog_table *table = gate_table(s->program->door->gate, s->program->table);
+    if (table != NULL && !resp_table_is_in_branch(table, 0)) {
+        resp_put_errorf(&s->reply, RESP_BRANCH_CANT_PUBLISH);
+        return;
+    }
     if (!resp_program_publish(s->program, kind, argv[1], argv[2])) {
         resp_put_errorf(&s->reply, "ERR a transaction may publish at most 32 MiB");
         return;

@@ -2,8 +2,10 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <inttypes.h>
 
+#include "base/cluster_version.h"
 #include "data/projects.h"
 #include "node/project/branch/mask/mask_internal.h"
+#include "router/gate/gate.h"
 #include "sql/branch/project/mask_pattern.h"
 
 /* A rule that only repeats an earlier one is harmless. */
@@ -34,11 +36,25 @@ enum status mask_check_patterns(struct branch_build *build)
     const struct mask_list *list = &build->list;
     enum status st = ST_OK;
     for (const struct mask_entry *entry = list->entries; entry < list->entries + list->count; entry++)
-        for (size_t i = 0; st == ST_OK && mask_has_patterns(entry) && i < entry->rule_count; i++)
-            st = data_stopping(build->request->data)
-                     ? error_set(build->err, ST_STOPPED, "%s", data_stop_reason(build->request->data))
-                     : check_pattern(entry, &entry->rules[i], build->err);
+        for (size_t i = 0; st == ST_OK && mask_has_patterns(entry) && i < entry->rule_count; i++) {
+            struct data *d = build->request->data;
+            st = data_stopping(d) ? error_set(build->err, ST_STOPPED, "%s", data_stop_reason(d))
+                                  : check_pattern(entry, &entry->rules[i], build->err);
+            if (st == ST_OK && entry->rules[i].is_optional)
+                st = gate_require_version(data_gate(d), FEATURE_KNOWN_NAMES, "an optional rule of a mask", build->err);
+        }
     return st;
+}
+
+/* The later rule that would keep the names which `rule` is to hide, if that is misspelt; or NULL. */
+static const struct mask_rule *keeps_what_is_missed(const struct mask_entry *entry, const struct mask_rule *rule)
+{
+    if (rule->verb == MASK_KEEP || rule->matches != 0 || rule->is_optional) return NULL;
+    for (const struct mask_rule *earlier = entry->rules; earlier < rule; earlier++)
+        if (mask_pattern_covers(earlier->name, rule->name)) return NULL; /* it only repeats that one */
+    for (const struct mask_rule *later = rule + 1; later < entry->rules + entry->rule_count; later++)
+        if (later->verb == MASK_KEEP) return later;
+    return NULL;
 }
 
 bool mask_report_matches(struct masking *m)
@@ -53,6 +69,14 @@ bool mask_report_matches(struct masking *m)
                                 "\"%.60s\" in line %u keeps what \"%.60s\" in line %u is to hide: put that rule first, "
                                 "or keep those names by a narrower pattern",
                                 rule->overruled_by->name, rule->overruled_by->line, rule->name, rule->line);
+            fiber_yield();
+            const struct mask_rule *keeper = keeps_what_is_missed(entry, rule);
+            if (keeper != NULL)
+                return sql_fail(
+                    &m->err, "22023",
+                    "\"%.60s\" in line %u matches nothing, so \"%.60s\" in line %u may keep what it is to hide: "
+                    "correct it, or write \"optional\" before its rule",
+                    rule->name, rule->line, keeper->name, keeper->line);
             mask_notice(m, "line %u of the mask: %s %s has %" PRIu64 " %s in %s", rule->line,
                         mask_verb_word(rule->verb), rule->name, rule->matches, rule->matches == 1 ? "match" : "matches",
                         m->subject);

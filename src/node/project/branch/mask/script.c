@@ -62,18 +62,37 @@ static bool check_filled_table(void *masking, const struct sql_result_shape *sha
                name);
 }
 
-/* A copy inserts no rows, so all that the counters of the scratch project show is the script's work. */
+/* No check can follow a trigger into an existing row or into another model, so the script's author has to. */
+static bool check_fired_trigger(void *masking, const struct sql_result_shape *shape, const struct value *values,
+                                struct sql_error *err)
+{
+    struct masking *m = masking;
+    const char *name = arena_string(&m->arena, value_view(values[0]));
+    return script_names(m, name) ||
+           sql_fail(err, "55000",
+                    "the trigger \"%s\" on \"%s\" may have kept original values: disable it in the script, or say in a "
+                    "comment that it keeps none",
+                    name, arena_string(&m->arena, value_view(values[1])));
+}
+
+static const char FILLED_TABLES[] =
+    "SELECT t.relname::text, c.relname::text FROM pg_catalog.pg_stat_user_tables AS t "
+    "JOIN pg_catalog.pg_class AS c ON c.oid = coalesce(pg_catalog.pg_partition_root(t.relid), t.relid) "
+    "WHERE t.n_tup_ins > 0 AND c.relkind <> 'm'";
+/* The bits 4, 8 and 16 of tgtype stand for INSERT, DELETE and UPDATE. */
+static const char FIRED_TRIGGERS[] =
+    "SELECT g.tgname::text, t.relname::text FROM pg_catalog.pg_stat_user_tables AS t JOIN pg_catalog.pg_trigger AS g "
+    "ON g.tgrelid = t.relid OR g.tgrelid = pg_catalog.pg_partition_root(t.relid) "
+    "WHERE NOT g.tgisinternal AND g.tgenabled IN ('O', 'A') AND (g.tgtype & 4 <> 0 AND t.n_tup_ins > 0 "
+    "OR g.tgtype & 8 <> 0 AND t.n_tup_del > 0 OR g.tgtype & 16 <> 0 AND t.n_tup_upd > 0)";
+
+/* A copy changes no rows, so all that the counters of the scratch project show is the script's work. */
 static bool check_database(struct masking *m)
 {
     bool has_triggers = false;
     bool ok = mask_open(m) && mask_each_object(m, check_object, &has_triggers) &&
-              (!has_triggers ||
-               mask_read(
-                   m,
-                   "SELECT t.relname::text, c.relname::text FROM pg_catalog.pg_stat_user_tables AS t "
-                   "JOIN pg_catalog.pg_class AS c ON c.oid = coalesce(pg_catalog.pg_partition_root(t.relid), t.relid) "
-                   "WHERE t.n_tup_ins > 0 AND c.relkind <> 'm'",
-                   (struct row_taker){check_filled_table, m}));
+              (!has_triggers || (mask_read(m, FILLED_TABLES, (struct row_taker){check_filled_table, m}) &&
+                                 mask_read(m, FIRED_TRIGGERS, (struct row_taker){check_fired_trigger, m})));
     mask_close(m);
     return ok;
 }

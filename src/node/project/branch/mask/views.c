@@ -8,7 +8,6 @@
 #include "base/map.h"
 #include "job/standing/standing.h"
 #include "node/project/branch/mask/mask_internal.h"
-#include "router/gate/gate.h"
 #include "sql/continuous/view_defaults.h"
 
 enum { DEPTH_MAX = 100 }; /* beyond it, the repeated passes find the order */
@@ -51,8 +50,7 @@ static bool add_view(struct masking *m, const struct relation *view, void *ctx)
     const struct view_reading *reading = &view->continuous.reading;
     struct stored_view stored = {mask_relation_name(m, view), !view->unpopulated, NULL,
                                  starts_in_new_topic(m, reading)};
-    if (view->continuous.state_id != 0 && !view_warns_of_loss(view) &&
-        gate_has_feature(data_gate(m->project), FEATURE_VIEW_CHANGES))
+    if (view->continuous.state_id != 0 && !view_warns_of_loss(view))
         stored.restoring = reading->refuses_loss ? "SET (on_lost_input = 'fail')" : "RESET (on_lost_input)";
     buf_put(&order->views, &stored, sizeof stored);
     return true;
