@@ -132,66 +132,52 @@ struct default_entry *defaults_entry(struct sql_txn *txn, struct default_list *l
 
 #define FORGET_PATIENCE_NS NS_PER_S
 
-struct replacement {
-    uint32_t from, to; /* oids; the entries of the second are replaced by those of the first, if that is not 0 */
-};
-
 /* Returns whether the list changes. */
-static bool encode_replaced(struct bytes stored, struct replacement replacement, struct buf *out)
+static bool encode_without(struct bytes stored, uint32_t oid, struct buf *out)
 {
     struct arena arena = {0};
     struct default_list list = defaults_decode(&arena, stored);
     buf_clear(out);
     for (size_t i = 0; i < list.count; i++) {
         struct default_entry entry = list.entries[i];
-        if (entry.scope != replacement.to) defaults_encode((struct default_list){&entry, 1}, out);
-        if (replacement.from == 0 || entry.scope != replacement.from) continue;
-        entry.scope = replacement.to;
-        defaults_encode((struct default_list){&entry, 1}, out);
+        if (entry.scope != oid) defaults_encode((struct default_list){&entry, 1}, out);
     }
     arena_deinit(&arena);
     return !bytes_equal(buf_view(out), stored);
 }
 
 /* All databases share the list, and an open transaction may have locked it. So it is locked only if it has to change. */
-static enum status replace_in_list(struct data_session *s, struct replacement replacement, uint32_t registry,
-                                   enum default_kind kind, struct error *err)
+static enum status remove_from_list(struct data_session *s, uint32_t oid, uint32_t registry, enum default_kind kind,
+                                    struct error *err)
 {
     struct catalog_key space;
     struct bytes key = catalog_key(&space, PREFIX_DEFAULTS, kind);
     struct data_value stored;
     struct buf changed = {0};
     enum status st = data_get(s, registry, &key, 1, DATA_NO_LOCK, DATA_LATEST, &stored, err);
-    bool changes = st == ST_OK && encode_replaced(stored.value, replacement, &changed);
+    bool changes = st == ST_OK && encode_without(stored.value, oid, &changed);
     if (changes) st = data_get(s, registry, &key, 1, DATA_UPDATE, DATA_LATEST, &stored, err);
-    if (changes && st == ST_OK && encode_replaced(stored.value, replacement, &changed))
-        st = changed.n > DEFAULTS_BYTES_MAX
-                 ? error_set(err, ST_TOO_LARGE, "there are too many settings and grants of databases")
-                 : data_put(s, registry, key, buf_view(&changed), err);
+    if (changes && st == ST_OK && encode_without(stored.value, oid, &changed))
+        st = data_put(s, registry, key, buf_view(&changed), err);
     buf_deinit(&changed);
     return st;
 }
 
-static enum status replace_in_lists(struct data_session *s, void *ctx, struct error *err)
+static enum status remove_from_lists(struct data_session *s, void *ctx, struct error *err)
 {
-    const struct replacement *replacement = ctx;
+    uint32_t oid = *(const uint32_t *)ctx;
     uint32_t registry;
-    ASSERT(replacement->to >= OID_FIRST_USER); /* the scope 0 stands for all databases */
+    ASSERT(oid >= OID_FIRST_USER); /* the scope 0 stands for all databases */
     enum status st = database_registry_open(s, &registry, err);
-    if (st == ST_OK) st = replace_in_list(s, *replacement, registry, DEFAULT_SETTINGS, err);
-    return st == ST_OK ? replace_in_list(s, *replacement, registry, DEFAULT_DATABASE_GRANTS, err) : st;
-}
-
-enum status defaults_copy_database(struct data_session *s, uint32_t from, uint32_t to, struct error *err)
-{
-    return replace_in_lists(s, &(struct replacement){from, to}, err);
+    if (st == ST_OK) st = remove_from_list(s, oid, registry, DEFAULT_SETTINGS, err);
+    return st == ST_OK ? remove_from_list(s, oid, registry, DEFAULT_DATABASE_GRANTS, err) : st;
 }
 
 enum status defaults_forget_database(struct data *data, uint32_t oid, struct error *err)
 {
     struct data_session *s = data_session_open(data, PRINCIPAL_NODE);
     data_set_lock_timeout(s, FORGET_PATIENCE_NS);
-    enum status st = txn_run(s, TXN_READ_COMMITTED, replace_in_lists, &(struct replacement){.to = oid}, err);
+    enum status st = txn_run(s, TXN_READ_COMMITTED, remove_from_lists, &oid, err);
     data_session_close(s);
     return st;
 }

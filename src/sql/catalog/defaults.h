@@ -58,9 +58,7 @@ struct default_entry *defaults_entry(struct sql_txn *txn, struct default_list *l
 /* In the list of DEFAULT_DATABASE_GRANTS; NULL if the database has no owner. The entry stays while a drop can be undone. */
 struct stored_grant *defaults_database_owner(const struct sql_txn *txn, struct default_list grants, uint32_t oid);
 
-/* In a transaction: gives the database `to` the settings, the owner and the stored grants of `from`, in place of its own. */
-enum status defaults_copy_database(struct data_session *s, uint32_t from, uint32_t to, struct error *err);
-/* Removes those of a database that is gone for good, or the lists would fill up with them. It runs a transaction of its own, and gives
+/* Removes the settings and grants of a database that is gone for good, or the lists would fill up with them. It runs a transaction of its own, and gives
  * up after a second if another has locked a list. */
 enum status defaults_forget_database(struct data *data, uint32_t oid, struct error *err);
 
