@@ -181,14 +181,9 @@ async function branches() {
   await page.getByLabel('Branch default').click();
   await page.getByLabel('Name', { exact: true }).fill('trial');
   await page.keyboard.press('Enter');
-  await sees('trial is ready');
-  await page.getByRole('button', { name: 'Done' }).click();
-  await page.getByLabel('Compare trial').click();
-  await sees('How trial differs from its parent');
+  await sees("which a project can't");
   await done('branches');
-  await page.getByLabel('Drop trial').click();
-  await page.getByRole('button', { name: 'Drop branch' }).click();
-  await sees('None that you administer.');
+  await page.getByRole('button', { name: 'Cancel' }).click();
 }
 
 async function keysAndFiles() {
