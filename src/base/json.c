@@ -3,19 +3,7 @@
 #include "base/json.h"
 
 #include "base/hex.h"
-
-/* Length of the well-formed UTF-8 sequence at p (RFC 3629: no overlong forms, no surrogates); 0: none is there. */
-static size_t utf8_length(const uint8_t *p, size_t n)
-{
-    if (p[0] < 0x80) return 1;
-    size_t len = p[0] >= 0xf0 ? 4 : p[0] >= 0xe0 ? 3 : 2;
-    if (p[0] < 0xc2 || p[0] > 0xf4 || len > n) return 0;
-    for (size_t i = 1; i < len; i++)
-        if ((p[i] & 0xc0) != 0x80) return 0;
-    if ((p[0] == 0xe0 && p[1] < 0xa0) || (p[0] == 0xed && p[1] > 0x9f)) return 0;
-    if ((p[0] == 0xf0 && p[1] < 0x90) || (p[0] == 0xf4 && p[1] > 0x8f)) return 0;
-    return len;
-}
+#include "base/utf8.h"
 
 /* Returns false if bytes that are not UTF-8 were replaced. */
 static bool put_string(struct buf *out, struct bytes s)
@@ -23,7 +11,7 @@ static bool put_string(struct buf *out, struct bytes s)
     bool exact = true;
     buf_put_u8(out, '"');
     for (size_t i = 0; i < s.n;) {
-        size_t len = utf8_length(s.p + i, s.n - i);
+        size_t len = s.p[i] < 0x80 ? 1 : utf8_character_bytes(bytes_of(s.p + i, s.n - i));
         if (len == 0) {
             buf_put_bytes(out, BYTES_LIT("\\ufffd"));
             exact = false;

@@ -10,6 +10,7 @@
 
 #include "base/extended.h"
 #include "base/status.h"
+#include "base/utf8.h"
 #include "scalar/value/value.h"
 
 static const struct {
@@ -111,22 +112,12 @@ size_t bson_count(struct bson container)
     return count;
 }
 
-static bool is_utf8(struct bytes text)
-{
-    struct sql_error ignored;
-    for (size_t at = 0; at < text.n;) { /* BSON allows zero bytes, and SQL does not */
-        size_t length = strnlen((const char *)text.p + at, text.n - at);
-        if (!sql_check_utf8(bytes_of(text.p + at, length), &ignored)) return false;
-        at += length + 1;
-    }
-    return true;
-}
-
 /* The size of the string at the start of the bytes; 0 if it is malformed. */
 static size_t string_size(struct bytes data, bool any_text)
 {
     size_t size = value_size(BSON_STRING, data);
-    return size >= 5 && size <= data.n && data.p[size - 1] == 0 && (any_text || is_utf8(bytes_of(data.p + 4, size - 5)))
+    return size >= 5 && size <= data.n && data.p[size - 1] == 0 &&
+                   (any_text || utf8_is_valid(bytes_of(data.p + 4, size - 5)))
                ? size
                : 0;
 }
@@ -142,7 +133,7 @@ static bool check_value(struct bson value, unsigned depth_max, bool any_text)
     case BSON_SYMBOL:
     case BSON_POINTER:
     case BSON_CODE: return string_size(value.data, any_text) != 0;
-    case BSON_REGEX: return any_text || is_utf8(value.data);
+    case BSON_REGEX: return any_text || utf8_is_valid(value.data);
     case BSON_BOOL: return value.data.p[0] <= 1;
     case BSON_SCOPED_CODE: {
         size_t code = value.data.n >= 4 ? string_size(bytes_of(value.data.p + 4, value.data.n - 4), any_text) : 0;
@@ -159,7 +150,7 @@ static bool check_document(struct bytes document, unsigned depth_max, bool any_t
         return false;
     struct bson_field field = bson_fields((struct bson){BSON_DOCUMENT, document});
     while (bson_next(&field))
-        if (!(any_text || is_utf8(bytes_str(field.name))) || !check_value(field.value, depth_max - 1, any_text))
+        if (!(any_text || utf8_is_valid(bytes_str(field.name))) || !check_value(field.value, depth_max - 1, any_text))
             return false;
     return field.rest.n == 0;
 }

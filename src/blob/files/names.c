@@ -2,6 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "blob/files/names.h"
 
+#include "base/utf8.h"
+
 bool name_is_reserved(struct bytes name)
 {
     static const char *const reserved[] = {"api",      "console",    "health",      "metrics",
@@ -36,16 +38,7 @@ enum status name_check_bucket(const char *name, struct error *err)
 
 size_t name_character_bytes(const char *text)
 {
-    static const uint32_t lowest[] = {0, 0, 0x80, 0x800, 0x10000};
-    const uint8_t *p = (const uint8_t *)text;
-    if (p[0] < 0x80) return 1;
-    size_t n = p[0] >= 0xf8 ? 0 : p[0] >= 0xf0 ? 4 : p[0] >= 0xe0 ? 3 : p[0] >= 0xc0 ? 2 : 0;
-    uint32_t code = p[0] & (0x7fu >> n);
-    for (size_t i = 1; i < n; i++) {
-        if ((p[i] & 0xc0) != 0x80) return 0;
-        code = code << 6 | (p[i] & 0x3fu);
-    }
-    return code < lowest[n] || code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff) ? 0 : n;
+    return utf8_character_bytes(bytes_of(text, MAX(strnlen(text, 4), 1u)));
 }
 
 enum status name_check_path(const char *path, struct error *err)
@@ -54,9 +47,6 @@ enum status name_check_path(const char *path, struct error *err)
     if (strlen(path) > FILE_PATH_MAX)
         return error_set(err, ST_TOO_LARGE, "a file's path has %zu bytes; the limit is %u", strlen(path),
                          FILE_PATH_MAX);
-    for (size_t n; *path != 0; path += n) {
-        n = name_character_bytes(path);
-        if (n == 0) return error_set(err, ST_INVALID, "a file's path must be UTF-8");
-    }
+    if (!utf8_is_valid(bytes_str(path))) return error_set(err, ST_INVALID, "a file's path must be UTF-8");
     return ST_OK;
 }

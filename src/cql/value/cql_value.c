@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/status.h"
+#include "base/utf8.h"
 #include "scalar/value/datetime.h"
 #include "scalar/value/scalar.h"
 
@@ -213,17 +214,6 @@ void cql_sort(struct arena *arena, const struct cql_type *type, struct cql_items
 
 /* ---- checks ---- */
 
-/* Unlike SQL's text, CQL's may hold zero bytes. */
-static bool is_utf8(struct bytes text)
-{
-    struct sql_error ignored;
-    for (const uint8_t *zero; (zero = memchr(text.p, 0, text.n)) != NULL;) {
-        if (!sql_check_utf8(bytes_of(text.p, (size_t)(zero - text.p)), &ignored)) return false;
-        text = text_from(text, (size_t)(zero - text.p) + 1);
-    }
-    return sql_check_utf8(text, &ignored);
-}
-
 /* Returns what is wrong, or NULL. */
 static const char *native_fault(const struct cql_type *type, struct bytes value)
 {
@@ -237,7 +227,7 @@ static const char *native_fault(const struct cql_type *type, struct bytes value)
         for (size_t i = 0; i < value.n; i++)
             if (value.p[i] >= 0x80) return "it has a byte outside ASCII";
         return NULL;
-    case CQL_TEXT: return is_utf8(value) ? NULL : "it is not UTF-8";
+    case CQL_TEXT: return utf8_is_valid(value) ? NULL : "it is not UTF-8";
     case CQL_INET: return value.n == 4 || value.n == 16 ? NULL : "it has the wrong length";
     case CQL_TIMEUUID: return value.p[6] >> 4 == 1 ? NULL : "it is not of version 1";
     case CQL_TIME: return (uint64_t)cql_integer(value) < DAY_US * 1000 ? NULL : "it lies outside the day";

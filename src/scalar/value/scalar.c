@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "base/hex.h"
+#include "base/utf8.h"
 #include "scalar/value/float_digits.h"
 
 struct bytes text_trim(struct bytes text)
@@ -70,40 +71,11 @@ void utf8_encode(uint32_t code_point, struct buf *out)
     p[0] = (uint8_t)(0xf00u >> width | code_point);
 }
 
-static bool is_valid_character(const uint8_t *p, size_t left)
-{
-    static const uint32_t smallest[] = {0, 1, 0x80, 0x800, 0x10000};
-    size_t width = utf8_width(p[0]);
-    if (width > left || (p[0] & 0xc0) == 0x80 || p[0] > 0xf4) return false;
-    for (size_t i = 1; i < width; i++)
-        if ((p[i] & 0xc0) != 0x80) return false;
-    uint32_t code_point = utf8_decode(p);
-    return code_point >= smallest[width] && code_point <= 0x10ffff && (code_point < 0xd800 || code_point > 0xdfff);
-}
-
-/* Checks eight bytes at once, if they have only characters of one and two bytes. Returns 8; or 7 if the last byte begins a
- * character; or 0 if they must be checked one by one. Each mask has the top bit of the bytes that it stands for. */
-static size_t valid_bytes_of_word(uint64_t word)
-{
-    const uint64_t ones = 0x0101010101010101u, tops = 0x80 * ones;
-    if (((word | (word - ones)) & tops) == 0) return 8;
-    uint64_t leading = word & word << 1 & tops, following = word & ~(word << 1) & tops;
-    uint64_t of_longer = leading & word << 2, overlong = leading & ~((word & 0x1e * ones) + 0x7f * ones);
-    uint64_t zeros = (word - ones) & ~word & tops;
-    return (of_longer | overlong | zeros | (following ^ leading << 8)) != 0 ? 0 : 8 - (size_t)(leading >> 63);
-}
-
 bool sql_check_utf8(struct bytes text, struct sql_error *error)
 {
-    for (size_t at = 0; at < text.n;) {
-        size_t valid = text.n - at >= 8 ? valid_bytes_of_word(get_u64(text.p + at)) : 0;
-        at += valid;
-        if (valid != 0) continue;
-        if ((text.p[at] == 0 || text.p[at] >= 0x80) && !is_valid_character(text.p + at, text.n - at))
-            return sql_fail(error, "22021", "invalid byte sequence for encoding \"UTF8\": 0x%02x", text.p[at]);
-        at += utf8_width(text.p[at]);
-    }
-    return true;
+    size_t valid = utf8_valid_bytes_before_zero(text);
+    return valid == text.n ||
+           sql_fail(error, "22021", "invalid byte sequence for encoding \"UTF8\": 0x%02x", text.p[valid]);
 }
 
 bool value_check_size(struct sql_context *context, size_t size)
