@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <ctype.h>
 
-#include "base/hex.h"
+#include "base/json_scanner.h"
 #include "base/status.h"
 #include "scalar/value/jsonb.h"
 #include "scalar/value/numeric.h"
@@ -10,34 +10,16 @@
 
 struct parser {
     struct sql_context *context;
-    struct bytes text;
-    size_t at;
+    struct json_scanner in;
     struct jsonb_writer *writer; /* NULL: only check the syntax */
 };
-
-static inline int peek(const struct parser *parser)
-{
-    return parser->at < parser->text.n ? parser->text.p[parser->at] : -1;
-}
-
-static inline bool take(struct parser *parser, int c)
-{
-    if (peek(parser) != c) return false;
-    parser->at++;
-    return true;
-}
-
-static void skip_space(struct parser *parser)
-{
-    for (int c = peek(parser); c == ' ' || c == '\n' || c == '\t' || c == '\r'; c = peek(parser)) parser->at++;
-}
 
 static bool is_in_word(int c) { return c >= 0x80 || c == '_' || isalnum(c); }
 
 /* A word, a string or one character. */
 static struct bytes token_at(const struct parser *parser)
 {
-    struct bytes rest = utf8_clip(text_from(parser->text, MIN(parser->at, parser->text.n)), 100);
+    struct bytes rest = utf8_clip(text_from(parser->in.text, MIN(parser->in.at, parser->in.text.n)), 100);
     size_t length = rest.n > 0;
     while (length < rest.n && (rest.p[0] == '"' ? length == 1 || rest.p[length - 1] != '"'
                                                 : is_in_word(rest.p[0]) && is_in_word(rest.p[length])))
@@ -49,9 +31,9 @@ static struct bytes token_at(const struct parser *parser)
 static void add_context(const struct parser *parser, size_t end)
 {
     enum { SHOWN_BYTES_MAX = 49 };
-    struct bytes text = parser->text;
+    struct bytes text = parser->in.text;
     size_t line = 1, line_start = 0;
-    for (size_t i = 0; i < MIN(parser->at, end); i++) {
+    for (size_t i = 0; i < MIN(parser->in.at, end); i++) {
         line += text.p[i] == '\n';
         if (text.p[i] == '\n') line_start = i + 1;
     }
@@ -67,7 +49,7 @@ static bool fail_syntax(struct parser *parser, const char *expected)
     struct sql_error *error = parser->context->error;
     struct bytes token = token_at(parser);
     sql_error_set(error, "22P02", "invalid input syntax for type json");
-    add_context(parser, MIN(parser->at + token.n, parser->text.n));
+    add_context(parser, MIN(parser->in.at + token.n, parser->in.text.n));
     if (token.n == 0) return sql_detail(error, "The input string ended unexpectedly.");
     if (token.p[0] < ' ') return sql_detail(error, "Character with value 0x%02x must be escaped.", token.p[0]);
     if (strchr("{}[],:\"-0123456789", token.p[0]) == NULL)
@@ -75,67 +57,40 @@ static bool fail_syntax(struct parser *parser, const char *expected)
     return sql_detail(error, "Expected %s, but found \"%.*s\".", expected, SHOWN(token));
 }
 
-static bool read_hex4(struct bytes text, size_t at, uint32_t *out)
-{
-    *out = 0;
-    for (size_t i = at; i < at + 4; i++) {
-        int digit = i < text.n ? hex_digit_value(text.p[i]) : -1;
-        if (digit < 0) return false;
-        *out = *out << 4 | (uint32_t)digit;
-    }
-    return true;
-}
-
-static void skip_plain_characters(struct parser *parser)
-{
-    const uint8_t *at = parser->text.p + parser->at, *end = parser->text.p + parser->text.n;
-    while (at < end && *at >= ' ' && *at != '"' && *at != '\\') at++;
-    parser->at = (size_t)(at - parser->text.p);
-}
-
-/* Passes over a string, and gives it with its quotes. */
+/* Passes over a string, and gives it with its quotes. As in PostgreSQL, only jsonb needs the partners of surrogates. */
 static bool scan_string(struct parser *parser, struct bytes *out)
 {
-    size_t start = parser->at;
+    struct json_scanner *in = &parser->in;
+    size_t start = in->at;
     *out = BYTES_LIT("\"\"");
-    if (!take(parser, '"')) return fail_syntax(parser, "string");
-    for (; skip_plain_characters(parser), !take(parser, '"'); parser->at++) {
+    if (!json_scan_byte(in, '"')) return fail_syntax(parser, "string");
+    for (json_scan_plain(in, '"'); !json_scan_byte(in, '"'); json_scan_plain(in, '"')) {
         uint32_t unused;
-        if (peek(parser) < ' ') return fail_syntax(parser, "string");
-        if (!take(parser, '\\')) continue;
-        int c = peek(parser);
-        if (c == 'u' ? !read_hex4(parser->text, parser->at + 1, &unused) : c <= 0 || strchr("\"\\/bfnrt", c) == NULL)
-            return fail_syntax(parser, "escape sequence");
+        if (!json_scan_byte(in, '\\')) return fail_syntax(parser, "string");
+        size_t letter = in->at;
+        if (json_scan_escape(in, &unused)) continue;
+        in->at = letter;
+        return fail_syntax(parser, "escape sequence");
     }
-    *out = bytes_of(parser->text.p + start, parser->at - start);
+    *out = json_scan_since(in, start);
     return true;
 }
 
-/* `*at` is at the u of \uXXXX, and is left at the last digit. */
-static bool unescape_unicode(struct sql_context *context, struct bytes text, size_t *at, struct buf *out)
+/* The backslash has been taken, and the escape is valid. */
+static bool unescape(struct sql_context *context, struct json_scanner *in, struct buf *out)
 {
-    uint32_t code, low = 0;
-    read_hex4(text, *at + 1, &code);
-    *at += 4;
-    if (code == 0) {
+    uint32_t code = 0;
+    if (!json_scan_escape(in, &code) || code == 0) {
         sql_error_set(context->error, "22P05", "unsupported Unicode escape sequence");
         return sql_detail(context->error, "\\u0000 cannot be converted to text.");
     }
-    if (code >= 0xd800 && code <= 0xdfff) {
-        bool paired = code < 0xdc00 && read_hex4(text, *at + 3, &low) && text.p[*at + 1] == '\\' &&
-                      text.p[*at + 2] == 'u';
-        if (!paired || low < 0xdc00 || low > 0xdfff) {
-            sql_error_set(context->error, "22P02", "invalid input syntax for type json");
-            return sql_detail(context->error, "Unicode low surrogate must follow a high surrogate.");
-        }
-        code = 0x10000 + ((code & 0x3ff) << 10 | (low & 0x3ff));
-        *at += 6;
+    if (!json_scan_code_point(in, &code)) {
+        sql_error_set(context->error, "22P02", "invalid input syntax for type json");
+        return sql_detail(context->error, "Unicode low surrogate must follow a high surrogate.");
     }
     utf8_encode(code, out);
     return true;
 }
-
-static const char escape_letters[] = "bfnrt", escaped_characters[] = "\b\f\n\r\t";
 
 bool json_text_unquote(struct sql_context *context, struct bytes quoted, struct bytes *out)
 {
@@ -144,15 +99,9 @@ bool json_text_unquote(struct sql_context *context, struct bytes quoted, struct 
     if (memchr(text.p, '\\', text.n) == NULL) return true;
     struct buf plain = {0};
     bool ok = true;
-    for (size_t at = 0; at < text.n && ok; at++) {
-        if (text.p[at] != '\\') {
-            buf_put_u8(&plain, text.p[at]);
-        } else if (text.p[++at] == 'u') {
-            ok = unescape_unicode(context, text, &at, &plain);
-        } else {
-            const char *letter = strchr(escape_letters, text.p[at]);
-            buf_put_u8(&plain, letter != NULL ? (uint8_t)escaped_characters[letter - escape_letters] : text.p[at]);
-        }
+    for (struct json_scanner in = {text}; ok && in.at < text.n;) {
+        if (json_scan_byte(&in, '\\')) ok = unescape(context, &in, &plain);
+        else buf_put_u8(&plain, text.p[in.at++]);
     }
     struct value value;
     if (!value_from_buf(context, ok, &plain, &value)) return false;
@@ -165,37 +114,20 @@ static bool parse_string(struct parser *parser, struct bytes *out)
     return scan_string(parser, out) && (parser->writer == NULL || json_text_unquote(parser->context, *out, out));
 }
 
-static bool take_digits(struct parser *parser)
-{
-    size_t start = parser->at;
-    while (ascii_is_digit(peek(parser))) parser->at++;
-    return parser->at > start;
-}
-
 static bool parse_number(struct parser *parser)
 {
-    size_t start = parser->at;
-    take(parser, '-');
-    bool valid = take(parser, '0') || take_digits(parser);
-    if (valid && take(parser, '.')) valid = take_digits(parser);
-    if (valid && (take(parser, 'e') || take(parser, 'E'))) {
-        if (!take(parser, '+')) take(parser, '-');
-        valid = take_digits(parser);
-    }
-    if (!valid) return fail_syntax(parser, "JSON value");
+    size_t start = parser->in.at;
+    if (json_scan_number(&parser->in) != JSON_SCAN_NUMBER) return fail_syntax(parser, "JSON value");
     if (parser->writer == NULL) return true;
     struct value number;
-    if (!numeric_parse(parser->context, bytes_of(parser->text.p + start, parser->at - start), &number)) return false;
+    if (!numeric_parse(parser->context, json_scan_since(&parser->in, start), &number)) return false;
     jsonb_put_number(parser->writer, number);
     return number.n == 0 || value_check_size(parser->context, parser->writer->bytes.n);
 }
 
 static bool parse_constant(struct parser *parser, const char *word, enum json_kind kind)
 {
-    size_t length = strlen(word);
-    if (parser->text.n - parser->at < length || memcmp(parser->text.p + parser->at, word, length) != 0)
-        return fail_syntax(parser, "JSON value");
-    parser->at += length;
+    if (!json_scan_word(&parser->in, word)) return fail_syntax(parser, "JSON value");
     if (parser->writer != NULL) jsonb_put_constant(parser->writer, kind);
     return true;
 }
@@ -206,18 +138,19 @@ static bool parse_container(struct parser *parser, int depth)
 {
     if (depth >= JSON_NESTING_MAX)
         return sql_fail(parser->context->error, "54001", "JSON is nested more than %d deep", JSON_NESTING_MAX);
-    bool object = parser->text.p[parser->at++] == '{';
+    bool object = parser->in.text.p[parser->in.at++] == '{';
     struct jsonb_container container = {0};
     if (parser->writer != NULL) container = jsonb_open(parser->writer, object ? JSON_KIND_OBJECT : JSON_KIND_ARRAY);
-    skip_space(parser);
-    for (bool first = true; !take(parser, object ? '}' : ']'); first = false) {
+    json_scan_blanks(&parser->in);
+    for (bool first = true; !json_scan_byte(&parser->in, object ? '}' : ']'); first = false) {
         struct bytes key = {0};
-        if (!first && !take(parser, ',')) return fail_syntax(parser, object ? "\",\" or \"}\"" : "\",\" or \"]\"");
+        if (!first && !json_scan_byte(&parser->in, ','))
+            return fail_syntax(parser, object ? "\",\" or \"}\"" : "\",\" or \"]\"");
         if (object) {
-            skip_space(parser);
+            json_scan_blanks(&parser->in);
             if (!parse_string(parser, &key)) return false;
-            skip_space(parser);
-            if (!take(parser, ':')) return fail_syntax(parser, "\":\"");
+            json_scan_blanks(&parser->in);
+            if (!json_scan_byte(&parser->in, ':')) return fail_syntax(parser, "\":\"");
         }
         if (parser->writer != NULL) jsonb_member(parser->writer, key);
         if (!parse_value(parser, depth + 1)) return false;
@@ -230,8 +163,8 @@ static bool parse_value(struct parser *parser, int depth)
 {
     struct bytes text;
     bool ok;
-    skip_space(parser);
-    switch (peek(parser)) {
+    json_scan_blanks(&parser->in);
+    switch (json_scan_peek(&parser->in)) {
     case '{':
     case '[': ok = parse_container(parser, depth); break;
     case 'n': ok = parse_constant(parser, "null", JSON_KIND_NULL); break;
@@ -243,14 +176,14 @@ static bool parse_value(struct parser *parser, int depth)
         break;
     default: ok = parse_number(parser);
     }
-    skip_space(parser);
+    json_scan_blanks(&parser->in);
     return ok;
 }
 
 bool jsonb_put_parsed(struct sql_context *context, struct jsonb_writer *writer, struct bytes text)
 {
-    struct parser parser = {context, text, 0, writer};
-    return parse_value(&parser, 0) && (parser.at == text.n || fail_syntax(&parser, "end of input"));
+    struct parser parser = {context, {text}, writer};
+    return parse_value(&parser, 0) && (parser.in.at == text.n || fail_syntax(&parser, "end of input"));
 }
 
 bool json_validate(struct sql_context *context, struct bytes text) { return jsonb_put_parsed(context, NULL, text); }
@@ -303,6 +236,7 @@ bool json_text_next(struct bytes container, size_t *position, struct bytes *out_
 
 void json_quote(struct bytes text, struct buf *out)
 {
+    static const char escape_letters[] = "bfnrt", escaped_characters[] = "\b\f\n\r\t";
     buf_put_u8(out, '"');
     for (size_t i = 0; i < text.n; i++) {
         uint8_t c = text.p[i];

@@ -2,19 +2,17 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/resp/json/json_tree.h"
 
-#include <ctype.h>
 #include <math.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/hash.h"
+#include "base/json_scanner.h"
 #include "base/mem.h"
+#include "base/utf8.h"
 #include "scalar/value/float_digits.h"
 #include "scalar/value/scalar.h"
-
-/* Each letter of an escape, and what it stands for. */
-static const char escape_letters[] = "\"\\bfnrt/", escaped_bytes[] = "\"\\\b\f\n\r\t/";
 
 bool json_fail(struct json_work *work, const char *format, ...)
 {
@@ -86,120 +84,59 @@ bool json_is_same(struct json_work *work, const struct json_content *a, const st
 
 /* ---- parsing ---- */
 
-static int peek(const struct bytes *text) { return text->n != 0 ? text->p[0] : -1; }
-static void skip(struct bytes *text, size_t n) { *text = bytes_of(text->p + n, text->n - n); }
-
-static bool take(struct bytes *text, const char *word)
+static struct bytes rest_of(const struct json_scanner *in)
 {
-    size_t n = strlen(word);
-    if (text->n < n || memcmp(text->p, word, n) != 0) return false;
-    skip(text, n);
-    return true;
+    return bytes_of(in->text.p + in->at, in->text.n - in->at);
 }
 
-static void skip_space(struct bytes *text)
+static bool expected(struct json_work *work, const struct json_scanner *in, const char *what)
 {
-    while (peek(text) == ' ' || peek(text) == '\n' || peek(text) == '\t' || peek(text) == '\r') skip(text, 1);
+    struct bytes rest = rest_of(in);
+    if (rest.n == 0) return json_fail(work, "ERR invalid JSON: expected %s at the end", what);
+    return json_fail(work, "ERR invalid JSON: expected %s at '%.*s'", what, (int)MIN(rest.n, 24), (const char *)rest.p);
 }
 
-static bool expected(struct json_work *work, const struct bytes *text, const char *what)
+/* The backslash has been taken. An error shows it again, unless a u follows. */
+static bool take_escape(struct json_work *work, struct json_scanner *in, int quote, struct buf *out)
 {
-    if (text->n == 0) return json_fail(work, "ERR invalid JSON: expected %s at the end", what);
-    return json_fail(work, "ERR invalid JSON: expected %s at '%.*s'", what, (int)MIN(text->n, 24),
-                     (const char *)text->p);
-}
-
-/* Of the character at the front, or 0 if that is not UTF-8. */
-static size_t character_bytes(const struct bytes *text)
-{
-    static const uint32_t lowest[] = {0, 0, 0x80, 0x800, 0x10000};
-    size_t width = utf8_width(text->p[0]);
-    if (text->p[0] < 0x80) return 1;
-    if (width == 1 || width > text->n || text->p[0] > 0xf4) return 0;
-    for (size_t i = 1; i < width; i++)
-        if ((text->p[i] & 0xc0) != 0x80) return 0;
-    uint32_t code = utf8_decode(text->p);
-    return code >= lowest[width] && code <= 0x10ffff && (code < 0xd800 || code > 0xdfff) ? width : 0;
-}
-
-static bool take_code_unit(struct bytes *text, uint32_t *out)
-{
-    char digits[5] = "";
-    if (!take(text, "\\u") || text->n < 4) return false;
-    for (size_t i = 0; i < 4; i++)
-        if (!isxdigit(digits[i] = (char)(text->p[i] < 0x80 ? text->p[i] : 0))) return false;
-    *out = (uint32_t)strtoul(digits, NULL, 16);
-    skip(text, 4);
-    return true;
-}
-
-static bool take_escape(struct bytes *text, int quote, struct buf *out)
-{
-    uint32_t code, low;
-    int letter = text->n > 1 ? text->p[1] : 0;
-    const char *found = letter != 0 ? strchr(escape_letters, letter) : NULL;
-    if (found != NULL || letter == quote) {
-        buf_put_u8(out, (uint8_t)(found != NULL ? escaped_bytes[found - escape_letters] : quote));
-        skip(text, 2);
+    uint32_t code = (uint32_t)quote;
+    size_t letter = in->at;
+    if (json_scan_byte(in, quote) || (json_scan_escape(in, &code) && json_scan_code_point(in, &code))) {
+        utf8_encode(code, out);
         return true;
     }
-    if (!take_code_unit(text, &code) || (code >= 0xdc00 && code <= 0xdfff)) return false;
-    if (code >= 0xd800 && code < 0xdc00) {
-        if (!take_code_unit(text, &low) || low < 0xdc00 || low > 0xdfff) return false;
-        code = 0x10000 + ((code - 0xd800) << 10) + (low - 0xdc00);
-    }
-    utf8_encode(code, out);
-    return true;
+    in->at -= in->at == letter;
+    return expected(work, in, "a valid escape");
 }
 
-bool json_take_string(struct json_work *work, struct bytes *text, struct bytes *out)
+static bool take_string(struct json_work *work, struct json_scanner *in, struct bytes *out)
 {
-    const int quote = peek(text);
+    const int quote = in->text.p[in->at++];
     struct buf unescaped = {0};
     bool ok = true;
-    skip(text, 1);
-    const uint8_t *plain = text->p; /* from here on, nothing is escaped */
-    while (ok && peek(text) != quote) {
-        size_t width = peek(text) >= ' ' ? character_bytes(text) : 0;
-        if (width == 0) {
-            ok = expected(work, text, "a string's end, or UTF-8 without control characters");
-        } else if (peek(text) != '\\') {
-            skip(text, width);
-        } else {
-            if (text->p != plain) buf_put(&unescaped, plain, (size_t)(text->p - plain));
-            ok = take_escape(text, quote, &unescaped) || expected(work, text, "a valid escape");
-            plain = text->p;
-        }
+    while (ok) {
+        *out = json_scan_plain(in, quote);
+        in->at -= out->n - utf8_valid_bytes(*out);
+        if (json_scan_byte(in, quote)) break;
+        if (out->n != 0) buf_put_bytes(&unescaped, *out);
+        ok = json_scan_byte(in, '\\') ? take_escape(work, in, quote, &unescaped)
+                                      : expected(work, in, "a string's end, or UTF-8 without control characters");
     }
-    *out = bytes_of(plain, (size_t)(text->p - plain));
     if (ok && unescaped.n != 0) {
         buf_put_bytes(&unescaped, *out);
         *out = bytes_of(arena_copy(&work->arena, unescaped.p, unescaped.n), unescaped.n);
     }
-    if (ok) skip(text, 1);
     buf_deinit(&unescaped);
     return ok;
 }
 
-static bool take_digits(struct bytes *text)
+static bool take_number(struct json_work *work, struct json_scanner *in, struct json_content *out)
 {
-    size_t before = text->n;
-    while (isdigit(peek(text))) skip(text, 1);
-    return text->n != before;
-}
-
-bool json_take_number(struct json_work *work, struct bytes *text, struct json_content *out)
-{
-    struct bytes all = *text;
+    size_t start = in->at;
     uint64_t large;
-    take(text, "-");
-    if (!take(text, "0") && !take_digits(text)) return expected(work, text, "a value");
-    if (take(text, ".") && !take_digits(text)) return expected(work, text, "a digit");
-    if (take(text, "e") || take(text, "E")) {
-        if (!take(text, "+")) take(text, "-");
-        if (!take_digits(text)) return expected(work, text, "a digit");
-    }
-    all.n -= text->n;
+    enum json_number_scan found = json_scan_number(in);
+    if (found != JSON_SCAN_NUMBER) return expected(work, in, found == JSON_SCAN_NO_NUMBER ? "a value" : "a digit");
+    struct bytes all = json_scan_since(in, start);
     *out = (struct json_content){JSON_IS_INTEGER};
     if (bytes_to_i64(all, &out->integer)) return true;
     struct arena_mark mark = arena_mark(&work->arena);
@@ -210,6 +147,22 @@ bool json_take_number(struct json_work *work, struct bytes *text, struct json_co
         out->count = (uint32_t)all.n;
     }
     return isfinite(out->number) || json_fail(work, "ERR invalid JSON: a number is out of range");
+}
+
+bool json_take_string(struct json_work *work, struct bytes *text, struct bytes *out)
+{
+    struct json_scanner in = {*text};
+    bool ok = take_string(work, &in, out);
+    *text = rest_of(&in);
+    return ok;
+}
+
+bool json_take_number(struct json_work *work, struct bytes *text, struct json_content *out)
+{
+    struct json_scanner in = {*text};
+    bool ok = take_number(work, &in, out);
+    *text = rest_of(&in);
+    return ok;
 }
 
 /* Of several members with one name, the first keeps its place and the last gives the value. */
@@ -237,55 +190,56 @@ static void join_repeated_names(struct json_work *work, struct json_node *object
     if (table != few) mem_free(table);
 }
 
-static bool take_value(struct json_work *work, struct bytes *text, unsigned depth, struct json_node *node);
+static bool take_value(struct json_work *work, struct json_scanner *in, unsigned depth, struct json_node *node);
 
-static bool take_children(struct json_work *work, struct bytes *text, unsigned depth, struct json_node *node)
+static bool take_children(struct json_work *work, struct json_scanner *in, unsigned depth, struct json_node *node)
 {
     bool is_object = node->is.kind == JSON_IS_OBJECT;
-    const char *end = is_object ? "}" : "]";
+    int end = is_object ? '}' : ']';
     if (depth == JSON_DEPTH_MAX)
         return json_fail(work, "ERR recursion limit exceeded: JSON may nest %u deep", JSON_DEPTH_MAX);
-    skip_space(text);
-    if (take(text, end)) return true;
+    json_scan_blanks(in);
+    if (json_scan_byte(in, end)) return true;
     do {
         struct bytes name = {0};
-        skip_space(text);
-        if (is_object && peek(text) != '"') return expected(work, text, "a member's name");
-        if (is_object && !json_take_string(work, text, &name)) return false;
-        skip_space(text);
-        if (is_object && !take(text, ":")) return expected(work, text, "':'");
-        if (!take_value(work, text, depth + 1, json_append(work, node, name, (struct json_content){0}))) return false;
-    } while (take(text, ","));
+        json_scan_blanks(in);
+        if (is_object && json_scan_peek(in) != '"') return expected(work, in, "a member's name");
+        if (is_object && !take_string(work, in, &name)) return false;
+        json_scan_blanks(in);
+        if (is_object && !json_scan_byte(in, ':')) return expected(work, in, "':'");
+        if (!take_value(work, in, depth + 1, json_append(work, node, name, (struct json_content){0}))) return false;
+    } while (json_scan_byte(in, ','));
     if (is_object && node->is.count > 1) join_repeated_names(work, node);
-    return take(text, end) || expected(work, text, is_object ? "',' or '}'" : "',' or ']'");
+    return json_scan_byte(in, end) || expected(work, in, is_object ? "',' or '}'" : "',' or ']'");
 }
 
 /* With the space around it. */
-static bool take_value(struct json_work *work, struct bytes *text, unsigned depth, struct json_node *node)
+static bool take_value(struct json_work *work, struct json_scanner *in, unsigned depth, struct json_node *node)
 {
     bool ok = true;
     if (!json_spend(work, 1)) return false;
-    skip_space(text);
-    int first = peek(text);
-    if (take(text, "{") || take(text, "[")) {
+    json_scan_blanks(in);
+    int first = json_scan_peek(in);
+    if (json_scan_byte(in, '{') || json_scan_byte(in, '[')) {
         node->is = (struct json_content){first == '{' ? JSON_IS_OBJECT : JSON_IS_ARRAY, .first = NULL};
-        ok = take_children(work, text, depth, node);
+        ok = take_children(work, in, depth, node);
     } else if (first == '"') {
         node->is.kind = JSON_IS_STRING;
-        ok = json_take_string(work, text, &node->is.string);
-    } else if (take(text, "true") || take(text, "false")) {
+        ok = take_string(work, in, &node->is.string);
+    } else if (json_scan_word(in, "true") || json_scan_word(in, "false")) {
         node->is = (struct json_content){JSON_IS_BOOLEAN, .integer = first == 't'};
-    } else if (!take(text, "null")) {
-        ok = json_take_number(work, text, &node->is);
+    } else if (!json_scan_word(in, "null")) {
+        ok = take_number(work, in, &node->is);
     }
-    skip_space(text);
+    json_scan_blanks(in);
     return ok;
 }
 
 struct json_node *json_parse(struct json_work *work, struct bytes text)
 {
     struct json_node *root = ARENA_NEW(&work->arena, struct json_node);
-    if (take_value(work, &text, 0, root) && text.n != 0) expected(work, &text, "the end");
+    struct json_scanner in = {text};
+    if (take_value(work, &in, 0, root) && in.at != text.n) expected(work, &in, "the end");
     return json_has_failed(work) ? NULL : root;
 }
 
@@ -332,6 +286,7 @@ void json_print_number(const struct json_content *number, struct buf *out)
 
 static void print_string(struct bytes string, struct buf *out)
 {
+    static const char escape_letters[] = "\"\\bfnrt", escaped_bytes[] = "\"\\\b\f\n\r\t";
     size_t plain = 0;
     buf_put_u8(out, '"');
     for (size_t i = 0; i < string.n; i++) {
