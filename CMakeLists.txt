@@ -93,10 +93,10 @@ include(cmake/backtrace.cmake)
 set(LAYERS base env mesh consensus store table model replica cluster router data blob scalar format rowset topic document sql cql dynamo job wire backup node sim cli)
 
 # The libraries that each layer is the first to use.
-set(LIBRARIES_OF_base Threads::Threads PkgConfig::COMPRESSION snappy isal xxhash m)
+set(LIBRARIES_OF_base Threads::Threads PkgConfig::COMPRESSION PkgConfig::ICU snappy isal xxhash m)
 set(LIBRARIES_OF_env PkgConfig::UV PkgConfig::OPENSSL ${BOOST_CONTEXT} ${LIBBACKTRACE})
 set(LIBRARIES_OF_store PkgConfig::ROCKSDB)
-set(LIBRARIES_OF_data PkgConfig::ICU jansson)
+set(LIBRARIES_OF_data jansson)
 set(LIBRARIES_OF_scalar cairn_time_zones PkgConfig::PCRE2 PkgConfig::EXPAT icui18n stemmer crypt)
 set(LIBRARIES_OF_format PkgConfig::YAJL brotlidec)
 set(LIBRARIES_OF_sql pg_query) # it brings its own protobuf-c; only the header is Debian's

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/base64.h"
+#include "cli/text_file.h"
 #include "data/access/external.h"
 #include "env/tls.h"
 #include "node/address_list.h"
@@ -75,27 +76,23 @@ static bool use_secret(struct bytes secret)
 static bool find_token(const char *text, struct bytes *out)
 {
     static const char blanks[] = " \t\r\n";
-    if (strncmp(text, "\xef\xbb\xbf", 3) == 0) text += 3;
     text += strspn(text, blanks);
     *out = bytes_of(text, strcspn(text, blanks));
     return token_is_likely(*out) && text[out->n + strspn(text + out->n, blanks)] == 0;
 }
 
-/* The file may be a pipe. */
 static bool use_token_file(void)
 {
-    char text[2 * TOKEN_BYTES_MAX];
-    FILE *file = fopen(token_file, "re");
-    if (file == NULL) {
-        cli_error("--token-file: '%s': %s", token_file, strerror(errno));
-        return false;
-    }
-    text[fread(text, 1, sizeof text - 1, file)] = 0;
-    fclose(file);
+    struct buf text = {0};
     struct bytes token;
-    has_token = find_token(text, &token);
-    if (!has_token) cli_error("--token-file must hold one signed token (JWT), and nothing else");
-    return has_token && use_secret(token);
+    struct error err;
+    if (text_file_read(token_file, 2 * (size_t)TOKEN_BYTES_MAX, &text, &err) != ST_OK)
+        cli_error("--token-file: %s", err.text);
+    else if (find_token((const char *)text.p, &token)) has_token = true;
+    else cli_error("--token-file must hold one signed token (JWT), and nothing else");
+    bool ok = has_token && use_secret(token);
+    buf_deinit(&text);
+    return ok;
 }
 
 static bool has_certificate_of_user(void)

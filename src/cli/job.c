@@ -11,6 +11,7 @@
 #include "base/json.h"
 #include "base/units.h"
 #include "cli/files/remote.h"
+#include "cli/text_file.h"
 #include "job/job.h"
 
 #define POLL_NS (200 * NS_PER_MS)
@@ -244,9 +245,8 @@ static enum status make_sql_submission(struct buf *out, struct error *err)
 {
     struct json j = {out};
     struct buf text = {0};
-    enum status st = options.statements == NULL ? read_file(options.files[0], &text, err) : ST_OK;
-    if (st == ST_OK && text.n != 0 && memchr(text.p, 0, text.n) != NULL)
-        st = error_set(err, ST_INVALID, "'%s' is not text", options.files[0]);
+    enum status st = options.statements == NULL ? text_file_read(options.files[0], JOB_FILES_BYTES_MAX, &text, err)
+                                                : ST_OK;
     buf_put_u8(&text, 0);
     json_begin_object(&j, NULL);
     json_put_text(&j, "type", "sql");
@@ -388,15 +388,19 @@ static enum status run_topology(struct remote *r, void *ctx)
 {
     const char *path = ctx;
     json_error_t problem;
-    json_t *topology = json_load_file(path, JSON_REJECT_DUPLICATES, &problem), *job = NULL;
-    if (topology == NULL && problem.line < 1) return error_set(&r->err, ST_IO, "%s", problem.text);
+    struct buf text = {0};
+    enum status st = text_file_read(path, JOB_FILES_BYTES_MAX, &text, &r->err);
+    json_t *topology = st == ST_OK ? json_loadb((const char *)text.p, text.n, JSON_REJECT_DUPLICATES, &problem) : NULL;
+    json_t *job = NULL;
+    buf_deinit(&text);
+    if (st != ST_OK) return st;
     if (topology == NULL) return error_set(&r->err, ST_INVALID, "%s, line %d: %s", path, problem.line, problem.text);
     struct buf body = {0};
     struct json j = {&body};
     json_begin_object(&j, NULL);
     json_put_text(&j, "type", "topology");
     json_begin_array(&j, "files");
-    enum status st = put_topology_files(&j, path, json_object_get(topology, "files"), &r->err);
+    st = put_topology_files(&j, path, json_object_get(topology, "files"), &r->err);
     json_end_array(&j);
     json_object_del(topology, "files");
     size_t length = json_dumpb(topology, NULL, 0, JSON_COMPACT);

@@ -2,21 +2,17 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "cli/key_file.h"
 
-#include <errno.h>
-#include <stdio.h>
+#include "cli/text_file.h"
 
 enum status key_file_read(const char *path, struct key_file *out, struct error *err)
 {
-    char text[KEY_FILE_BYTES_MAX + 1];
+    struct buf text = {0};
     out->count = 0;
     if (path == NULL || path[0] == 0) return ST_OK;
-    FILE *file = fopen(path, "re");
-    if (file == NULL) return error_set(err, ST_INVALID, "--encryption-key-file: '%s': %s", path, strerror(errno));
-    setvbuf(file, NULL, _IONBF, 0); /* so that no copy stays behind */
-    size_t size = fread(text, 1, sizeof text, file);
-    enum status st = ferror(file) ? error_set(err, ST_INVALID, "%s", strerror(errno))
-                                  : key_file_parse(bytes_of(text, size), out, err);
-    fclose(file);
-    cipher_erase(text, sizeof text);
-    return st == ST_OK ? ST_OK : error_prefix(err, st, "--encryption-key-file: '%s': ", path);
+    enum status st = text_file_read_unchecked(path, KEY_FILE_BYTES_MAX, &text, err);
+    if (st == ST_OK && key_file_parse(buf_view(&text), out, err) != ST_OK)
+        st = error_prefix(err, ST_INVALID, "'%s': ", path);
+    if (text.n != 0) cipher_erase(text.p, text.n);
+    buf_deinit(&text);
+    return st == ST_OK ? ST_OK : error_prefix(err, ST_INVALID, "--encryption-key-file: ");
 }

@@ -308,7 +308,7 @@ static const char *check_options(int argc)
     if (given.deb822 != NULL && (argc > 1 || given.format != NULL)) return "give either FILE or --deb822 FILE";
     if (given.format != NULL && !record_format_parse(given.format, &options.format.format))
         return "--format must be csv, tsv, json, jsonl, parquet or deb822";
-    if (given.encoding != NULL && (options.format.encoding = text_encoding_find(given.encoding)) == NULL)
+    if (given.encoding != NULL && (options.format.encoding = encoding_find(given.encoding)) == NULL)
         return "--encoding must be bytes, or the name of an encoding, such as windows-1250, iso-8859-5 or shift_jis";
     if (given.delimiter != NULL && !parse_delimiter(given.delimiter, &options.format.delimiter))
         return "--delimiter must be 'tab', or one ASCII character other than a quote";

@@ -5,6 +5,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/encoding.h"
 #include "base/mem.h"
 #include "cli/connection.h"
 #include "cli/share_options.h"
@@ -160,12 +161,32 @@ static bool takes_given_options(const struct verb *verb)
     return true;
 }
 
+/* The first line, without waiting for more. Only a file has a byte-order mark, and that is decoded whole. */
+static bool read_piped_password(char *out, size_t size)
+{
+    struct buf raw = {0}, text = {0};
+    struct error err;
+    for (int c; raw.n < 4 * size && (c = getchar()) != EOF;) {
+        buf_put_u8(&raw, (uint8_t)c);
+        struct bytes start = buf_view(&raw);
+        if (c == '\n' && encoding_take_mark(&start) == NULL) break;
+    }
+    bool ok = encoding_decode_file(buf_view(&raw), &text, &err) == ST_OK;
+    size_t length = strcspn((const char *)text.p, "\r\n");
+    ok = ok && encoding_check_text(bytes_of(text.p, MIN(length + 1, text.n)), &err) == ST_OK;
+    if (ok) snprintf(out, size, "%.*s", (int)length, (const char *)text.p);
+    else cli_error("the password is not UTF-8");
+    buf_deinit(&raw);
+    buf_deinit(&text);
+    return ok;
+}
+
 /* NULL: an error was printed. */
 static json_t *read_new_password(void)
 {
     char password[2 * PASSWORD_BYTES_MAX] = "";
     if (options.password_stdin) {
-        if (fgets(password, sizeof password, stdin) != NULL) password[strcspn(password, "\r\n")] = 0;
+        if (!read_piped_password(password, sizeof password)) return NULL;
     } else if (isatty(STDIN_FILENO)) {
         snprintf(password, sizeof password, "%s", connection_ask_secret("New password: "));
         if (strcmp(password, connection_ask_secret("The same again: ")) != 0) {

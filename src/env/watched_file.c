@@ -7,6 +7,7 @@
 #include <pthread.h>
 #include <unistd.h>
 
+#include "base/encoding.h"
 #include "base/mem.h"
 
 enum { FILE_BYTES_MAX = 1 << 20 };
@@ -24,13 +25,18 @@ struct watched_file {
 int small_file_read(const char *path, struct buf *out)
 {
     uint8_t piece[4096];
+    struct buf raw = {0};
+    struct error ignored;
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0) return errno;
     ssize_t n = 0;
-    while (out->n <= FILE_BYTES_MAX && (n = read(fd, piece, sizeof piece)) > 0) buf_put(out, piece, (size_t)n);
-    int error = n < 0 ? errno : out->n > FILE_BYTES_MAX ? EFBIG : out->n == 0 ? ENODATA : 0;
+    while (raw.n <= FILE_BYTES_MAX && (n = read(fd, piece, sizeof piece)) > 0) buf_put(&raw, piece, (size_t)n);
+    int error = n < 0 ? errno : raw.n > FILE_BYTES_MAX ? EFBIG : 0;
     close(fd);
-    return error;
+    if (error == 0 && encoding_decode_file(buf_view(&raw), out, &ignored) != ST_OK) error = EILSEQ;
+    if (raw.n != 0) explicit_bzero(raw.p, raw.n); /* it may be a key */
+    buf_deinit(&raw);
+    return error == 0 && out->n == 0 ? ENODATA : error;
 }
 
 enum status watched_file_reload(struct watched_file *file, bool *out_changed, struct error *err)

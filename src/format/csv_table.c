@@ -138,9 +138,9 @@ void csv_table_deinit(struct csv_table *table)
 /* A byte-order mark hides the quote after it from the parser. */
 static struct bytes without_mark(struct bytes value, uint8_t quote)
 {
-    if (value.n < 3 || memcmp(value.p, "\xef\xbb\xbf", 3) != 0) return value;
-    size_t quotes = value.n >= 5 && value.p[3] == quote && value.p[value.n - 1] == quote;
-    return bytes_of(value.p + 3 + quotes, value.n - 3 - 2 * quotes);
+    if (value.n == 0 || value.p[0] < 0x80 || encoding_take_mark(&value) == NULL) return value;
+    size_t quotes = value.n >= 2 && value.p[0] == quote && value.p[value.n - 1] == quote;
+    return bytes_of(value.p + quotes, value.n - 2 * quotes);
 }
 
 /* Files that were joined with cat repeat their header. In a file of one column a value may equal the name. */

@@ -275,7 +275,7 @@ static void describe_table(const struct csv_table *csv, struct buf *out)
 
 void record_reader_describe(const struct record_reader *reader, struct buf *out)
 {
-    const char *encoding = reader->text.encoding;
+    const char *encoding = reader->text.decoder.encoding;
     const char *compression = decompressor_name(reader->decompressor);
     if (reader->json != NULL) {
         const char *array = json_reader_array(reader->json);
@@ -287,6 +287,6 @@ void record_reader_describe(const struct record_reader *reader, struct buf *out)
         describe_table(&reader->csv, out);
     }
     if (strncasecmp(encoding, "utf-16", 6) == 0) buf_printf(out, ", UTF-16");
-    else if (reader->text.converter != NULL) buf_printf(out, ", %s", encoding);
+    else if (reader->text.decoder.converter != NULL) buf_printf(out, ", %s", encoding);
     if (compression != NULL) buf_printf(out, ", %s", compression);
 }

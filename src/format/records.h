@@ -30,7 +30,7 @@ enum record_format {
 struct record_options {
     const char *file_name; /* its extension is a hint; may be NULL */
     enum record_format format;
-    const char *encoding; /* from text_encoding_find; NULL: UTF-8 */
+    const char *encoding; /* from encoding_find; NULL: UTF-8 */
     uint8_t delimiter;    /* CSV, TSV */
     bool no_quotes;       /* CSV, TSV: '"' is an ordinary character */
     uint8_t quote;        /* CSV, TSV: instead of '"' */

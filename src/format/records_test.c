@@ -111,12 +111,11 @@ static void test_encodings(void **state)
 {
     static const struct example examples[] = {
         {"a\ncaf\xe9 \x80\n", "error: line 2: byte 0xe9 is not valid UTF-8"},
-        {"a\ncaf\xe9 \x80\n", "a=caf\xc3\xa9 \xe2\x82\xac\n", {.encoding = TEXT_WINDOWS_1252}},
-        {"a\ncaf\xe9 \x80\n", "a=caf\xc3\xa9 \xe2\x82\xac\n", {.encoding = TEXT_GUESSED}},
+        {"a\ncaf\xe9 \x80\n", "a=caf\xc3\xa9 \xe2\x82\xac\n", {.encoding = ENCODING_WINDOWS_1252}},
         {"a\n\x83\x5c\n\x83", "a=\xe3\x82\xbd\nerror: line 3: the text is not valid sjis", {.encoding = "sjis"}},
         {"a\ncaf\xc3\xa9\n", "a=caf\xc3\xa9\n"},
         {"a\n\xc3\xa9\nx\xe9y\n", "a=\xc3\xa9\nerror: line 3: byte 0xe9 is not valid UTF-8"},
-        {"a\n\xc3\xa9\nx\xe9y\n", "a=\xc3\xa9\na=x\xe9y\n", {.encoding = TEXT_BYTES}},
+        {"a\n\xc3\xa9\nx\xe9y\n", "a=\xc3\xa9\na=x\xe9y\n", {.encoding = ENCODING_BYTES}},
         {"A: \xc3\xa9\xe9\n", "A=\xc3\xa9\xe9\n", {.format = FORMAT_DEB822}},
     };
     const struct record_options detect = {0};

@@ -2,32 +2,24 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   gives UTF-8. The encoding is that of a byte-order mark, which is dropped, or else the one that the caller
- *            names. ICU decodes it. If the first line ends in CRLF or CR, all such line ends become line feeds.
+ *            names (base/encoding.h). If the first line ends in CRLF or CR, all such line ends become line feeds.
  *            Otherwise carriage returns are left to the parser.
  * Ownership: text_peek is borrowed until the next text_more.
  * Errors:    text_more delivers all text before a fault first, and then returns the fault on every call. */
 #ifndef CAIRN_FORMAT_TEXT_H
 #define CAIRN_FORMAT_TEXT_H
 
+#include "base/encoding.h"
 #include "format/records.h"
 
 #define TEXT_BLOCK_BYTES  (64u << 10)
 #define TEXT_SAMPLE_BYTES (256u << 10) /* what detection looks at */
 
-/* An encoding is one of these, or any name that ICU knows. */
-#define TEXT_UTF8         "utf-8"
-#define TEXT_BYTES        "bytes" /* not decoded and not checked */
-#define TEXT_WINDOWS_1252 "windows-1252"
-/* UTF-8, UTF-16 or Windows-1252, by the look of the bytes. No user can name it: it is what the stored views that name no encoding mean. */
-#define TEXT_GUESSED      "guessed"
-
 enum line_ends { LINE_ENDS_UNKNOWN, LINE_ENDS_LF, LINE_ENDS_CRLF, LINE_ENDS_CR };
 
 struct text {
     struct byte_source source;
-    const char *encoding;         /* a byte-order mark replaces it, and so does a guess once a byte is not ASCII */
-    struct UConverter *converter; /* NULL if the bytes are passed on */
-    struct buf units;             /* UTF-16, on the way from the converter to the window */
+    struct decoder decoder; /* a byte-order mark replaces it */
     enum line_ends line_ends;
     bool keep_invalid; /* UTF-8 is passed on unchecked */
     bool started, source_ended;
@@ -41,14 +33,10 @@ struct text {
     struct error fault;
 };
 
-/* The encoding that a user means by this name, which may be the name itself; NULL if it is unknown. */
-const char *text_encoding_find(const char *name);
-
 /* The encoding must outlive the text. NULL is UTF-8. */
 void text_init(struct text *t, struct byte_source source, const char *encoding);
 void text_deinit(struct text *t);
-/* Whether decoding can begin after any line feed of the source, and its ASCII characters can be found without decoding. */
-bool text_is_splittable(const struct text *t);
+void text_set_encoding(struct text *t, const char *encoding); /* of the bytes that are not decoded yet */
 
 static inline struct bytes text_peek(const struct text *t)
 {

@@ -269,7 +269,6 @@ static enum status parse_pem(struct bytes text, struct token_keys *keys, struct 
 enum status token_keys_parse(struct bytes text, struct token_keys *out, struct error *err)
 {
     struct token_keys keys = {0};
-    if (text.n >= 3 && memcmp(text.p, "\xef\xbb\xbf", 3) == 0) text = bytes_of(text.p + 3, text.n - 3);
     bool is_pem = text.n != 0 && text.p[0] != '{' && memmem(text.p, text.n, "-----BEGIN", 10) != NULL;
     enum status st = is_pem ? parse_pem(text, &keys, err) : parse_json(text, &keys, err);
     ERR_clear_error();

@@ -9,6 +9,7 @@
 #include "sql/catalog/model_readers.h"
 #include "sql/catalog/txn.h"
 #include "sql/files/file_scan.h"
+#include "sql/files/old_view_encoding.h"
 #include "sql/files/source_sample.h"
 #include "sql/lake/lake.h"
 
@@ -148,7 +149,7 @@ static bool settle_encoding(struct binder *binder, const PgQuery__RangeFunction 
     bool has_choice = scan->format == FILE_CSV || scan->format == FILE_JSON;
     bool is_stored = is_stored_call(binder);
     struct note *note = bind_note(binder, syntax);
-    scan->encoding = has_choice && is_stored ? TEXT_GUESSED : TEXT_UTF8;
+    scan->encoding = has_choice && is_stored ? ENCODING_OF_OLD_VIEW : ENCODING_UTF8;
     if (note != NULL) note->adds_encoding = has_choice && !is_stored;
     return true;
 }

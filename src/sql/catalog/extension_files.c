@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/encoding.h"
 #include "env/encrypted.h"
 #include "scalar/func/extension.h"
 #include "scalar/value/scalar.h"
@@ -110,17 +111,20 @@ const char *extension_files_name_at(const struct extension_files *files, size_t 
 
 static bool read_text(const struct extension_files *files, const char *file, size_t bytes_max, const char **out)
 {
-    struct sql_context context = sql_txn_local_context(files->txn, files->arena, files->err);
     struct bytes content;
-    struct value checked;
+    struct buf text = {0};
+    struct error cause;
     ASSERT(is_listed(files, file));
     *out = cron_extension_file(file, files->arena);
     if (*out != NULL) return true;
     if (!fetch(files, read_file, file, bytes_max, &content)) return false;
-    *out = (const char *)content.p;
-    if (value_from_binary(&context, TYPE_TEXT, -1, content, &checked)) return true;
-    sql_error_context(files->err, "file \"%s\"", file);
-    return false;
+    bool ok = (encoding_decode_file(content, &text, &cause) == ST_OK &&
+               encoding_check_text(buf_view(&text), &cause) == ST_OK) ||
+              sql_fail(files->err, "22021", "%s", cause.text);
+    if (ok) *out = arena_string(files->arena, buf_view(&text));
+    else sql_error_context(files->err, "file \"%s\"", file);
+    buf_deinit(&text);
+    return ok;
 }
 
 static bool apply_control(const struct extension_files *files, const char *file, struct extension_control *control)

@@ -7,6 +7,7 @@
 #include "base/units.h"
 #include "format/text.h"
 #include "sql/catalog/schema.h"
+#include "sql/files/old_view_encoding.h"
 
 enum { SPLIT_BYTES = 16 << 20, SAMPLE_BYTES = 1 << 20, SIZE_OPTION_MIN = 1 << 10 };
 
@@ -72,8 +73,8 @@ static bool set_timestamp_format(struct file_scan *scan, const char *value)
 
 static bool set_encoding(struct file_scan *scan, const char *value)
 {
-    scan->encoding = text_encoding_find(value);
-    return scan->encoding != NULL && strcmp(scan->encoding, TEXT_BYTES) != 0;
+    scan->encoding = encoding_find(value);
+    return scan->encoding != NULL && strcmp(scan->encoding, ENCODING_BYTES) != 0;
 }
 
 bool file_scan_set_option(struct file_scan *scan, const char *name, const char *value, struct sql_error *err)
@@ -139,14 +140,14 @@ bool file_scan_set_option(struct file_scan *scan, const char *name, const char *
 
 bool file_scan_casts_any_date(const struct file_scan *scan, const struct sql_context *context)
 {
-    return context->style.date_order != ORDER_MDY || strcmp(scan->encoding, TEXT_GUESSED) == 0;
+    return context->style.date_order != ORDER_MDY || strcmp(scan->encoding, ENCODING_OF_OLD_VIEW) == 0;
 }
 
 /* ---- the description: the fields in the order below, then the planner's conditions ---- */
 
 /* By their numbers in a description. Any other encoding has the next number, and its name follows the fixed fields. */
-static const char *const numbered_encodings[] = {TEXT_GUESSED,      "",       "utf-16le", "utf-16be",
-                                                 TEXT_WINDOWS_1252, TEXT_UTF8};
+static const char *const numbered_encodings[] = {ENCODING_OF_OLD_VIEW,  "",           "utf-16le", "utf-16be",
+                                                 ENCODING_WINDOWS_1252, ENCODING_UTF8};
 
 static uint8_t encoding_number(const struct file_scan *scan)
 {

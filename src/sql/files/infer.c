@@ -62,7 +62,8 @@ static void explain_column(struct inference *inference, const struct file_column
     if (explains)
         sql_txn_notice(inference->txn, warns ? "WARNING" : "NOTICE", warns ? "01000" : "00000", "%s: column \"%s\" %s",
                        scan->path, column->name, text);
-    if (warns && scan->declared && type_category(column->type) == 'D' && strcmp(scan->encoding, TEXT_GUESSED) == 0)
+    if (warns && scan->declared && type_category(column->type) == 'D' &&
+        strcmp(scan->encoding, ENCODING_OF_OLD_VIEW) == 0)
         sql_txn_notice(
             inference->txn, "WARNING", "01000",
             "%s: column \"%s\" is read month first, but its dates could begin with the day or the month: give "

@@ -403,8 +403,8 @@ static bool read_records(struct split_reader *reader, struct sql_context *contex
     if (row == 0 && reader->skipped != 0)
         runtime_notice(reader->runtime, "WARNING", "01000", "skipped %" PRIu64 " malformed record%s, first %s",
                        reader->skipped, reader->skipped == 1 ? "" : "s", reader->first_skipped);
-    if (strcmp(reader->scan.encoding, TEXT_GUESSED) == 0 &&
-        strcmp(reader->records.text.encoding, TEXT_WINDOWS_1252) == 0)
+    if (strcmp(reader->scan.encoding, ENCODING_OF_OLD_VIEW) == 0 &&
+        strcmp(reader->records.text.decoder.encoding, ENCODING_WINDOWS_1252) == 0)
         notices_add(&reader->records.notices, NOTICE_WINDOWS_1252, 0, BYTES_LIT(""));
     tell_notices(reader, &reader->records.notices);
     *out_count = row;

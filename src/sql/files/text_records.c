@@ -12,8 +12,6 @@
 #include "sql/catalog/runtime.h"
 #include "sql/catalog/schema.h"
 
-#define UTF8_MARK BYTES_LIT("\xef\xbb\xbf")
-
 enum { FIRST_PIECE_BYTES = 128 << 10, PIECE_BYTES_MAX = 4 << 20, BOUNDARY_WINDOW_BYTES = 64 << 10 };
 
 /* ---- the text of a range ---- */
@@ -72,8 +70,10 @@ static bool begin_range(struct text_records *records, uint64_t start, uint64_t e
                         struct sql_error *err)
 {
     struct byte_source source = {read_range, records};
+    bool is_unsettled = strcmp(encoding, ENCODING_OF_OLD_VIEW) == 0;
     struct error cause;
     text_deinit(&records->text);
+    old_view_encoding_deinit(&records->old_view);
     buf_clear(&records->piece);
     decompressor_free(records->decompressor);
     records->decompressor = NULL;
@@ -83,7 +83,9 @@ static bool begin_range(struct text_records *records, uint64_t start, uint64_t e
     records->piece_bytes = FIRST_PIECE_BYTES;
     if (start == 0 && decompressor_new(source, &records->decompressor, &cause) != ST_OK)
         return format_failed(records, &cause, err);
-    text_init(&records->text, start == 0 ? (struct byte_source){read_decompressed, records} : source, encoding);
+    text_init(&records->text, start == 0 ? (struct byte_source){read_decompressed, records} : source,
+              is_unsettled ? NULL : encoding);
+    if (is_unsettled) old_view_encoding_init(&records->old_view, &records->text, start == 0);
     records->text.line_ends = LINE_ENDS_LF; /* carriage returns stay as they are, in every split alike */
     records->text.keep_invalid = true; /* UTF-8 is checked value by value, so that a bad byte is one malformed record */
     records->text.started = start != 0; /* only the start of the file can have a byte-order mark */
@@ -228,7 +230,7 @@ enum record_step text_records_next(struct text_records *records, struct record *
 static bool find_boundary(struct text_records *records, uint64_t *offset, struct sql_error *err)
 {
     uint64_t size = records->input->file.size;
-    if (*offset != 0) *offset = MIN(MAX(*offset, records->head_bytes + UTF8_MARK.n), size);
+    if (*offset != 0) *offset = MIN(MAX(*offset, records->head_bytes + UTF8_MARK_BYTES), size);
     uint64_t first = *offset;
     struct buf *window = &records->piece;
     for (size_t length = BOUNDARY_WINDOW_BYTES; *offset != 0 && *offset < size; length = PIECE_BYTES_MAX) {
@@ -374,9 +376,10 @@ bool text_records_open(struct text_records *records, struct sql_runtime *runtime
                                      .lines_before = UINT64_MAX};
     if (!read_head(records, err)) return text_records_blame(records, err);
     if (start != 0) records->notices = (struct notices){0}; /* the first split tells of the head */
-    const char *encoding = records->text.encoding;
+    bool is_unsettled = records->old_view.text != NULL && !records->old_view.is_settled;
+    const char *encoding = is_unsettled ? ENCODING_OF_OLD_VIEW : records->text.decoder.encoding;
     if (start == 0 && end == input->file.size) return true;
-    if (decompressor_name(records->decompressor) != NULL || !text_is_splittable(&records->text) ||
+    if (decompressor_name(records->decompressor) != NULL || !decoder_is_splittable(&records->text.decoder) ||
         (scan->format == FILE_JSON && !records->json_lines)) {
         if (start != 0) records->start = records->end;
         return true;
@@ -416,6 +419,7 @@ void text_records_close(struct text_records *records)
     json_reader_free(records->json);
     csv_table_deinit(&records->csv);
     text_deinit(&records->text);
+    old_view_encoding_deinit(&records->old_view);
     decompressor_free(records->decompressor);
     buf_deinit(&records->piece);
 }

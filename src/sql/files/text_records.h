@@ -12,6 +12,7 @@
 #include "format/csv_table.h"
 #include "sql/files/file_scan.h"
 #include "sql/files/inputs.h"
+#include "sql/files/old_view_encoding.h"
 
 #define ENCODING_HINT    "Give the file's encoding, such as encoding => 'windows-1252', 'windows-1251' or 'utf-16le'."
 #define DAY_ORDER_ADVICE "give date_format or timestamp_format, such as 'DD/MM/YYYY'"
@@ -35,8 +36,9 @@ struct text_records {
     bool read_failed;
     struct sql_error read_error;
     struct text text;
-    uint64_t line;         /* of the last record, where the split's first line is 1 */
-    uint64_t lines_before; /* the split; UINT64_MAX until they are counted */
+    struct old_view_encoding old_view; /* zeroed for any other scan */
+    uint64_t line;                     /* of the last record, where the split's first line is 1 */
+    uint64_t lines_before;             /* the split; UINT64_MAX until they are counted */
     struct json_reader *json;
     bool json_lines;
     struct record_field line_field;

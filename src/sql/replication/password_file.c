@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/replication/password_file.h"
 
+#include "base/encoding.h"
 #include "env/encrypted.h"
 #include "env/path.h"
 #include "sql/catalog/engine.h"
@@ -13,7 +14,7 @@ struct reading {
     struct env *env;
     const char *directory, *path;
     bool is_allowed;
-    char content[FILE_BYTES_MAX + 1]; /* stays empty if the file can't be read */
+    char content[FILE_BYTES_MAX + 1]; /* decoded; it stays empty if the file can't be read */
 };
 
 static void read_file(void *ctx)
@@ -22,13 +23,17 @@ static void read_file(void *ctx)
     char directory[ENV_PATH_BYTES], path[ENV_PATH_BYTES];
     struct env_file *file = NULL;
     struct error ignored;
+    uint8_t raw[FILE_BYTES_MAX];
+    struct buf text = {0};
     uint64_t size;
     r->is_allowed = env_path_resolve(r->env, r->directory, directory) && env_path_resolve(r->env, r->path, path) &&
                     env_path_is_within(path, directory);
     if (!r->is_allowed || env_file_open_plain(r->env, path, ENV_READ, &file, &ignored) != ST_OK) return;
-    if (env_file_size(file, &size, &ignored) != ST_OK || size > FILE_BYTES_MAX ||
-        env_file_read(file, 0, r->content, (size_t)size, &ignored) != ST_OK)
-        r->content[0] = 0;
+    if (env_file_size(file, &size, &ignored) == ST_OK && size <= FILE_BYTES_MAX &&
+        env_file_read(file, 0, raw, (size_t)size, &ignored) == ST_OK &&
+        encoding_decode_file(bytes_of(raw, (size_t)size), &text, &ignored) == ST_OK && text.n <= FILE_BYTES_MAX)
+        memcpy(r->content, text.p, text.n);
+    buf_deinit(&text);
     env_file_close(file);
 }
 
