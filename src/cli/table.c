@@ -12,6 +12,7 @@
 #include "base/units.h"
 #include "cli/cli.h"
 #include "cli/escape.h"
+#include "cli/shell/lines.h"
 #include "cli/status.h"
 #include "table/definition.h"
 #include "table/salt.h"
@@ -226,30 +227,28 @@ static json_t *read_sample(const char *path)
     FILE *f = fopen(path, "r");
     json_t *list = json_array();
     struct rng rng;
-    char *line = NULL;
-    size_t cap = 0, bytes = 0;
-    uint64_t one_in = 1, number = 0;
-    bool text = true;
+    struct lines lines = {0};
+    size_t bytes = 0;
+    uint64_t one_in = 1;
     rng_init(&rng, 1);
-    while (f != NULL && text && getline(&line, &cap, f) > 0) {
-        size_t n = strcspn(line, "\r\n");
-        number++;
-        if (n == 0) continue;
-        json_t *key = json_stringn(line, n);
-        text = key != NULL;
-        if (text && rng_chance(&rng, one_in)) {
+    if (f != NULL) lines_init(&lines, f, NULL);
+    for (struct bytes line; lines_next(&lines, &line);) {
+        while (line.n != 0 && (line.p[line.n - 1] == '\n' || line.p[line.n - 1] == '\r')) line.n--;
+        if (line.n == 0) continue;
+        json_t *key = json_stringn((const char *)line.p, line.n);
+        if (rng_chance(&rng, one_in)) {
             bytes += bytes_in_list(key);
             json_array_append(list, key);
         }
         json_decref(key);
         for (; bytes > SAMPLE_BYTES; one_in *= 2) list = thin_out(list, &rng, &bytes);
     }
-    free(line);
-    if (f != NULL && ferror(f)) json_array_clear(list); /* its beginning alone is no sample */
+    lines_deinit(&lines);
     if (f != NULL) fclose(f);
-    if (text && json_array_size(list) != 0) return list;
+    if (lines.fault.status == ST_OK && json_array_size(list) != 0) return list; /* its beginning alone is no sample */
     json_decref(list);
-    if (!text) cli_error("'%s', line %" PRIu64 ": the key is not UTF-8", path, number);
+    if (lines.fault.status == ST_INVALID)
+        cli_error("'%s', line %" PRIu64 ": the key is not UTF-8", path, lines.number + 1);
     else cli_error("'%s' has no keys, or can't be read: one a line are wanted", path);
     return NULL;
 }

@@ -1,4 +1,4 @@
-"""`cairn sql` runs scripts: as one transaction where they can be one, and pg_dump's output. Errors name the line."""
+"""`cairn sql` runs scripts: as one transaction, or with --autocommit, and pg_dump's output. Errors name the line."""
 # SPDX-License-Identifier: Apache-2.0
 # test-postgres: live, it writes the dumps
 import gzip
@@ -49,29 +49,52 @@ class Scripts(unittest.TestCase):
             "cairn: the transaction that began at line 1 was rolled back\n"))
         self.assertEqual(sql("CREATE TABLE kept (a int); SELECT 1/0", "--csv", code=1)[0].count("ROLLBACK"), 0)
         self.assertEqual(sql("", "SELECT 1/0", code=1), ("", "cairn: ERROR 22012: division by zero\n"))
-        self.assertIn("except for the roles", sql("CREATE ROLE stays; SELECT 1/0", code=1)[1])
+        sql("CREATE ROLE gone; GRANT ALL ON SCHEMA public TO gone; SELECT 1/0", code=1)
+        self.assertEqual(one("SELECT count(*) FROM pg_roles WHERE rolname = 'gone'"), "0")
         self.assertIn("without COMMIT", sql("BEGIN; CREATE TABLE kept (a int)")[1])
         self.assertIn("began at line 2",
-                      sql("BEGIN; COMMIT;\nBEGIN; SAVEPOINT s;\nROLLBACK TO s; SELECT 1/0", code=1)[1])
+                      sql("BEGIN; COMMIT;\nBEGIN; SAVEPOINT s;\nROLLBACK TO s; SELECT 1/0", "--autocommit",
+                          code=1)[1])
         for text in ["'; VACUUM; \\q'", "E'\\'; VACUUM;'", "E'a'\n'\\'; VACUUM;'", "$a$ $$; VACUUM; $a$",
                      '1 "; VACUUM;"', "1 /* /* */; VACUUM; */", "1 -- ; VACUUM;\n", "1 AS a$b$", "'\\'",
                      "1 AS concurrently"]:
             self.assertIn("rolled back", sql(f"CREATE TABLE kept (a int); SELECT {text}; SELECT 1/0;", code=1)[1])
             self.assertEqual(sql(f"SELECT {text}; SELECT 2", "--autocommit"), sql(f"SELECT {text}; SELECT 2"))
-        for rest in ["\\nonsense", "SELECT\n\\dt", "SELECT 1\0"]:
-            self.assertEqual(sql(f"CREATE TABLE kept (a int);\n{rest}", code=1)[0], "")
         self.assertFalse(exists("kept"))
+
+    def test_content_never_divides_a_script(self):
+        inner = cluster.directory / "commits.sql"
+        inner.write_text("COMMIT;")
+        rows = "COPY whole FROM stdin;\n1\n\\.\n"
+        for rest in ["\\nonsense", "SELECT\n\\dt", "SELECT 1;\n\0", "\\echo hello\nSELECT 1/0", f"{rows}SELECT 1/0",
+                     "\\copy whole FROM STDIN\n1\n\\.\nSELECT 1/0",
+                     "ALTER TABLE whole ADD UNIQUE (a) INITIALLY DEFERRED; INSERT INTO whole VALUES (1), (1)"]:
+            self.assertIn("rolled back", sql(f"CREATE TABLE whole (a int);\n{rest}", code=1)[1], rest)
+            self.assertFalse(exists("whole"), rest)
+        for rest in ["VACUUM", "CREATE DATABASE never", "CREATE INDEX CONCURRENTLY ON whole (a)", "\\c cairn",
+                     "COMMIT; SELECT 1", "BEGIN; END;\n\\copy whole TO STDOUT", "COMMIT AND CHAIN; COMMIT",
+                     "ROLLBACK; CREATE TABLE whole (a int)", f"\\i {inner}\nSELECT 1", "DO $$ BEGIN COMMIT; END $$"]:
+            self.assertIn("--autocommit", sql(f"CREATE TABLE whole (a int);\n{rest}", code=1)[1], rest)
+            self.assertFalse(exists("whole"), rest)
+        self.assertEqual(sql("BEGIN; CREATE TABLE whole (a int); ROLLBACK"), ("BEGIN\nCREATE TABLE\nROLLBACK\n", ""))
+        self.assertEqual(sql(f"CREATE TABLE whole (a int); BEGIN; {rows}COMMIT; -- end\n\\echo done\n", "--csv"),
+                         ("done\n", ""))
+        sql(f"{rows}\\q\nSELECT 1/0")
+        self.assertEqual(one("SELECT count(*) FROM whole"), "2")
+        self.assertIn("serializable", sql("BEGIN ISOLATION LEVEL SERIALIZABLE; SHOW transaction_isolation; END")[0])
+        self.assertEqual(sql("-- alone\nVACUUM; ; /* still */\n")[0], "VACUUM\n")
+        sql("DROP TABLE whole")
 
     def test_one_by_one(self):
         out, errors = sql("CREATE DATABASE second;\n\\c second\nCREATE TABLE t (a int);\n"
-                          "create /* now */ UNIQUE index CONCURRENTLY i ON t (a);\nSELECT 1/0;\nDROP TABLE t;", code=1)
+                          "create /* now */ UNIQUE index CONCURRENTLY i ON t (a);\nSELECT 1/0;\nDROP TABLE t;",
+                          "--autocommit", code=1)
         self.assertTrue(out.endswith("CREATE INDEX\n"), out)
         self.assertRegex(errors, r"\(line 5\)\n.*is kept")
-        for statement in ["REINDEX INDEX CONCURRENTLY i", "REINDEX (VERBOSE, CONCURRENTLY) TABLE t", "VACUUM",
-                          "DROP INDEX CONCURRENTLY i", "CREATE INDEX CONCURRENTLY ON t (a)", "DISCARD ALL"]:
-            sql(f"SELECT 1; {statement}", "--database", "second")
+        sql("\\c second\nINSERT INTO t VALUES (1); SELECT 1/0", code=1)
+        self.assertEqual(one("SELECT count(*) FROM t", "--database", "second"), "0")
         self.assertIn("second", sql("", "\\l sec*")[0])
-        sql("", "SELECT 1; DROP DATABASE second")
+        sql("", "DROP DATABASE second WITH (FORCE)")
         sql("CREATE TABLE alone (a int); SELECT 1/0", "--autocommit", code=1)
         self.assertTrue(exists("alone"))
 
@@ -92,6 +115,15 @@ class Scripts(unittest.TestCase):
         for encoding in ["utf-8", "utf-8-sig", "utf-16"]:
             for ending in ["\n", "\r\n", "\r"]:
                 self.assertEqual(sql(script.replace("\n", ending).encode(encoding), "--csv")[0], "done\na\né\n")
+        self.assertRegex(sql(script.encode("cp1252"), code=1)[1], r"--encoding .*\(line 4\)")
+        self.assertIn("--encoding utf-16le", sql("SELECT 1".encode("utf-16le"), code=1)[1])
+        self.assertEqual(sql("SELECT 'я' AS a".encode("koi8-r"), "--csv", "--encoding", "koi8-r")[0], "a\nя\n")
+        sql("", "--encoding", "none", code=2)
+        copy = "CREATE TEMP TABLE t (a text); COPY t FROM STDIN (FORMAT csv); TABLE t"
+        for encoding in ["utf-8-sig", "utf-16"]:
+            self.assertEqual(sql('"é"\r\n'.encode(encoding), "--csv", copy)[0], "a\né\n")
+        self.assertIn("--encoding", sql(b"\xe9\n", copy, code=1)[1])
+        self.assertEqual(sql(b"\xe9\n", "--csv", "--encoding", "latin1", copy)[0], "a\né\n")
         self.assertIn("gunzip", sql(gzip.compress(script.encode()), code=1)[1])
         self.assertIn("ends before the line", sql(script.partition("\\.")[0], code=1)[1])
         self.assertIn("not allowed", sql("\\restrict key\n\\echo no", code=1)[1])
@@ -107,10 +139,12 @@ class Scripts(unittest.TestCase):
             tool("createdb")
             content = tool("psql", "-XAtq", "-c", SOURCE, "-c", CONTENT).decode().strip()
             self.assertIn("pg_restore", sql(tool("pg_dump", "-Fc"), code=1)[1])
-            sql(tool("pg_dump", "--create"))
+            self.assertIn("--autocommit", sql(tool("pg_dump", "--create"), code=1)[1])
+            sql(tool("pg_dump", "--create"), "--autocommit")
             self.assertEqual(one(CONTENT, "--database", name), content)
-            sql(tool("pg_dump", "--clean", "--rows-per-insert=50"), "--database", name)
-            self.assertEqual(one(CONTENT, "--database", name), content)
+            for form in [(), ("--rows-per-insert=50",)]:
+                sql(tool("pg_dump", "--clean", *form), "--database", name)
+                self.assertEqual(one(CONTENT, "--database", name), content)
         for command, parts in {
                 "d shop": ['Table "public.shop"', "nextval(", "shop_pkey PRIMARY KEY, btree (id)", "CHECK",
                            "Referenced by:\n    sale FOREIGN KEY", "CREATE TRIGGER keep"],

@@ -55,6 +55,8 @@ static bool change_database(struct shell *shell, char *arguments)
     }
     if (*arguments != 0)
         return shell_fail(shell, "\\c takes only a database: for another user or node, start cairn sql again");
+    if (shell->script.state == SCRIPT_OPEN || shell->script.state == SCRIPT_ENDED)
+        return shell_fail(shell, "\\c follows a statement: " SCRIPT_HINT);
     if (sql_client_state(shell->client) == SQL_CLIENT_IN_TRANSACTION)
         return shell_fail(shell, "a transaction is open: COMMIT or ROLLBACK before \\c");
     if (!shell_connect(shell, *name != 0 && strcmp(name, "-") != 0 ? name : shell->database)) return false;
@@ -70,7 +72,7 @@ static bool include(struct shell *shell, char *arguments)
         return shell_fail(shell, "\\i is nested more than %d deep", INCLUDE_DEPTH_MAX);
     FILE *file = fopen(input.path, "re");
     if (file == NULL) return shell_fail(shell, "'%s': %s", input.path, strerror(errno));
-    lines_init(&input.lines, file);
+    lines_init(&input.lines, file, shell->encoding);
     shell->include_depth++;
     bool ok = shell_run_each(shell, &input);
     shell->include_depth--;
@@ -118,7 +120,7 @@ static bool set_variable(struct shell *shell, char *arguments)
 static bool set_encoding(struct shell *shell, char *arguments)
 {
     return strcasecmp(arguments, "UTF8") == 0 || strcasecmp(arguments, "SQL_ASCII") == 0 ||
-           shell_fail(shell, "the encoding is always UTF8");
+           shell_fail(shell, "the session's encoding is always UTF8: give --encoding for a script in another");
 }
 
 /* A dump is enclosed in these two, so that nothing which came from the dumped server can act as a command. */
@@ -214,12 +216,6 @@ static bool parse(struct shell *shell, struct bytes line, struct invocation *out
         problem = "is inside a statement: is a semicolon or a quote missing?";
     if (problem != NULL) shell_fail(shell, "%.*s %s", (int)MIN(size, 40u), (const char *)line.p, problem);
     return problem == NULL;
-}
-
-bool shell_command_check(struct shell *shell, struct bytes line)
-{
-    struct invocation ignored;
-    return parse(shell, line, &ignored);
 }
 
 bool shell_command_run(struct shell *shell, struct bytes line)

@@ -14,48 +14,46 @@ static enum status read_file(void *file, uint8_t *out, size_t max, size_t *out_s
 
 static void read_more(struct lines *lines)
 {
-    size_t size = 0;
+    struct error numbered; /* by a line that the text does not know */
     if (!lines->keeps_all && lines->at != 0) {
         buf_consume(&lines->buffer, lines->at);
         lines->at = 0;
     }
     if (lines->buffer.n > PG_MESSAGE_BYTES_MAX) {
         error_set(&lines->fault, ST_TOO_LARGE, "%s is longer than %d bytes",
-                  lines->keeps_all ? "without --autocommit the script is one query, and it" : "a line",
-                  PG_MESSAGE_BYTES_MAX);
-    } else if (lines->is_utf16) {
-        (void)text_more(&lines->decoder, &lines->fault);
-        size = lines->decoder.window.n - lines->decoder.at;
-        if (size != 0) buf_put_bytes(&lines->buffer, text_peek(&lines->decoder));
-        text_consume(&lines->decoder, size, 0);
-    } else {
-        buf_reserve(&lines->buffer, TEXT_BLOCK_BYTES);
-        (void)read_file(lines->file, lines->buffer.p + lines->buffer.n, TEXT_BLOCK_BYTES, &size, &lines->fault);
-        lines->buffer.n += size;
+                  lines->keeps_all ? "the first statement" : "a line", PG_MESSAGE_BYTES_MAX);
+    } else if (text_more(&lines->text, &numbered) != ST_OK) {
+        lines->fault = lines->text.fault;
+    } else if (text_peek(&lines->text).n != 0) {
+        buf_put_bytes(&lines->buffer, text_peek(&lines->text));
+        text_consume(&lines->text, text_peek(&lines->text).n, 0);
     }
-    if (lines->fault.status != ST_OK || (lines->is_utf16 ? lines->decoder.ended : size == 0)) lines->file = NULL;
+    if (lines->fault.status != ST_OK || lines->text.ended) lines->file = NULL;
 }
 
-void lines_init(struct lines *lines, FILE *file)
+void lines_init_text(struct text *text, FILE *file, const char *encoding)
 {
-    int first = getc(file);
-    if (first != EOF) ungetc(first, file);
-    *lines = (struct lines){.file = file, .is_utf16 = first == 0xff || first == 0xfe}; /* neither occurs in UTF-8 */
-    if (lines->is_utf16) text_init(&lines->decoder, (struct byte_source){read_file, file}, NULL);
+    text_init(text, (struct byte_source){read_file, file}, encoding);
+    text->line_ends = LINE_ENDS_LF; /* carriage returns stay as they are */
+}
+
+void lines_init(struct lines *lines, FILE *file, const char *encoding)
+{
+    enum { GZIP_FIRST_BYTE = 0x1f };
+    *lines = (struct lines){.file = file};
+    lines_init_text(&lines->text, file, encoding);
     read_more(lines);
-    struct buf *start = &lines->buffer;
-    if (start->n < 5) return;
-    if (memcmp(start->p, "\xef\xbb\xbf", 3) == 0) buf_consume(start, 3);
-    else if (memcmp(start->p, "PGDMP", 5) == 0)
+    const struct buf *start = &lines->buffer;
+    if (start->n >= 5 && memcmp(start->p, "PGDMP", 5) == 0)
         error_set(&lines->fault, ST_INVALID,
                   "this is a dump in pg_dump's custom format: pipe it through 'pg_restore -f -'");
-    else if (memcmp(start->p, "\x1f\x8b", 2) == 0)
+    else if (start->n != 0 && start->p[0] == GZIP_FIRST_BYTE)
         error_set(&lines->fault, ST_INVALID, "the script is compressed: pipe it through gunzip");
 }
 
 void lines_deinit(struct lines *lines)
 {
-    if (lines->is_utf16) text_deinit(&lines->decoder);
+    text_deinit(&lines->text);
     buf_deinit(&lines->buffer);
 }
 
@@ -71,7 +69,9 @@ bool lines_next(struct lines *lines, struct bytes *out)
     size_t size = 0;
     for (int c; lines->fault.status == ST_OK && (c = peek(lines, size)) != EOF;) {
         size++;
-        if (c == 0) error_set(&lines->fault, ST_INVALID, "the script has a zero byte: save it as text in UTF-8");
+        if (c == 0)
+            error_set(&lines->fault, ST_INVALID,
+                      "the script has a zero byte: name its encoding, such as --encoding utf-16le");
         if (c == '\n' || (c == '\r' && peek(lines, size) != '\n')) break;
     }
     if (size == 0 || lines->fault.status != ST_OK) return false;
@@ -80,6 +80,8 @@ bool lines_next(struct lines *lines, struct bytes *out)
     lines->number++;
     return true;
 }
+
+bool lines_are_several(const struct lines *lines) { return lines->number > 1 || lines->at < lines->buffer.n; }
 
 void lines_rewind(struct lines *lines)
 {

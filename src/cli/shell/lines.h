@@ -1,8 +1,7 @@
 /* lines.h - the lines of a script, or of what was typed.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   a line ends in LF, CRLF or CR, and keeps that ending. A byte-order mark is dropped, and UTF-16 that has one is
- *            decoded. All other bytes stay as they are, because they may be inside a string.
+ * Purpose:   a line ends in LF, CRLF or CR, and keeps that ending, because it may be inside a string. format/text.h decodes it.
  * Ownership: a line is borrowed until the next is taken. */
 #ifndef CAIRN_CLI_SHELL_LINES_H
 #define CAIRN_CLI_SHELL_LINES_H
@@ -19,13 +18,15 @@ struct lines {
     bool keeps_all;     /* the buffer keeps the lines that were taken, for lines_rewind */
     struct error fault; /* why the lines have ended early */
     FILE *file;         /* NULL once it has ended */
-    bool is_utf16;
-    struct text decoder;
+    struct text text;
 };
 
-void lines_init(struct lines *lines, FILE *file); /* the caller closes the file */
+/* The caller closes the file. A NULL encoding is UTF-8. */
+void lines_init(struct lines *lines, FILE *file, const char *encoding);
+void lines_init_text(struct text *text, FILE *file, const char *encoding); /* the same text, not divided into lines */
 void lines_deinit(struct lines *lines);
 bool lines_next(struct lines *lines, struct bytes *out);
+bool lines_are_several(const struct lines *lines);
 void lines_rewind(struct lines *lines); /* and keeps no more */
 
 #endif

@@ -148,9 +148,6 @@ static void on_complete(void *ctx, const char *tag)
     struct output *output = ctx;
     if (!output->csv && output->open && output->column_count > 0) show_rows(output);
     if (!output->csv && !output->open) puts(tag);
-    output->completed_count++;
-    if (strstr(tag, " ROLE") != NULL || strcmp(tag, "GRANT") == 0 || strcmp(tag, "REVOKE") == 0)
-        output->has_changed_roles = true;
     output->open = false;
 }
 
@@ -184,7 +181,6 @@ static void on_notice(void *ctx, const char *severity, const char *message)
 struct sql_client_handler output_begin(struct output *output)
 {
     output->open = false;
-    output->completed_count = 0;
     return (struct sql_client_handler){on_columns, on_row, on_copy_data, on_complete, on_notice, output};
 }
 

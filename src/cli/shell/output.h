@@ -10,10 +10,8 @@ struct output {
     bool csv;
     bool expanded; /* each value has a line of its own */
     bool uses_pager;
-    bool omits_count;       /* of rows, below a table */
-    bool has_copied;        /* standard output holds rows of COPY */
-    bool has_changed_roles; /* or grants, which a rollback may not undo */
-    size_t completed_count; /* of the statements of this query */
+    bool omits_count; /* of rows, below a table */
+    bool has_copied;  /* standard output holds rows of COPY */
 
     bool open;
     size_t column_count, row_count;

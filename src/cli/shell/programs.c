@@ -15,6 +15,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cli/text_file.h"
+#include "format/pg_message.h"
+
 enum { SH_CANNOT_RUN = 126, SH_NOT_FOUND = 127 };
 
 FILE *pager_open(size_t lines, size_t width)
@@ -38,18 +41,14 @@ bool pager_close(FILE *pager)
 static enum status edit_file(const char *path, struct buf *out, struct error *err)
 {
     struct stat after;
-    uint8_t piece[4096];
     setenv("CAIRN_EDITED_FILE", path, 1);
     /* NOLINTNEXTLINE(cert-env33-c): it is the user's own command */
     if (system("eval \"${VISUAL:-${EDITOR:-vi}}\" '\"$CAIRN_EDITED_FILE\"'") != 0)
         return error_set(err, ST_CANCELLED, "the editor has failed, so nothing is run");
-    FILE *file = stat(path, &after) == 0 && after.st_mtime != 0 ? fopen(path, "re") : NULL;
-    if (file == NULL) return error_set(err, ST_CANCELLED, "the file was not saved, so nothing is run");
+    if (stat(path, &after) != 0 || after.st_mtime == 0)
+        return error_set(err, ST_CANCELLED, "the file was not saved, so nothing is run");
     buf_clear(out);
-    for (size_t n; (n = fread(piece, 1, sizeof piece, file)) > 0;) buf_put(out, piece, n);
-    enum status st = ferror(file) ? error_set(err, ST_IO, "'%s' can't be read", path) : ST_OK;
-    fclose(file);
-    return st;
+    return text_file_read_unchecked(path, PG_MESSAGE_BYTES_MAX, out, err);
 }
 
 enum status editor_edit(struct buf *text, struct error *err)

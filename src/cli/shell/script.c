@@ -1,60 +1,64 @@
-/* script.c - runs a script as one transaction if it can be one, and otherwise statement by statement.
- * SPDX-License-Identifier: Apache-2.0
- *
- * Programs rely on a script being sent as one query, which the node runs as one transaction. So only a script that would fail
- * that way is divided: one with a backslash command, with rows of COPY, or with a statement that must run alone. The script is
- * kept in memory only until the first of these, which in a dump comes early. */
+/* script.c - runs a script as one transaction.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "cli/shell/script.h"
+
 #include "cli/shell/shell.h"
 
-enum verdict { AS_ONE_QUERY, ONE_BY_ONE, REFUSED };
-
-struct statement_place {
-    uint64_t line;
-    bool ends_transaction;
-};
-
-static enum verdict survey_statement(struct shell_input *input, struct buf *places)
+/* Reads up to the first token or backslash command that follows a statement. */
+static bool is_lone_statement(struct shell_input *input)
 {
-    struct splitter *statement = &input->splitter;
-    struct statement_place place = {statement->line, splitter_ends_transaction(statement)};
-    bool divides = splitter_must_run_alone(statement) ||
-                   (input->kind == INPUT_FILE && splitter_copies_from_client(statement));
-    buf_put(places, &place, sizeof place);
-    splitter_reset(statement);
-    return divides ? ONE_BY_ONE : AS_ONE_QUERY;
-}
-
-static enum verdict survey(struct shell *shell, struct buf *places)
-{
-    struct shell_input *input = shell->input;
+    bool has_statement = false;
     for (struct bytes line; lines_next(&input->lines, &line);) {
-        enum split_event event;
-        while ((event = splitter_feed(&input->splitter, &line, input->lines.number)) == SPLIT_STATEMENT)
-            if (survey_statement(input, places) == ONE_BY_ONE) return ONE_BY_ONE;
-        /* A stray backslash must not make the statements before it commit. */
-        if (event == SPLIT_COMMAND) return shell_command_check(shell, line) ? ONE_BY_ONE : REFUSED;
+        while (line.n != 0) {
+            enum split_event event = splitter_feed(&input->splitter, &line, input->lines.number);
+            if (event == SPLIT_COMMAND || (has_statement && input->splitter.text.n != 0)) return false;
+            if (event != SPLIT_STATEMENT) continue;
+            has_statement = true;
+            splitter_reset(&input->splitter);
+        }
     }
-    if (!shell_check_input(shell)) return REFUSED;
-    return splitter_finish(&input->splitter) ? survey_statement(input, places) : AS_ONE_QUERY;
+    return !has_statement || !splitter_finish(&input->splitter);
 }
 
-static bool run_as_one_query(struct shell *shell, const struct statement_place *places, size_t count)
+/* The shell's own BEGIN and COMMIT print no command tag. */
+static bool send_own(struct shell *shell, const char *sql)
 {
-    struct buf *text = &shell->input->lines.buffer;
     struct error err = {0};
-    buf_reserve(text, 1);
-    text->p[text->n] = 0;
-    bool ok = shell_send(shell, (const char *)text->p, &err) == ST_OK;
-    size_t done = MIN(shell->output.completed_count, count);
-    for (size_t i = 0; i < done; i++) {
-        if (places[i].ends_transaction) shell->transaction_line = 0;
-        else if (shell->transaction_line == 0) shell->transaction_line = places[i].line;
-    }
-    if (ok) return true;
-    shell_report(shell, &err, (const char *)text->p, 1, count != 0 ? places[MIN(done, count - 1)].line : 1);
-    if (count > 1 && strcmp(sql_client_sqlstate(shell->client), "25001") == 0)
-        output_complain("this script is one transaction; --autocommit runs each statement by itself");
+    struct sql_client_handler handler = {.notice = output_begin(&shell->output).notice, .ctx = &shell->output};
+    if (sql_client_query(shell->client, sql, &handler, &err) == ST_OK) return true;
+    shell_report(shell, &err, sql, shell->input->lines.number, shell->input->lines.number);
     return false;
+}
+
+bool script_admit(struct shell *shell)
+{
+    struct script *script = &shell->script;
+    if (script->state == SCRIPT_ENDED) return shell_fail(shell, "a statement follows COMMIT or ROLLBACK: " SCRIPT_HINT);
+    if (script->state != SCRIPT_NOT_BEGUN) return true;
+    script->state = SCRIPT_OPEN;
+    return send_own(shell, "BEGIN");
+}
+
+bool script_holds_back(struct script *script, struct splitter *statement)
+{
+    if (script->state != SCRIPT_OPEN) return false;
+    enum split_control control = splitter_control(statement);
+    script->has_own_begin |= control == SPLIT_BEGINS;
+    if (control == SPLIT_COMMITS || control == SPLIT_ROLLS_BACK) script->state = SCRIPT_ENDED;
+    if (control != SPLIT_COMMITS) return false;
+    script->commit = *statement;
+    *statement = (struct splitter){0};
+    return true;
+}
+
+static bool commit(struct shell *shell)
+{
+    struct script script = shell->script;
+    shell->script = (struct script){SCRIPT_AUTOCOMMIT};
+    if (script.commit.text.n == 0)
+        return script.state != SCRIPT_OPEN || script.has_own_begin || send_own(shell, "COMMIT");
+    shell->input->splitter = script.commit;
+    return shell_run_statement(shell);
 }
 
 /* Shell invariant 3. */
@@ -71,31 +75,24 @@ static void report_outcome(struct shell *shell, bool ok)
         output_complain("it is not known whether the transaction that began at line %llu was committed", line);
     } else {
         if (!shell->output.csv && !shell->output.has_copied) puts("ROLLBACK");
-        output_complain(
-            "the transaction that began at line %llu was rolled back%s", line,
-            shell->output.has_changed_roles ? ", except for the roles and grants that 'cairn user list' shows" : "");
+        output_complain("the transaction that began at line %llu was rolled back", line);
     }
 }
 
-bool shell_run_script(struct shell *shell, struct shell_input *input, bool autocommit)
+bool script_run(struct shell *shell, struct shell_input *input, bool autocommit)
 {
-    struct buf places = {0};
     shell->input = input;
     input->lines.keeps_all = true;
-    enum verdict verdict = autocommit ? ONE_BY_ONE : survey(shell, &places);
+    if (!autocommit && !is_lone_statement(input)) shell->script.state = SCRIPT_NOT_BEGUN;
     splitter_reset(&input->splitter);
+    bool ok = shell_check_input(shell);
+    lines_rewind(&input->lines);
     shell->input = NULL; /* a failure to connect has no line */
-    bool connected = verdict != REFUSED && shell_connect(shell, shell->database), ok = false;
+    if (!ok || !shell_connect(shell, shell->database)) return false;
     shell->input = input;
-    if (connected && verdict == AS_ONE_QUERY) {
-        ok = run_as_one_query(shell, (const struct statement_place *)places.p,
-                              places.n / sizeof(struct statement_place));
-    } else if (connected) {
-        lines_rewind(&input->lines);
-        ok = shell_run_each(shell, input);
-    }
-    if (connected) report_outcome(shell, ok);
+    ok = shell_run_each(shell, input) && commit(shell);
+    report_outcome(shell, ok);
+    splitter_reset(&shell->script.commit);
     shell->input = NULL;
-    buf_deinit(&places);
     return ok;
 }

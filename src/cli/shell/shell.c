@@ -40,7 +40,7 @@ void shell_deinit(struct shell *shell)
 static void complain_at(const struct shell_input *input, uint64_t line, const char *text)
 {
     bool has_lines = input != NULL &&
-                     (input->kind == INPUT_FILE || (input->kind == INPUT_ARGUMENT && input->lines.number > 1));
+                     (input->kind == INPUT_FILE || (input->kind == INPUT_ARGUMENT && lines_are_several(&input->lines)));
     if (!has_lines) output_complain("%s", text);
     else if (input->path != NULL) output_complain("%s (line %llu of %s)", text, (unsigned long long)line, input->path);
     else output_complain("%s (line %llu)", text, (unsigned long long)line);
@@ -103,6 +103,9 @@ void shell_report(struct shell *shell, const struct error *err, const char *sql,
         snprintf(text, sizeof text, "ERROR %s: %s", sql_client_sqlstate(shell->client), err->text);
     else snprintf(text, sizeof text, "%s: %s", shell->address, err->text);
     complain_at(shell->input, has_spot ? first_line + spot.lines_before : statement_line, text);
+    const char *sqlstate = sql_client_sqlstate(shell->client);
+    bool needs_own_transaction = strcmp(sqlstate, "25001") == 0 || strcmp(sqlstate, "2D000") == 0;
+    if (needs_own_transaction && shell->script.state == SCRIPT_OPEN) output_complain(SCRIPT_HINT);
     if (shell->input->kind != INPUT_TERMINAL) return;
     if (has_spot) point_at(spot);
     if (*sql_client_error_hint(shell->client) != 0) output_complain("HINT: %s", sql_client_error_hint(shell->client));
@@ -119,14 +122,28 @@ static bool next_line(struct shell_input *input, bool is_row, struct bytes *out)
 
 static bool is_interrupted(const struct shell *shell) { return shell->interrupted != NULL && *shell->interrupted != 0; }
 
+/* The rows may be binary, so only the node can tell whether they must be UTF-8. */
 enum status shell_send_file(struct shell *shell, FILE *rows, struct error *err)
 {
-    static uint8_t piece[COPY_PIECE_BYTES];
+    struct text text;
+    struct error fault = {0};
     enum status st = ST_OK;
-    for (size_t n; st == ST_OK && !is_interrupted(shell) && (n = fread(piece, 1, sizeof piece, rows)) > 0;)
-        st = sql_client_copy_data(shell->client, bytes_of(piece, n), err);
-    const char *failure = is_interrupted(shell) ? "it was canceled" : ferror(rows) ? "the input can't be read" : NULL;
-    return st != ST_OK ? st : sql_client_copy_end(shell->client, failure, err);
+    lines_init_text(&text, rows, shell->encoding);
+    text.keep_invalid = true;
+    while (st == ST_OK && !is_interrupted(shell) && !text.ended && text_more(&text, &fault) == ST_OK) {
+        struct bytes piece = text_peek(&text);
+        st = sql_client_copy_data(shell->client, piece, err);
+        text_consume(&text, piece.n, text.decoder.converter != NULL ? text_count_lines(piece) : 0);
+    }
+    text_deinit(&text);
+    const char *failure = is_interrupted(shell)        ? "it was canceled"
+                          : fault.status == ST_INVALID ? fault.text
+                          : fault.status != ST_OK      ? "the input can't be read"
+                                                       : NULL;
+    if (st == ST_OK) st = sql_client_copy_end(shell->client, failure, err);
+    if (st != ST_INVALID || strcmp(sql_client_sqlstate(shell->client), "22021") != 0) return st;
+    fault = *err;
+    return error_set(err, st, "%s: name the rows' encoding, such as --encoding windows-1252", fault.text);
 }
 
 static bool ends_rows(struct bytes line)
@@ -166,6 +183,9 @@ static enum status copy_following_lines(struct shell *shell, struct error *err)
 enum status shell_send(struct shell *shell, const char *sql, struct error *err)
 {
     struct sql_client_handler handler = output_begin(&shell->output);
+    /* The node would warn of a script's own BEGIN, which follows the shell's. */
+    if (shell->script.state == SCRIPT_OPEN && splitter_control(&shell->input->splitter) == SPLIT_BEGINS)
+        handler.notice = NULL;
     enum status st = sql_client_query(shell->client, sql, &handler, err);
     while (st == ST_OK && sql_client_copying(shell->client))
         st = shell->input->kind == INPUT_ARGUMENT ? shell_send_file(shell, stdin, err)
@@ -177,7 +197,7 @@ void shell_note_success(struct shell *shell, uint64_t line, bool ends_transactio
 {
     if (sql_client_state(shell->client) == SQL_CLIENT_IDLE || ends_transaction) {
         shell->transaction_line = 0;
-        shell->has_committed = true;
+        shell->has_committed = shell->script.state == SCRIPT_AUTOCOMMIT;
     } else if (shell->transaction_line == 0) {
         shell->transaction_line = line;
     }
@@ -188,6 +208,8 @@ bool shell_run_statement(struct shell *shell)
     struct splitter *statement = &shell->input->splitter;
     struct error err = {0};
     if (!splitter_finish(statement)) return true;
+    if (!script_admit(shell)) return false;
+    if (script_holds_back(&shell->script, statement)) return true;
     if (shell->input->kind == INPUT_TERMINAL) {
         buf_clear(&shell->last_typed);
         buf_put_bytes(&shell->last_typed, buf_view(&statement->text));
@@ -195,12 +217,13 @@ bool shell_run_statement(struct shell *shell)
     buf_put_u8(&statement->text, 0);
     const char *sql = (const char *)statement->text.p;
     bool ok = shell_send(shell, sql, &err) == ST_OK;
-    if (!ok) shell_report(shell, &err, sql, statement->line, statement->line);
+    if (!ok && shell_check_input(shell)) shell_report(shell, &err, sql, statement->line, statement->line);
     if (shell->shows_time)
         fprintf(shell->output.csv ? stderr : stdout, "Time: %.3f ms\n",
                 (double)sql_client_elapsed_ns(shell->client) / 1e6);
     fflush(stdout);
-    if (ok) shell_note_success(shell, statement->line, splitter_ends_transaction(statement));
+    enum split_control control = splitter_control(statement);
+    if (ok) shell_note_success(shell, statement->line, control == SPLIT_COMMITS || control == SPLIT_ROLLS_BACK);
     splitter_reset(statement);
     return ok;
 }

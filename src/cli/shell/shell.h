@@ -7,7 +7,7 @@
 
 #include "cli/shell/lines.h"
 #include "cli/shell/output.h"
-#include "cli/shell/splitter.h"
+#include "cli/shell/script.h"
 
 enum input_kind { INPUT_ARGUMENT, INPUT_FILE, INPUT_TERMINAL };
 
@@ -26,7 +26,9 @@ struct shell {
     char *database;
     struct sql_client *client;
     struct output output;
+    const char *encoding; /* of the files that have no byte-order mark; NULL: UTF-8 */
     struct shell_input *input;
+    struct script script;
     unsigned include_depth;
     bool shows_time;
     struct buf last_typed;              /* the statement that \e begins with */
@@ -51,11 +53,7 @@ bool shell_check_input(struct shell *shell);                         /* after it
 bool shell_run_statement(struct shell *shell);                       /* that in the input's splitter, if there is one */
 bool shell_run_each(struct shell *shell, struct shell_input *input); /* statement by statement, to its end */
 
-/* script.c */
-bool shell_run_script(struct shell *shell, struct shell_input *input, bool autocommit);
-
 /* commands.c. `line` begins with the backslash. */
-bool shell_command_check(struct shell *shell, struct bytes line);
 bool shell_command_run(struct shell *shell, struct bytes line);
 const char *shell_command_name(size_t index); /* with its backslash; NULL after the last */
 

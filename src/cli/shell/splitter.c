@@ -44,10 +44,6 @@ static void note_token(struct splitter *s, struct bytes token)
         size_t used = strlen(s->outline);
         count_blocks(s, word);
         snprintf(s->outline + used, sizeof s->outline - used, "%s ", word);
-    } else if (is(word, "create_slot") || is(word, "connect")) {
-        s->declines_slot = true;
-    } else if (is(s->previous, "concurrently")) {
-        s->is_concurrent = is(word, ",") || is(word, ")") || is(word, "true") || is(word, "on");
     }
     memcpy(s->previous, word, sizeof word);
 }
@@ -133,39 +129,11 @@ bool splitter_finish(struct splitter *splitter)
     return splitter->text.n != 0;
 }
 
-bool splitter_copies_from_client(const struct splitter *splitter)
+enum split_control splitter_control(const struct splitter *splitter)
 {
-    return looks_like(splitter, "copy * from stdin *");
-}
-
-bool splitter_must_run_alone(const struct splitter *splitter)
-{
-    static const char *const patterns[] = {"create database *",
-                                           "drop database *",
-                                           "create index concurrently *",
-                                           "create unique index concurrently *",
-                                           "drop index concurrently *",
-                                           "reindex * concurrently *",
-                                           "reindex schema *",
-                                           "reindex database *",
-                                           "reindex system *",
-                                           "alter table * detach partition * concurrently ",
-                                           "alter database * primary region *",
-                                           "alter database * survive * failure ",
-                                           "alter database * placement default ",
-                                           "alter database * placement restricted ",
-                                           "alter system *",
-                                           "vacuum *",
-                                           "cluster ",
-                                           "discard all "};
-    for (size_t i = 0; i < ARRAY_COUNT(patterns); i++)
-        if (looks_like(splitter, patterns[i])) return true;
-    if (looks_like(splitter, "reindex *")) return splitter->is_concurrent;
-    return looks_like(splitter, "create subscription *") && !splitter->declines_slot;
-}
-
-bool splitter_ends_transaction(const struct splitter *splitter)
-{
-    return looks_like(splitter, "commit *") || looks_like(splitter, "end *") || looks_like(splitter, "abort *") ||
-           (looks_like(splitter, "rollback *") && !looks_like(splitter, "* to *"));
+    if (looks_like(splitter, "begin *") || looks_like(splitter, "start transaction *")) return SPLIT_BEGINS;
+    if (looks_like(splitter, "commit *") || looks_like(splitter, "end *")) return SPLIT_COMMITS;
+    if (looks_like(splitter, "abort *") || (looks_like(splitter, "rollback *") && !looks_like(splitter, "* to *")))
+        return SPLIT_ROLLS_BACK;
+    return SPLIT_NO_CONTROL;
 }

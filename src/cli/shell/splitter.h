@@ -24,8 +24,6 @@ struct splitter {
     struct buf delimiter;    /* of the open dollar-quoted string */
     char previous[16];       /* the last token, in lower case */
     char outline[512];       /* the first tokens outside parentheses, in lower case, each followed by a space */
-    bool is_concurrent;      /* it has the option CONCURRENTLY, in parentheses */
-    bool declines_slot;      /* it has the option create_slot or connect */
 };
 
 /* Takes bytes from the front of a whole line, up to the next event. After SPLIT_STATEMENT the caller resets the splitter.
@@ -35,9 +33,8 @@ enum split_event splitter_feed(struct splitter *splitter, struct bytes *line, ui
 bool splitter_finish(struct splitter *splitter);
 void splitter_reset(struct splitter *splitter);
 
-/* Of the statement that has ended. */
-bool splitter_copies_from_client(const struct splitter *splitter);
-bool splitter_must_run_alone(const struct splitter *splitter); /* no transaction block may hold it */
-bool splitter_ends_transaction(const struct splitter *splitter);
+/* What the statement that has ended does to a transaction block. */
+enum split_control { SPLIT_NO_CONTROL, SPLIT_BEGINS, SPLIT_COMMITS, SPLIT_ROLLS_BACK };
+enum split_control splitter_control(const struct splitter *splitter);
 
 #endif

@@ -27,8 +27,7 @@ static void split_again(struct bytes statement)
     for (struct bytes line; event == SPLIT_NEEDS_LINE && lines_next(&lines, &line);)
         event = splitter_feed(&again, &line, 0);
     ASSERT(event == SPLIT_STATEMENT && bytes_equal(buf_view(&again.text), statement));
-    ASSERT(splitter_must_run_alone(&again) + splitter_copies_from_client(&again) + splitter_ends_transaction(&again) <=
-           1);
+    (void)splitter_control(&again);
     splitter_reset(&again);
     lines_deinit(&lines);
 }
