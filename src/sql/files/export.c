@@ -12,7 +12,6 @@
 #include "base/pairs.h"
 #include "blob/files/tree.h"
 #include "blob/rows.h"
-#include "router/gate/gate.h"
 #include "scalar/expr/heavy.h"
 #include "scalar/func/json_build.h"
 #include "scalar/value/jsonb.h"
@@ -366,9 +365,7 @@ static void note_csv_layout(struct exporter *exporter)
 {
     const struct export_options *options = &exporter->options;
     const struct copy_format *fields = options->fields;
-    if (options->format != EXPORT_CSV ||
-        gate_cluster_version(data_gate(exporter->txn->engine->options.data)) < CLUSTER_VERSION_3)
-        return;
+    if (options->format != EXPORT_CSV) return;
     pairs_put(&exporter->attributes, ATTRIBUTE_CSV,
               arena_printf(&exporter->arena, "%c%c%c%c%.*s", options->header ? 'H' : 'N', fields->delimiter,
                            fields->quote, fields->escape,

@@ -5,7 +5,6 @@
 #include "sql/files/outside.h"
 
 #include "data/audited.h"
-#include "router/gate/gate.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/privileges.h"
@@ -112,8 +111,6 @@ bool outside_bucket_write(struct sql_txn *txn, struct outside_bucket bucket, str
     struct error *cause = &txn->data_error;
     if (!privileges_check_cluster(txn, MAY_ADMINISTER, err) || !sql_txn_check_writable(txn, "a change of buckets", err))
         return false;
-    if (gate_cluster_version(data_gate(txn->engine->options.data)) < CLUSTER_VERSION_3)
-        return sql_fail(err, "0A000", "outside buckets: not until all nodes are upgraded");
     if (name_check_bucket(bucket.name, cause) != ST_OK) return sql_fail(err, "22023", "%s", cause->text);
     if (bucket.endpoint != NULL &&
         (!check_account(bucket, err) || !project_check_host(&txn->runtime, bucket.endpoint, err)))

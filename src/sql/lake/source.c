@@ -2,10 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <strings.h>
 
-#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/units.h"
-#include "router/gate/gate.h"
 #include "scalar/value/datetime.h"
 #include "sql/catalog/txn.h"
 #include "sql/files/splitter.h"
@@ -153,14 +151,9 @@ static void tell_notices(struct sql_txn *txn, const struct lake_load *load)
             load->scan->path, load->zoneless_column, load->zoneless_value);
 }
 
-/* Nodes of earlier releases do not know this source, and may be asked to read it. */
 bool lake_scan_prepare(struct sql_txn *txn, struct arena *arena, struct lake_scan *scan, double *out_rows,
                        struct sql_error *err)
 {
-    if (gate_cluster_version(data_gate(txn->engine->options.data)) < CLUSTER_VERSION_3)
-        return sql_fail(err, "0A000", "%s: not until all nodes are upgraded", function_names[scan->kind]);
-    if (scan->time_zone != NULL && !gate_has_feature(data_gate(txn->engine->options.data), FEATURE_FILE_TYPING))
-        return sql_fail(err, "0A000", "option \"time_zone\": not until all nodes are upgraded");
     struct arena metadata;
     struct cluster_store store;
     struct sql_context context = sql_txn_local_context(txn, &metadata, err);
