@@ -21,6 +21,7 @@
 #include "cli/connection.h"
 #include "cli/project_environment.h"
 #include "cli/restore_table.h"
+#include "cli/text_file.h"
 #include "data/access/project_login.h"
 #include "env/real.h"
 #include "env/yielding.h"
@@ -477,15 +478,15 @@ static const char *misuse(const struct verb *verb, int argc)
 
 static enum status read_key(struct command *c)
 {
+    enum { KEY_TEXT_BYTES_MAX = 255 };
     struct backup_run *run = &c->run;
-    char text[256];
-    FILE *file = fopen(options.key_file, "r");
-    if (file == NULL) return error_set(&run->err, ST_IO, "%s: %s", options.key_file, strerror(errno));
-    size_t size = fread(text, 1, sizeof text, file);
-    fclose(file);
+    struct buf text = {0};
+    enum status st = text_file_read_unchecked(options.key_file, KEY_TEXT_BYTES_MAX, &text, &run->err);
     run->options.key = &c->key;
-    if (size < sizeof text && backup_key_parse(bytes_of(text, size), &c->key)) return ST_OK;
-    return error_set(&run->err, ST_INVALID, "%s must hold " BACKUP_KEY_FORM, options.key_file);
+    if (st == ST_TOO_LARGE || (st == ST_OK && !backup_key_parse(buf_view(&text), &c->key)))
+        st = error_set(&run->err, ST_INVALID, "%s must hold " BACKUP_KEY_FORM, options.key_file);
+    buf_deinit(&text);
+    return st;
 }
 
 static const char *absolute_path(const char *path, struct buf *out)
