@@ -21,7 +21,7 @@
 
 static struct load_options options;
 static struct {
-    const char *deb822, *format, *encoding, *delimiter, *quote, *escape, *comment, *decimal;
+    const char *deb822, *format, *encoding, *delimiter, *quote, *escape, *comment, *decimal, *total_rows;
 } given;
 
 static const struct cli_option option_table[] = {
@@ -48,6 +48,8 @@ static const struct cli_option option_table[] = {
     {"comment", CLI_TEXT, &given.comment, "CHARACTER", "CSV: skip lines that begin with it"},
     {"no-quotes", CLI_FLAG, &options.format.no_quotes, NULL, "CSV: treat quotes as ordinary characters"},
     {"short-rows", CLI_FLAG, &options.format.short_rows, NULL, "CSV: accept rows with fewer fields than the header"},
+    {"total-rows", CLI_TEXT, &given.total_rows, "skip|keep",
+     "CSV: rows labelled Total or Sum [a last one that adds up is an error]"},
     {"array", CLI_TEXT, &options.format.array, "NAME", "JSON: the member that holds the records [detected]"},
     {"deb822", CLI_TEXT, &given.deb822, "FILE", "the same as FILE --format deb822"},
 };
@@ -310,6 +312,9 @@ static const char *check_options(int argc)
         return "--format must be csv, tsv, json, jsonl, parquet or deb822";
     if (given.encoding != NULL && (options.format.encoding = encoding_find(given.encoding)) == NULL)
         return "--encoding must be bytes, or the name of an encoding, such as windows-1250, iso-8859-5 or shift_jis";
+    options.format.total_rows = TOTAL_ROWS_REFUSED;
+    if (given.total_rows != NULL && !total_rows_parse(given.total_rows, &options.format.total_rows))
+        return "--total-rows must be skip or keep";
     if (given.delimiter != NULL && !parse_delimiter(given.delimiter, &options.format.delimiter))
         return "--delimiter must be 'tab', or one ASCII character other than a quote";
     if (!parse_character(given.quote, &options.format.quote) ||

@@ -55,6 +55,7 @@ struct csv_options {
     struct csv_dialect dialect;
     enum csv_header header;
     enum csv_empty_rows empty_rows;
+    enum total_rows total_rows;
     uint64_t skip; /* lines before the table */
     bool skip_stated, short_rows, prefer_tab;
     bool is_exact;     /* the file's writer has stated its layout, and every row is a record as it stands */

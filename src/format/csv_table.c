@@ -130,6 +130,8 @@ enum status csv_table_read_head(struct csv_table *table, struct text *text, cons
 void csv_table_deinit(struct csv_table *table)
 {
     csv_row_deinit(&table->row);
+    csv_sums_deinit(&table->of_file);
+    csv_sums_deinit(&table->of_group);
     arena_deinit(&table->arena);
 }
 
@@ -169,9 +171,9 @@ static bool keeps_empty_row(struct csv_table *table, uint64_t line)
     return false;
 }
 
-static void trim_values(struct csv_table *table, uint64_t line)
+void csv_table_trim_row(struct csv_table *table, uint64_t line)
 {
-    for (size_t i = 0; i < table->row.count; i++) {
+    for (size_t i = 0; table->padded && i < table->row.count; i++) {
         struct record_field *field = &table->row.fields[i];
         struct bytes trimmed = text_trim_blanks(field->value);
         if (field->kind != FIELD_BARE || trimmed.n == field->value.n) continue;
@@ -190,31 +192,37 @@ static void notice_joined_lines(struct csv_table *table, uint64_t line)
     }
 }
 
-static bool is_total(struct bytes label)
+static void note_total(struct csv_table *table)
 {
-    static const char *const labels[] = {"total", "totals", "grand total", "subtotal", "sum", "summe", "gesamt"};
-    label = text_trim_blanks(label);
-    label.n -= label.n != 0 && label.p[label.n - 1] == ':';
-    for (size_t i = 0; label.n != 0 && i < ARRAY_COUNT(labels); i++)
-        if ((label.p[0] | 0x20) == labels[i][0] && bytes_equal_nocase(label, labels[i])) return true;
-    return false;
+    const struct csv_row *row = &table->row;
+    bool has_label = table->options.total_rows != TOTAL_ROWS_KEPT && csv_has_total_label(row);
+    table->last_is_total = has_label;
+    if (!table->adds_up) return;
+    table->last_is_sum = has_label && (csv_sums_match(&table->of_file, row) || csv_sums_match(&table->of_group, row));
+    if (has_label) csv_sums_deinit(&table->of_group);
+    else csv_sums_add(&table->of_file, row);
+    if (!has_label && table->has_groups) csv_sums_add(&table->of_group, row);
+    table->has_groups |= has_label;
 }
 
 enum csv_verdict csv_table_judge_row(struct csv_table *table, uint64_t line)
 {
     const struct csv_row *row = &table->row;
-    size_t extent = csv_row_extent(row), first = 0;
+    size_t extent = csv_row_extent(row);
     if (row->count == 0 || (extent == 0 && !keeps_empty_row(table, line))) return ROW_IS_SKIPPED;
     if (repeats_header(table, extent)) {
         notices_add(table->notices, NOTICE_REPEATED_HEADER, line, BYTES_LIT(""));
         return ROW_IS_SKIPPED;
     }
+    if (table->options.total_rows == TOTAL_ROWS_SKIPPED && csv_has_total_label(row)) {
+        notices_add(table->notices, NOTICE_SKIPPED_TOTAL, line, BYTES_LIT(""));
+        return ROW_IS_SKIPPED;
+    }
     if (extent > table->columns) return ROW_IS_TOO_LONG;
     if (row->count < table->required && !table->options.short_rows) return ROW_IS_TOO_SHORT;
     if (table->options.is_exact) return ROW_IS_RECORD;
-    if (table->padded) trim_values(table, line);
+    csv_table_trim_row(table, line);
     if (table->layout.dialect.delimiter == '\t' && row->has_line_ends) notice_joined_lines(table, line);
-    while (first + 1 < extent && row->fields[first].value.n == 0) first++;
-    table->last_is_total = is_total(row->fields[first].value);
+    note_total(table);
     return ROW_IS_RECORD;
 }

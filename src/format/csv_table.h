@@ -9,7 +9,7 @@
 #define CAIRN_FORMAT_CSV_TABLE_H
 
 #include "base/arena.h"
-#include "format/csv.h"
+#include "format/csv_totals.h"
 
 /* Why the head could mean two things. The caller names its option that decides it. */
 enum csv_doubt {
@@ -32,8 +32,13 @@ struct csv_table {
     size_t columns, header_count;
     size_t required; /* the columns up to the last one with a name */
     bool has_header;
-    bool padded;        /* a space follows each delimiter of the header, so unquoted values are trimmed */
-    bool last_is_total; /* the latest record is labelled as a sum of the others */
+    bool padded; /* a space follows each delimiter of the header, so unquoted values are trimmed */
+    bool
+        last_is_total; /* the latest record is labelled as a sum of the others, and the user has not said what such a row is */
+    bool adds_up;     /* the caller sets it if it will judge every row of the file, and wants last_is_sum */
+    bool last_is_sum; /* the latest record has that label, and adds up the file or the rows since the label before */
+    bool has_groups;  /* a record has had that label */
+    struct csv_sums of_file, of_group;
 };
 
 /* Consumes the text before the first record. Text without any row has no columns. */
@@ -45,5 +50,6 @@ enum csv_verdict { ROW_IS_RECORD, ROW_IS_SKIPPED, ROW_IS_TOO_LONG, ROW_IS_TOO_SH
 
 /* Judges table->row, and trims its values if the file is padded. */
 enum csv_verdict csv_table_judge_row(struct csv_table *table, uint64_t line);
+void csv_table_trim_row(struct csv_table *table, uint64_t line); /* only that, for a record that was parsed again */
 
 #endif

@@ -70,6 +70,14 @@ const struct record_field *record_find(const struct record *record, struct bytes
 
 /* ---- CSV and TSV ---- */
 
+bool total_rows_parse(const char *word, enum total_rows *out)
+{
+    bool skips = strcasecmp(word, "skip") == 0;
+    if (!skips && strcasecmp(word, "keep") != 0) return false;
+    *out = skips ? TOTAL_ROWS_SKIPPED : TOTAL_ROWS_KEPT;
+    return true;
+}
+
 static enum status start_csv(struct record_reader *reader, const struct record_options *options, struct error *err)
 {
     struct csv_table *csv = &reader->csv;
@@ -79,6 +87,7 @@ static enum status start_csv(struct record_reader *reader, const struct record_o
                   : options->columns != NULL ? HEADER_ABSENT
                                              : HEADER_DETECT,
         .empty_rows = options->allows_empty_rows ? EMPTY_ROWS_DEFAULT : EMPTY_ROWS_SKIPPED,
+        .total_rows = options->total_rows,
         .skip = MAX(options->header_line, 1u) - 1,
         .skip_stated = options->header_line != 0,
         .short_rows = options->short_rows,
@@ -89,6 +98,7 @@ static enum status start_csv(struct record_reader *reader, const struct record_o
         stated.dialect.delimiter = '\t';
     enum status st = csv_table_read_head(csv, &reader->text, &stated, &reader->notices, err);
     unsigned long long line = csv->layout.header_line;
+    csv->adds_up = options->total_rows == TOTAL_ROWS_REFUSED;
     if (csv->doubt == CSV_DOUBT_HEADER_LINE)
         return error_set(err, ST_INVALID, "line %llu or line %llu could be the header: choose with --header-line N",
                          line, (unsigned long long)csv->layout.rival_line);
@@ -112,6 +122,27 @@ static enum status wrong_width(const struct csv_table *csv, unsigned long long l
                               : "remove the line if it is not data, or give --short-rows to accept it");
 }
 
+/* Refuses the row, which is not consumed yet, if only empty rows follow it. Reading ahead moves its text, so it is parsed again. */
+static enum status check_sum_is_not_last(struct record_reader *reader, struct error *err)
+{
+    struct csv_table *csv = &reader->csv;
+    size_t offset = csv->row.size;
+    enum status st;
+    while ((st = csv_row_peek(&csv->row, csv->layout.dialect, &reader->text, offset, err)) == ST_OK &&
+           csv_row_extent(&csv->row) == 0)
+        offset += csv->row.size;
+    if (st != ST_NOT_FOUND) {
+        st = csv_row_peek(&csv->row, csv->layout.dialect, &reader->text, 0, err);
+        if (st == ST_OK) csv_table_trim_row(csv, reader->text.line);
+        return st;
+    }
+    csv->last_is_total = false; /* it gets no notice as well */
+    return error_set(
+        err, ST_INVALID,
+        "line %llu is the total of the rows above it: give --total-rows skip to leave it out, or --total-rows keep",
+        (unsigned long long)reader->text.line);
+}
+
 static enum status next_csv(struct record_reader *reader, struct record *out, struct error *err)
 {
     struct csv_table *csv = &reader->csv;
@@ -121,8 +152,10 @@ static enum status next_csv(struct record_reader *reader, struct record *out, st
         enum status st = csv_row_peek(&csv->row, csv->layout.dialect, &reader->text, 0, err);
         if (st != ST_OK) return st;
         line = reader->text.line;
-        text_consume(&reader->text, csv->row.size, csv->row.lines);
         verdict = csv_table_judge_row(csv, line);
+        if (verdict == ROW_IS_RECORD && csv->last_is_sum) st = check_sum_is_not_last(reader, err);
+        if (st != ST_OK) return st;
+        text_consume(&reader->text, csv->row.size, csv->row.lines);
     }
     if (verdict != ROW_IS_RECORD) return wrong_width(csv, line, verdict == ROW_IS_TOO_LONG, err);
     if (csv->row.has_line_ends && reader->text.line_ends != LINE_ENDS_LF)

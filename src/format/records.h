@@ -26,6 +26,16 @@ enum record_format {
     FORMAT_PARQUET, /* only by parquet/parquet_records.h, as it can't be read as a stream */
 };
 
+/* What becomes of rows of CSV that are labelled as totals. The numbers are in the descriptions of scans. */
+enum total_rows {
+    TOTAL_ROWS_NOTICED, /* they are records, and a last one gets a notice */
+    TOTAL_ROWS_REFUSED, /* the same, but a last one that adds up the rows above it is an error */
+    TOTAL_ROWS_SKIPPED,
+    TOTAL_ROWS_KEPT,
+};
+
+bool total_rows_parse(const char *word, enum total_rows *out); /* "skip" or "keep" */
+
 /* Zero-initialised detects everything, but for the encoding. */
 struct record_options {
     const char *file_name; /* its extension is a hint; may be NULL */
@@ -39,7 +49,8 @@ struct record_options {
     bool short_rows;      /* CSV, TSV: a row may have fewer fields than the header */
     uint64_t header_line; /* CSV, TSV: counted from 1 */
     const char *columns;  /* CSV, TSV: names separated by commas, for a file without a header */
-    const char *array;    /* JSON: the name of the member that holds the records */
+    enum total_rows total_rows;
+    const char *array; /* JSON: the name of the member that holds the records */
     /* The records become rows of SQL, as with read_csv: columns need no names, and values keep their carriage returns. */
     bool as_rows;
     bool allows_empty_rows; /* the destination can hold a record without any value */

@@ -101,9 +101,14 @@ class CsvTest(unittest.TestCase):
         refused("name,\nx,5\ny,7\n", "22P04", "skip => 0", ", header => true")
         self.assertEqual(read("name,\nx,5\ny,7\n", ", skip => 0, header => true"), [("x", 5), ("y", 7)])
 
-    def test_total_row_is_pointed_out(self):
+    def test_a_row_of_totals_is_not_taken_for_data(self):
+        body, split = "item,n\n" + "a,1\n" * 600, ", split_size => '1KiB', sample_size => '1KiB'"
+        for options in ["", split, ", on_error => 'skip'"]:
+            refused(body + "Total,600\n\n", "22P04", "line 602: the last row is the total", options)
+        self.assertEqual(read(body + "Total,600\n", f"{split}, total_rows => 'skip'"), [("a", 1)] * 600)
         sql.connection.notices.clear()
-        self.assertEqual(len(read("item,n\n" + "a,1\n" * 600 + "Total,600\n", ", split_size => '1KiB'")), 601)
+        self.assertEqual(len(read(body + "Total,600\n", f"{split}, total_rows => 'keep'")), 601)
+        self.assertEqual(len(read(body + "Total,599\n", split)), 601)
         self.assertEqual(sum("looks like a total" in notice for notice in sql.connection.notices), 1)
 
     def test_options(self):

@@ -101,9 +101,24 @@ class TypingTest(unittest.TestCase):
                 ('id,v\r\n1,"a\r\nb"\r\n', "", [("1", "a\r\nb")]), (b"id,v\n1,\x80\n", "encoding", []),
                 ('id\tv\n1\t"\n2\t"\n', "could be rows", [("1", "\n2\t")]),
                 (",id,v\n,1,a\nx,2,b\n", "", [("x", "2", "b"), (None, "1", "a")]),
-                ("v,n\na,1\nSum:,1\n", "looks like a total", [("Sum:", "1"), ("a", "1")])]:
+                ("v,n\na,1\nSum:,2\n", "looks like a total", [("Sum:", "2"), ("a", "1")])]:
             with self.subTest(content):
                 self.assertEqual(self.both(content, notice).rows, rows)
+
+    def test_totals(self):
+        for content in ["v,n\na,1\nSum:,1\n", "id,v,n\n1,a,5\n2,b,-7\n,TOTAL,-2\n,,\n",
+                        'v,n\na,"$1,200.50"\nb,($0.25)\nGrand Total,"$1,200.25"\n', "v;n\na;1.000,5\nb;2\nSumme;1.002,5\n",
+                        "v,year,n\na,2020,0.33\nb,2020,0.33\nc,2020,0.33\nTotal,2020,1.00\n",
+                        "v,n\na,1\nb,2\nSubtotal,3\nc,4\nSubtotal,4\nTotal,7\n", "v,n\na,1\nTotal,1\nb,2\nTotal,2\n"]:
+            with self.subTest(content):
+                self.assertEqual(self.both(content, "the total of the rows above it").rows, [])
+        for content in ["firm,year,n\nShell,2020,5\nTotal,2020,7\n", "firm,land\nShell,UK\nBP,UK\nTotal,FR\n"]:
+            self.assertEqual(len(self.both(content, "looks like a total").rows), content.count("\n") - 1)
+        self.assertEqual(len(self.both("v, n\na, 1\nTotal, 1\nb, 2\n", "trimmed").rows), 3)
+        content = "id,n\n1,5\n2,7\nTotal,12\n"
+        table = self.both(content, "are skipped", "csv", ", total_rows => 'skip'", "--total-rows skip")
+        self.assertEqual((table.types, table.rows), (["int8", "int8"], [("1", "5"), ("2", "7")]))
+        self.assertEqual(len(readers.both(content, "csv", ", total_rows => 'keep'", "--total-rows keep")[1].rows), 3)
 
     def test_json(self):
         for content, notice, rows in [

@@ -154,10 +154,26 @@ static bool settle_encoding(struct binder *binder, const PgQuery__RangeFunction 
     return true;
 }
 
+/* A total is refused only where the user can give the option that settles it, and a view from before that keeps its rows. */
+static bool settle_total_rows(struct binder *binder, struct file_scan *scan)
+{
+    struct builder *builder = binder->builder;
+    bool has_option = gate_has_feature(data_gate(builder->txn->engine->options.data),
+                                       (enum cluster_feature)FEATURE_TOTAL_ROWS);
+    if (scan->total_rows != TOTAL_ROWS_NOTICED)
+        return has_option ||
+               sql_fail(builder->error, "0A000", "option \"total_rows\": not until all nodes are upgraded");
+    if (has_option && scan->format == FILE_CSV && strcmp(scan->encoding, ENCODING_OF_OLD_VIEW) != 0)
+        scan->total_rows = TOTAL_ROWS_REFUSED;
+    return true;
+}
+
 static bool describe_files(struct binder *binder, const PgQuery__RangeFunction *syntax, struct file_scan *scan,
                            struct source_scan *out)
 {
-    if (!settle_encoding(binder, syntax, scan) || !infer_columns(binder, syntax, scan, &out->rows)) return false;
+    if (!settle_encoding(binder, syntax, scan) || !settle_total_rows(binder, scan) ||
+        !infer_columns(binder, syntax, scan, &out->rows))
+        return false;
     out->class = scan->cache ? &cached_file_source : &file_source;
     out->description = file_scan_encode(scan, binder->arena);
     if (scan->on_error == ON_ERROR_FAIL) out->sample = source_sample; /* a reader warns of the records that it skips */

@@ -40,6 +40,11 @@ static bool set_on_error(struct file_scan *scan, const char *value)
     return false;
 }
 
+static bool set_total_rows(struct file_scan *scan, const char *value)
+{
+    return total_rows_parse(value, &scan->total_rows);
+}
+
 static bool set_delimiter(struct file_scan *scan, const char *value)
 {
     if (strcmp(value, "\\t") == 0) value = "\t";
@@ -94,6 +99,7 @@ bool file_scan_set_option(struct file_scan *scan, const char *name, const char *
         {"quotes", CSV, "true or false", .flag = &scan->quotes},
         {"short_rows", CSV, "true or false", .flag = &scan->short_rows},
         {"keep_empty_rows", CSV, "true or false", .flag = &scan->keep_empty_rows},
+        {"total_rows", CSV, "'skip' or 'keep'", .set = set_total_rows},
         {"quote", CSV, "one visible ASCII character", .character = &scan->quote},
         {"escape", CSV, "one visible ASCII character", .character = &scan->escape},
         {"comment", CSV, "one visible ASCII character", .character = &scan->comment},
@@ -145,6 +151,8 @@ bool file_scan_casts_any_date(const struct file_scan *scan, const struct sql_con
 
 /* ---- the description: the fields in the order below, then the planner's conditions ---- */
 
+enum { TOTAL_ROWS_SHIFT = 4 }; /* they share a byte with on_error, and are 0 below cluster version 7 */
+
 /* By their numbers in a description. Any other encoding has the next number, and its name follows the fixed fields. */
 static const char *const numbered_encodings[] = {ENCODING_OF_OLD_VIEW,  "",           "utf-16le", "utf-16be",
                                                  ENCODING_WINDOWS_1252, ENCODING_UTF8};
@@ -165,11 +173,11 @@ bool file_scan_needs_named_encodings(const struct file_scan *scan)
 struct bytes file_scan_encode(const struct file_scan *scan, struct arena *arena)
 {
     struct buf out = {0};
-    const uint8_t small[] = {
-        (uint8_t)scan->format, scan->delimiter,       encoding_number(scan), (uint8_t)scan->on_error,
-        scan->header,          scan->quotes,          scan->union_by_name,   scan->cache,
-        scan->declared,        scan->quote,           scan->escape,          scan->comment,
-        scan->short_rows,      scan->keep_empty_rows, scan->header_stated,   scan->skip_stated};
+    uint8_t handling = (uint8_t)(scan->total_rows << TOTAL_ROWS_SHIFT | scan->on_error);
+    const uint8_t small[] = {(uint8_t)scan->format, scan->delimiter,       encoding_number(scan), handling,
+                             scan->header,          scan->quotes,          scan->union_by_name,   scan->cache,
+                             scan->declared,        scan->quote,           scan->escape,          scan->comment,
+                             scan->short_rows,      scan->keep_empty_rows, scan->header_stated,   scan->skip_stated};
     buf_put(&out, small, sizeof small);
     if (file_scan_needs_named_encodings(scan)) buf_put_lp(&out, bytes_str(scan->encoding));
     buf_put_varint(&out, scan->skip);
@@ -199,7 +207,8 @@ bool file_scan_decode(struct bytes description, struct arena *arena, struct file
     reader_take(&in, small, sizeof small);
     *out = (struct file_scan){.format = small[0],
                               .delimiter = small[1],
-                              .on_error = small[3],
+                              .on_error = small[3] & ((1 << TOTAL_ROWS_SHIFT) - 1),
+                              .total_rows = small[3] >> TOTAL_ROWS_SHIFT,
                               .header = small[4],
                               .quotes = small[5],
                               .union_by_name = small[6],

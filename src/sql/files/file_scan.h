@@ -10,8 +10,11 @@
 
 #include "base/cluster_version.h"
 #include "format/column_type.h"
+#include "format/records.h"
 #include "sql/plan/source_condition.h"
 #include "sql/plan/split_source.h"
+
+enum { FEATURE_TOTAL_ROWS = CLUSTER_VERSION_7 }; /* a scan of CSV can refuse, skip or keep rows of totals */
 
 enum file_format { FILE_CSV, FILE_JSON, FILE_TEXT, FILE_PARQUET, FILE_FORMAT_COUNT };
 enum on_error { ON_ERROR_FAIL, ON_ERROR_SKIP, ON_ERROR_KEEP };
@@ -46,6 +49,7 @@ struct file_scan {
     uint8_t quote, escape, comment; /* as in struct record_options */
     const char *encoding;           /* as in format/text.h; NULL until the option or the binder sets it */
     enum on_error on_error;
+    enum total_rows total_rows;
     bool header, quotes, union_by_name, filename, all_text, cache, short_rows, keep_empty_rows;
     bool header_stated, skip_stated; /* otherwise each file's are detected */
     uint64_t skip;                   /* lines before the header or the first row */

@@ -161,6 +161,34 @@ static enum record_step next_row(struct text_records *records, struct sql_error 
     }
 }
 
+/* A split has not seen the rows before it, and adding up would slow every scan. So only this rare file is read a second time. */
+static enum record_step end_after_total_label(struct text_records *records, struct sql_error *err)
+{
+    if (records->csv.adds_up) return RECORD_END; /* this is that second reading */
+    bool is_sum = false;
+    if (records->scan->total_rows == TOTAL_ROWS_REFUSED) {
+        struct text_records whole;
+        struct record ignored;
+        enum record_step step = RECORD_FAILED;
+        if (text_records_open(&whole, records->runtime, records->scan, records->input, 0, records->input->file.size,
+                              err))
+            step = RECORD_READ;
+        whole.csv.adds_up = true;
+        while (step == RECORD_READ || step == RECORD_MALFORMED) step = text_records_next(&whole, &ignored, err);
+        is_sum = whole.csv.last_is_sum;
+        text_records_close(&whole);
+        if (step == RECORD_FAILED) return step;
+    }
+    records->csv.last_is_total = false;
+    if (!is_sum) {
+        notices_add(&records->notices, NOTICE_TOTAL, 0, BYTES_LIT(""));
+        return RECORD_END;
+    }
+    records->line = records->record_line;
+    sql_error_set(err, "22P04", "the last row is the total of the rows above it: give total_rows => 'skip' or 'keep'");
+    return RECORD_FAILED;
+}
+
 static enum record_step next_csv(struct text_records *records, struct record *out, struct sql_error *err)
 {
     struct csv_row *row = &records->csv.row;
@@ -168,9 +196,10 @@ static enum record_step next_csv(struct text_records *records, struct record *ou
     while (verdict == ROW_IS_SKIPPED) {
         enum record_step step = next_row(records, err);
         if (step == RECORD_END && records->csv.last_is_total && records->end == records->input->file.size)
-            notices_add(&records->notices, NOTICE_TOTAL, 0, BYTES_LIT(""));
+            return end_after_total_label(records, err);
         if (step != RECORD_READ) return step;
         verdict = csv_table_judge_row(&records->csv, records->line);
+        if (verdict == ROW_IS_RECORD) records->record_line = records->line;
     }
     *out = (struct record){row->fields, MIN(row->count, records->csv.columns)};
     if (verdict == ROW_IS_RECORD) return RECORD_READ;
@@ -324,6 +353,7 @@ static bool read_csv_head(struct text_records *records, struct sql_error *err)
                                             : scan->header       ? HEADER_PRESENT
                                                                  : HEADER_ABSENT,
                                   .empty_rows = scan->keep_empty_rows ? EMPTY_ROWS_KEPT : EMPTY_ROWS_DEFAULT,
+                                  .total_rows = scan->total_rows,
                                   .skip = scan->skip,
                                   .skip_stated = scan->skip_stated,
                                   .short_rows = scan->short_rows,

@@ -38,7 +38,8 @@ struct text_records {
     struct text text;
     struct old_view_encoding old_view; /* zeroed for any other scan */
     uint64_t line;                     /* of the last record, where the split's first line is 1 */
-    uint64_t lines_before;             /* the split; UINT64_MAX until they are counted */
+    uint64_t record_line;  /* the same, but not counting the empty rows of CSV that follow the last record */
+    uint64_t lines_before; /* the split; UINT64_MAX until they are counted */
     struct json_reader *json;
     bool json_lines;
     struct record_field line_field;
