@@ -39,7 +39,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (file == NULL) return 0;
     struct lines lines;
     struct splitter splitter = {0};
-    lines_init(&lines, file);
+    lines_init(&lines, file, NULL);
     for (struct bytes line; lines_next(&lines, &line);) {
         enum split_event event;
         for (; (event = splitter_feed(&splitter, &line, lines.number)) == SPLIT_STATEMENT; splitter_reset(&splitter))
