@@ -193,6 +193,10 @@ expect 2 "'twice.conf', line 2: value-max is set twice" serve --config twice.con
 expect 2 "'noequals.conf', line 1: there is no '='" serve --config noequals.conf
 printf '\xef\xbb\xbfshards = 0\n' >bom.conf
 expect 2 "'bom.conf', line 1: shards: 0 is too small" serve --config bom.conf
+printf '# é\r\nshards = 0\r\n' | iconv -f utf-8 -t utf-16 >wide.conf
+expect 2 "'wide.conf', line 2: shards: 0 is too small" serve --config wide.conf
+printf '\xff\xfe\n\0z' >cut.conf
+expect 2 "'cut.conf': line 2: the text is not valid UTF-16" serve --config cut.conf
 expect 2 "'missing.conf': No such file" serve --config missing.conf
 CAIRN_VALUE_MAX=huge expect 2 "CAIRN_VALUE_MAX: 'huge' is not a value" serve
 

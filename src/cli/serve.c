@@ -26,6 +26,7 @@
 #include "base/units.h"
 #include "cli/cli.h"
 #include "cli/key_file.h"
+#include "cli/text_file.h"
 #include "data/access/token_users.h"
 #include "env/crash.h"
 #include "env/descriptors.h"
@@ -77,21 +78,16 @@ void serve_help(void)
 
 /* ---- settings ---- */
 
-static enum status read_file(struct env *env, struct settings *s, struct error *err)
+static enum status read_file(struct settings *s, struct error *err)
 {
-    struct env_file *f = NULL;
     struct buf text = {0};
-    uint64_t size = 0;
     struct stat is;
     if (stat(s->config, &is) == 0 && !S_ISREG(is.st_mode))
-        return error_set(err, ST_INVALID, "--config: '%s' is not a file", s->config); /* a pipe has no size */
-    enum status st = env_file_open(env, s->config, ENV_READ, &f, err);
-    if (st == ST_OK) st = env_file_size(f, &size, err);
-    if (st == ST_OK && size > SETTINGS_FILE_MAX)
+        return error_set(err, ST_INVALID, "--config: '%s' is not a file", s->config);
+    enum status st = text_file_read_unchecked(s->config, SETTINGS_FILE_MAX, &text, err);
+    if (st == ST_TOO_LARGE)
         st = error_set(err, ST_INVALID, "'%s' is larger than %u KiB: it is not a file of settings", s->config,
                        SETTINGS_FILE_MAX >> 10);
-    if (st == ST_OK && size != 0) st = env_file_read(f, 0, buf_extend(&text, size), size, err);
-    env_file_close(f);
     if (st == ST_OK) st = settings_file(s, buf_view(&text), s->config, err);
     buf_deinit(&text);
     return st;
@@ -136,13 +132,13 @@ static enum status read_cluster_key(struct settings *s, struct error *err)
     if (s->cluster_key[0] != 0) return error_set(err, ST_INVALID, "give --cluster-key or --cluster-key-file, not both");
     enum status st = expand_home(s->cluster_key_file, sizeof s->cluster_key_file, err);
     if (st != ST_OK) return st;
-    FILE *file = fopen(s->cluster_key_file, "re");
-    if (file == NULL)
-        return error_set(err, ST_INVALID, "--cluster-key-file: '%s': %s", s->cluster_key_file, strerror(errno));
-    size_t n = fread(s->cluster_key, 1, sizeof s->cluster_key - 1, file);
-    fclose(file);
-    while (n > 0 && isspace((unsigned char)s->cluster_key[n - 1])) n--;
-    s->cluster_key[n] = 0;
+    struct buf text = {0};
+    st = text_file_read(s->cluster_key_file, SETTINGS_FILE_MAX, &text, err);
+    while (text.n > 0 && isspace(text.p[text.n - 1])) text.n--;
+    if (st == ST_OK && text.n == MESH_KEY_BYTES)
+        snprintf(s->cluster_key, sizeof s->cluster_key, "%.*s", (int)text.n, (const char *)text.p);
+    buf_deinit(&text);
+    if (st == ST_IO) return error_prefix(err, ST_INVALID, "--cluster-key-file: ");
     if (strlen(s->cluster_key) == MESH_KEY_BYTES) return ST_OK;
     return error_set(err, ST_INVALID, "--cluster-key-file: '%s' must hold only what 'cairn user cluster-key' prints",
                      s->cluster_key_file);
@@ -219,7 +215,7 @@ static enum status read_settings(struct env *env, int argc, char **argv, struct 
         settings_default(s);
         memcpy(s->config, config, sizeof config);
         st = expand_home(s->config, sizeof s->config, err);
-        if (st == ST_OK) st = read_file(env, s, err);
+        if (st == ST_OK) st = read_file(s, err);
         if (st == ST_OK) st = settings_environment(s, environ, err);
         if (st == ST_OK) st = settings_flags(s, argc - 1, argv + 1, err);
     }

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "base/diag.h"
+#include "base/encoding.h"
 #include "data/read_only.h"
 #include "env/encrypted.h"
 
@@ -52,15 +53,20 @@ static void read_key(void *ctx)
     struct scheduled_place *place = reading->place;
     const char *path = place->schedule.texts[SCHEDULE_KEY_FILE];
     struct env_file *file = NULL;
-    char text[KEY_FILE_BYTES_MAX];
+    char text[4 * KEY_FILE_BYTES_MAX]; /* in any encoding */
+    struct buf decoded = {0};
     uint64_t size = 0;
     enum status st = env_file_open_plain(env_loop_env(place->options.loop), path, ENV_READ, &file, reading->err);
     if (st == ST_OK) st = env_file_size(file, &size, reading->err);
     if (st == ST_OK && size <= sizeof text) st = env_file_read(file, 0, text, size, reading->err);
-    if (st == ST_OK && (size > sizeof text || !backup_key_parse(bytes_of(text, size), reading->out)))
+    if (st == ST_OK &&
+        (size > sizeof text || encoding_decode_file(bytes_of(text, size), &decoded, reading->err) != ST_OK ||
+         !backup_key_parse(buf_view(&decoded), reading->out)))
         st = error_set(reading->err, ST_INVALID, "%s must hold " BACKUP_KEY_FORM, path);
     env_file_close(file);
     OPENSSL_cleanse(text, sizeof text);
+    if (decoded.n != 0) OPENSSL_cleanse(decoded.p, decoded.n);
+    buf_deinit(&decoded);
     reading->status = st;
 }
 
