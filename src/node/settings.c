@@ -496,6 +496,8 @@ static enum status file_line(struct settings *s, struct bytes line, const char *
 {
     char name[64], value[400], from[420];
     const uint8_t *line_end = line.p + line.n; /* a '#' within quotes begins no comment */
+    if (line.n != 0 && memchr(line.p, 0, line.n) != NULL)
+        return error_set(err, ST_INVALID, "'%.200s', line %u has a zero byte: save the file as UTF-8", path, number);
     line = trim(without_comment(line));
     if (line.n == 0) return ST_OK;
     const uint8_t *equals = memchr(line.p, '=', line.n);
@@ -505,10 +507,10 @@ static enum status file_line(struct settings *s, struct bytes line, const char *
     struct bytes right = trim(bytes_of(equals + 1, line.n - (size_t)(equals + 1 - line.p)));
     struct bytes as_written = right;
     bool quoted = unquote(trim(bytes_of(equals + 1, (size_t)(line_end - equals) - 1)), &right);
-    if (left.n == 0 || left.n >= sizeof name || memchr(left.p, 0, left.n) != NULL)
+    if (left.n == 0 || left.n >= sizeof name)
         return error_set(err, ST_INVALID, "'%.200s', line %u: there is no name of a setting before '='", path, number);
-    if (right.n >= sizeof value || (right.n != 0 && memchr(right.p, 0, right.n) != NULL))
-        return error_set(err, ST_INVALID, "'%.200s', line %u: the value is too long or not text", path, number);
+    if (right.n >= sizeof value)
+        return error_set(err, ST_INVALID, "'%.200s', line %u: the value is too long", path, number);
     snprintf(name, sizeof name, "%.*s", (int)left.n, (const char *)left.p);
     snprintf(value, sizeof value, "%.*s", (int)right.n, (const char *)right.p);
     snprintf(from, sizeof from, "'%.200s', line %u: %s", path, number, name);
@@ -533,10 +535,6 @@ enum status settings_file(struct settings *s, struct bytes text, const char *pat
     if (text.n > SETTINGS_FILE_MAX)
         return error_set(err, ST_INVALID, "'%.200s' is larger than %u KiB: it is not a file of settings", path,
                          SETTINGS_FILE_MAX >> 10);
-    if (text.n >= 3 && memcmp(text.p, "\xef\xbb\xbf", 3) == 0)
-        text = bytes_of(text.p + 3, text.n - 3); /* some editors' */
-    if (text.n >= 4 && (text.p[2] == 0 || text.p[3] == 0))
-        return error_set(err, ST_INVALID, "'%.200s' seems to be UTF-16: save it as UTF-8", path);
     while (text.n != 0) {
         size_t n = 0;
         while (n < text.n && text.p[n] != '\n' && text.p[n] != '\r') n++;

@@ -185,7 +185,7 @@ static void test_file_bounds(void **state)
     assert_int_equal(settings_file(&s, bytes_of(text, SETTINGS_FILE_MAX + 1), "f", &err), ST_INVALID);
     assert_string_equal(err.text, "'f' is larger than 64 KiB: it is not a file of settings");
     assert_int_equal(settings_file(&s, BYTES_LIT("data = a\0b"), "f", &err), ST_INVALID);
-    assert_string_equal(err.text, "'f', line 1: the value is too long or not text");
+    assert_string_equal(err.text, "'f', line 1 has a zero byte: save the file as UTF-8");
 }
 
 static void test_environment(void **state)

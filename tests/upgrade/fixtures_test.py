@@ -62,10 +62,12 @@ def check_stored_topic(node):
 
 
 def check_stored_file_view(node):
-    """It names no encoding, and reads Windows-1252 as it always has."""
-    assert node.http("PUT", f"/typed/{ROUNDS[0]}.csv", "code,n\né,1\n".encode("cp1252"))[0] == 200
-    query = f"SELECT ascii(upper) FROM typed_{ROUNDS[0]}"
-    assert str(ord("É")) in must_run(node, f'cairn sql --address $address --csv "{query}"').splitlines()
+    """It names no encoding, and reads Windows-1252 and UTF-16 without a mark as it always has."""
+    query = f"SELECT max(ascii(upper)) FROM typed_{ROUNDS[0]}"
+    for encoding in ["cp1252", "utf-8", "utf-16-be"]:
+        content = "code,n\n" + "a,1\n" * 20000 + "é,1\n"
+        assert node.http("PUT", f"/typed/{ROUNDS[0]}.csv", content.encode(encoding))[0] == 200
+        assert str(ord("É")) in must_run(node, f'cairn sql --address $address --csv "{query}"').splitlines()
 
 
 def main(binary, name):
