@@ -10,6 +10,7 @@
 #include "cli/branch.h"
 #include "cli/cli.h"
 #include "cli/project_environment.h"
+#include "cli/text_file.h"
 #include "sql/branch/project/mask_list.h"
 #include "sql/branch/project/origin.h"
 
@@ -114,17 +115,16 @@ bool cli_list_project_branches(const struct project_branch_command *command)
 
 static json_t *read_mask(const char *path)
 {
-    static char text[MASK_LIST_BYTES_MAX + 1];
-    FILE *file = fopen(path, "rb");
-    size_t length = file != NULL ? fread(text, 1, sizeof text, file) : 0;
+    struct buf text = {0};
+    struct error err;
     json_t *mask = NULL;
-    if (file == NULL || ferror(file)) cli_error("%s can't be read: %s", path, strerror(errno));
-    else if (length > (mask_text_is_list(bytes_of(text, length)) ? MASK_LIST_BYTES_MAX : (size_t)MASK_BYTES_MAX))
+    enum status st = text_file_read(path, MASK_LIST_BYTES_MAX, &text, &err);
+    if (st == ST_TOO_LARGE || (st == ST_OK && text.n > MASK_BYTES_MAX && !mask_text_is_list(buf_view(&text))))
         cli_error("a mask script has at most %d KiB, and a list %d KiB", MASK_BYTES_MAX >> 10,
                   MASK_LIST_BYTES_MAX >> 10);
-    else if (memchr(text, 0, length) != NULL || (mask = json_stringn(text, length)) == NULL)
-        cli_error("%s is not text in UTF-8", path);
-    if (file != NULL) fclose(file);
+    else if (st != ST_OK) cli_error("the mask can't be read: %s", err.text);
+    else mask = json_stringn((const char *)text.p, text.n);
+    buf_deinit(&text);
     return mask;
 }
 
