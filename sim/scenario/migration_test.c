@@ -51,7 +51,10 @@ static void start_as(struct rig *rig, unsigned server, uint16_t version)
 {
     rig->c->base.newest_cluster_version = version;
     server_start(&rig->c->servers[server]);
-    world_run(rig->w, NS_PER_MS);
+    for (unsigned ms = 0; rig->c->servers[server].node == NULL; ms++) {
+        assert_true(ms < 1000);
+        world_run(rig->w, NS_PER_MS);
+    }
 }
 
 static bool is_marked(struct rig *rig, unsigned server)
@@ -69,7 +72,10 @@ static bool waits_untouched(struct rig *rig, unsigned server, const char *reason
 {
     const struct node *n = rig->c->servers[server].node;
     char text[500] = "";
-    migration_explain(n->migration, text, sizeof text);
+    for (unsigned i = 0; i < 20 && strstr(text, reason) == NULL; i++) { /* a refusal can be lost with its connection */
+        world_run(rig->w, 100 * NS_PER_MS);
+        migration_explain(n->migration, text, sizeof text);
+    }
     return strstr(text, reason) != NULL && n->shards[0].host_count == 0 && !is_marked(rig, server);
 }
 
@@ -180,7 +186,7 @@ static void test_a_lost_member_is_not_awaited_and_may_return(void **state)
     world_run(rig.w, SETTLE_NS);
     assert_true(waits_untouched(&rig, 0, "node 3 (earlier release)")); /* it is not lost while it answers */
     stop_old(&rig, 2);
-    world_run(rig.w, 2 * SETTLE_NS);
+    world_run(rig.w, 3 * SETTLE_NS);
     assert_true(rig.c->servers[0].ready && rig.c->servers[1].ready);
     assert_int_equal(cluster_catalog(rig.c)->cluster_version, CLUSTER_VERSION_6);
     start_as(&rig, 2, CLUSTER_VERSION_NEWEST);

@@ -15,9 +15,16 @@
 #include "node/node_internal.h"
 
 #define CALLED_MAX 24u /* at a time; with the --join list, that stays within MESH_CALLS_MAX */
-#define CALL_NS    (2 * NS_PER_S)
+#define CALL_NS    NS_PER_S
 #define ROUND_NS   (100 * NS_PER_MS) /* between rounds of questions, and between attempts to raise the version */
+#define SILENCE_NS (3 * NS_PER_S)    /* before a member counts as lost: a single failed call proves nothing */
 #define TEXT_BYTES 400
+
+struct heard {
+    enum migration_stage stage; /* since the last round ended, by the member's answer or by its own question */
+    uint64_t last_ns;           /* the migration's beginning, if it has not been heard */
+    bool is_declared_lost;
+};
 
 struct migration {
     struct node *node;
@@ -25,7 +32,7 @@ struct migration {
     enum migration_stage stage;
     struct catalog *catalog; /* the newest that is on disk */
     struct barrier_member *others;
-    enum migration_stage *heard; /* of each of them since the last round ended, by its answer or by its own question */
+    struct heard *heard; /* one for each of them */
     size_t other_count, next_called;
     unsigned calls; /* under way */
     bool is_stopped;
@@ -158,8 +165,10 @@ static bool enter(struct migration *m, enum migration_stage stage)
 static void end_round(struct migration *m)
 {
     for (size_t i = 0; i < m->other_count; i++) {
-        m->others[i].stage = m->heard[i];
-        if (m->heard[i] < STAGE_MARKED) m->heard[i] = STAGE_SILENT; /* a mark stays */
+        struct heard *heard = &m->heard[i];
+        m->others[i].stage = heard->stage;
+        m->others[i].is_lost = heard->is_declared_lost && env_now_ns(m->node->env) >= heard->last_ns + SILENCE_NS;
+        if (heard->stage < STAGE_MARKED) heard->stage = STAGE_SILENT; /* a mark stays */
     }
     m->next_called = 0;
     enum migration_stage next = barrier_next_stage(m->stage, m->others, m->other_count);
@@ -182,7 +191,9 @@ static void end_round(struct migration *m)
 static void hear(struct migration *m, uint64_t node_id, enum migration_stage stage)
 {
     size_t i = index_of(m, node_id);
-    if (i < m->other_count) m->heard[i] = MAX(m->heard[i], stage);
+    if (i == m->other_count) return;
+    m->heard[i].stage = MAX(m->heard[i].stage, stage);
+    m->heard[i].last_ns = env_now_ns(m->node->env);
 }
 
 static bool read_member(const struct node *n, struct bytes body, struct barrier_message *out)
@@ -275,7 +286,8 @@ static enum status note_lost_members(struct migration *m, struct error *err)
         if (at == m->other_count)
             return error_set(err, ST_INVALID, "--lost-members: '%s' is not the id of another member of the cluster",
                              entry);
-        m->others[at].is_lost = true;
+        m->heard[at].is_declared_lost = true;
+        m->heard[at].last_ns = env_now_ns(m->node->env);
     }
     return ST_OK;
 }
@@ -290,7 +302,7 @@ static enum status check_majority(const struct migration *m, struct error *err)
         size_t at = index_of(m, store_addr_node(metadata.replicas[i].store));
         if ((metadata.replicas[i].roles & RAFT_VOTER) == 0) continue;
         voters++;
-        lost += at < m->other_count && m->others[at].is_lost;
+        lost += at < m->other_count && m->heard[at].is_declared_lost;
     }
     if (lost == 0 || 2 * lost < voters) return ST_OK;
     return error_set(err, ST_DENIED, "without the --lost-members, the catalog has no majority. Nothing was changed. %s",

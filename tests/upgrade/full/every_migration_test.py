@@ -59,7 +59,7 @@ def beside_release(cluster, reads):
     first, second, third = cluster.nodes
     restart(third, release)
     wait_until(third.status, "the release answers")
-    first.options += ["--lost-members", "3"]
+    first.variables["CAIRN_LOST_MEMBERS"] = "3"  # the release would refuse the flag
     first.start()
     await_reason(first, "node 2 (no answer), node 3 (earlier release):")
     third.kill()
