@@ -34,7 +34,7 @@ static bool run_script(struct shell *shell, const char *argument)
     struct shell_input input = {argument != NULL ? INPUT_ARGUMENT : INPUT_FILE};
     if (argument != NULL) buf_put_bytes(&input.lines.buffer, bytes_str(argument));
     else lines_init(&input.lines, stdin, shell->encoding);
-    bool ok = script_run(shell, &input, options.autocommit);
+    bool ok = shell_run_script(shell, &input, options.autocommit);
     lines_deinit(&input.lines);
     return ok;
 }

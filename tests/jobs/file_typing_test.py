@@ -107,7 +107,8 @@ class TypingTest(unittest.TestCase):
 
     def test_totals(self):
         for content in ["v,n\na,1\nSum:,1\n", "id,v,n\n1,a,5\n2,b,-7\n,TOTAL,-2\n,,\n",
-                        'v,n\na,"$1,200.50"\nb,($0.25)\nGrand Total,"$1,200.25"\n', "v;n\na;1.000,5\nb;2\nSumme;1.002,5\n",
+                        'v,n\na,"$1,200.50"\nb,($0.25)\nGrand Total,"$1,200.25"\n',
+                        "v;n\na;1.000,5\nb;2\nSumme;1.002,5\n",
                         "v,year,n\na,2020,0.33\nb,2020,0.33\nc,2020,0.33\nTotal,2020,1.00\n",
                         "v,n\na,1\nb,2\nSubtotal,3\nc,4\nSubtotal,4\nTotal,7\n", "v,n\na,1\nTotal,1\nb,2\nTotal,2\n"]:
             with self.subTest(content):

@@ -32,14 +32,14 @@ static bool send_own(struct shell *shell, const char *sql)
 
 bool script_admit(struct shell *shell)
 {
-    struct script *script = &shell->script;
+    struct shell_script *script = &shell->script;
     if (script->state == SCRIPT_ENDED) return shell_fail(shell, "a statement follows COMMIT or ROLLBACK: " SCRIPT_HINT);
     if (script->state != SCRIPT_NOT_BEGUN) return true;
     script->state = SCRIPT_OPEN;
     return send_own(shell, "BEGIN");
 }
 
-bool script_holds_back(struct script *script, struct splitter *statement)
+bool script_holds_back(struct shell_script *script, struct splitter *statement)
 {
     if (script->state != SCRIPT_OPEN) return false;
     enum split_control control = splitter_control(statement);
@@ -53,8 +53,8 @@ bool script_holds_back(struct script *script, struct splitter *statement)
 
 static bool commit(struct shell *shell)
 {
-    struct script script = shell->script;
-    shell->script = (struct script){SCRIPT_AUTOCOMMIT};
+    struct shell_script script = shell->script;
+    shell->script = (struct shell_script){SCRIPT_AUTOCOMMIT};
     if (script.commit.text.n == 0)
         return script.state != SCRIPT_OPEN || script.has_own_begin || send_own(shell, "COMMIT");
     shell->input->splitter = script.commit;
@@ -79,7 +79,7 @@ static void report_outcome(struct shell *shell, bool ok)
     }
 }
 
-bool script_run(struct shell *shell, struct shell_input *input, bool autocommit)
+bool shell_run_script(struct shell *shell, struct shell_input *input, bool autocommit)
 {
     shell->input = input;
     input->lines.keeps_all = true;

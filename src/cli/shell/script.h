@@ -19,7 +19,7 @@ enum script_state {
     SCRIPT_ENDED, /* by its own COMMIT or ROLLBACK */
 };
 
-struct script {
+struct shell_script {
     enum script_state state;
     bool has_own_begin;     /* so only its own COMMIT commits it */
     struct splitter commit; /* its own, while that is held back */
@@ -28,9 +28,9 @@ struct script {
 struct shell;
 struct shell_input;
 
-bool script_run(struct shell *shell, struct shell_input *input, bool autocommit);
+bool shell_run_script(struct shell *shell, struct shell_input *input, bool autocommit);
 bool script_admit(struct shell *shell); /* before each statement, and before \copy */
 /* Of an admitted statement. True: it is the script's COMMIT, which has been taken out of the splitter and is not to run yet. */
-bool script_holds_back(struct script *script, struct splitter *statement);
+bool script_holds_back(struct shell_script *script, struct splitter *statement);
 
 #endif

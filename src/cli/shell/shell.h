@@ -28,7 +28,7 @@ struct shell {
     struct output output;
     const char *encoding; /* of the files that have no byte-order mark; NULL: UTF-8 */
     struct shell_input *input;
-    struct script script;
+    struct shell_script script;
     unsigned include_depth;
     bool shows_time;
     struct buf last_typed;              /* the statement that \e begins with */
