@@ -32,8 +32,8 @@ def outcome(session, statement):
 
 
 @recorded_whole
-def observe(port, script, database="cairn", **login):
-    session = connect(port, database, **login)
+def observe(port, script, database="cairn"):
+    session = connect(port, database)
     return [outcome(session, statement) for statement in script]
 
 
@@ -56,7 +56,8 @@ with Cluster(sys.argv[1]) as cluster, RecordedPostgres() as oracle, Postgres() a
     expected, sql = observe(oracle.port, AFTERWARDS), connect(cluster.port)
     assert fails(sql, "CREATE EVENT TRIGGER e ON table_rewrite EXECUTE FUNCTION note()") == "0A000"
 
-    compare(AFTERWARDS, observe(cluster.port, AFTERWARDS, **create_branch(cluster.nodes[0], "trial").login), expected)
+    branch = connect(cluster.port, **create_branch(cluster.nodes[0], "trial").login)
+    compare(AFTERWARDS, [outcome(branch, statement) for statement in AFTERWARDS], expected)
     twig = "twig"
     run(sql, f"CREATE DATABASE {twig} TEMPLATE cairn")
     run(sql, f"COMMENT ON DATABASE {twig} IS 'the first'")  # as in PostgreSQL, a template does not give its own
