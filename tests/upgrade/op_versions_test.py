@@ -1,7 +1,7 @@
 #!/usr/bin/python3
-"""The version in each op's row is that of the first release which has the op, or else the unreleased one.
+"""An op counts as new exactly if the last release lacks it.
 
-The router trusts these rows. A version that is too low would let an op reach a replica that stops at it.
+The router trusts OPCODE_IS_NEW. A new op with a low number would reach a replica that stops at it.
 """
 # SPDX-License-Identifier: Apache-2.0
 # test-tier: quick
@@ -12,26 +12,22 @@ import subprocess
 import sys
 from pathlib import Path
 
-from released import RELEASED_COMMIT, RELEASED_VERSION
+from released import RELEASED_COMMIT
 
-# By cluster version. Only their source is read.
-RELEASE_COMMITS = {1: "c9b2dbe4", 2: "07b2f0bd", 3: "2156bafc", 4: "e1803af2", 5: "28657e19",
-                   RELEASED_VERSION: RELEASED_COMMIT}
-OPCODE = "(KV|TXN_OP|CATALOG)_[A-Z_0-9]+"
-FIRST_VERSIONS = {"CATALOG_RAISE_VERSION": 1}  # it ends version 1, once every node knows it
+ROW = re.compile(r"^ +X\((\w+),", re.MULTILINE)
+HEADERS = ["model/op_version.h", "model/catalog/catalog.h", "model/kv/kv_build.h", "model/txn/txn_op.h"]
 
-for version, commit in sorted(RELEASE_COMMITS.items()):
-    found = subprocess.run(["git", "grep", "-howE", OPCODE, commit, "--", "src/model/*.h"], capture_output=True,
-                           text=True)
-    if found.returncode != 0:
-        print(f"this clone lacks commit {commit}: run 'git fetch --unshallow'")
-        sys.exit(77)
-    FIRST_VERSIONS = dict.fromkeys(found.stdout.split(), version) | FIRST_VERSIONS
+shown = subprocess.run(["git", "show", f"{RELEASED_COMMIT}:src/model/op_list.h"], capture_output=True, text=True)
+if shown.returncode != 0:
+    print(f"this clone lacks commit {RELEASED_COMMIT}: run 'git fetch --unshallow'")
+    sys.exit(77)
+released = set(ROW.findall(shown.stdout))
+present = set(ROW.findall(Path("src/model/op_list.h").read_text()))
+assert released, "the release's list has no rows"
+assert released <= present, f"released ops are in logs, and must stay: {sorted(released - present)}"
 
-text = Path("src/model/op_list.h").read_text()
-rows = {opcode: int(version) for opcode, version in re.findall(r"^ +X\((\w+),.* (\d+), +[\w |]+\)", text, re.MULTILINE)}
-assert len(rows) == len(re.findall(r"^ +X\(", text, re.MULTILINE)) > 0, "a row has no version before its traits"
-unreleased = max(RELEASE_COMMITS) + 1
-wrong = [f"{opcode} has version {version} in its row, but is of version {FIRST_VERSIONS.get(opcode, unreleased)}"
-         for opcode, version in rows.items() if version != FIRST_VERSIONS.get(opcode, unreleased)]
-assert not wrong, "\n".join(wrong)
+lines = [f'#include "{header}"' for header in HEADERS]
+lines += [f'_Static_assert(!OPCODE_IS_NEW({op}), "{op} is released, but counts as new");' for op in sorted(released)]
+lines += [f'_Static_assert(OPCODE_IS_NEW({op}), "{op} is new, and needs a number above its model\'s others");'
+          for op in sorted(present - released)]
+subprocess.run(["cc", "-fsyntax-only", "-Isrc", "-xc", "-"], input="\n".join(lines), text=True, check=True)
