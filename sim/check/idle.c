@@ -14,8 +14,8 @@
 
 static bool is_forgotten(const struct replica *r)
 {
-    bool has_work = snapshot_sends(r) || r->receive != NULL;
-    return has_work && !link_linked(&r->busy) && r->due_ns == UINT64_MAX;
+    bool has_work = snapshot_sends(r) || r->copies.receive != NULL;
+    return has_work && !link_linked(&r->busy) && r->due.ns == UINT64_MAX;
 }
 
 static bool check_store(const struct sim_server *s, struct host *h, char *why, size_t why_size)

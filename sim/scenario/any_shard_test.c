@@ -510,7 +510,7 @@ static bool other_shards_read_a_follower(uint64_t seed)
     assert_true(shared >= ROUNDS * CLIENTS);
     assert_in_range(own, 0, clients_beside(server, follower) * ROUNDS * 2); /* a join is two reads */
 
-    follower->fetching = true; /* as if its disk did not deliver a row */
+    follower->apply.fetching = true; /* as if its disk did not deliver a row */
     assert_string_equal(console_ask(writer, "UPDATE t SET n = 1 WHERE id = 1", 1), "UPDATE 1");
     bool good = true;
     for (unsigned i = 0; good && i < CLIENTS; i++)

@@ -79,7 +79,7 @@ static void test_joins_splits_and_merges(void **state)
 {
     struct bed b;
     begin(&b, 1, 0);
-    assert_int_equal(replica_on(server_with(&b, RAFT_LEARNER), FIRST)->watched_count, 0);
+    assert_int_equal(replica_on(server_with(&b, RAFT_LEARNER), FIRST)->members.watched_count, 0);
     assert_true(admin_split_middle(b.g.c, FIRST));
     assert_true(settles(&b, 2));
     cluster_add(b.g.c, NULL);

@@ -174,7 +174,7 @@ static int64_t count_keys(struct world *world, bool compare)
         int64_t all = 0;
         world_enter(server->machine);
         for (size_t i = 0; host_each_replica(h, &i, &r);) {
-            if (!place_ordered(r->by) || r->applied == 0 || r->into != 0) continue;
+            if (!place_ordered(r->by) || r->applied == 0 || r->shape.into != 0) continue;
             struct disk_view disk = {.engine = h->engine};
             struct buf lo = {0}, hi = {0};
             struct heads heads = {0};

@@ -137,7 +137,7 @@ static uint64_t next_scrub_ns(void)
     for (unsigned i = 0; i < NODES; i++)
         for (size_t at = 0; host_each_replica(host_of(&d.g, i), &at, &replica);)
             if (replica_leads(replica))
-                latest = MAX(latest, replica->scrub_at_ns - MIN(replica->scrub_at_ns, host_now(replica->host)));
+                latest = MAX(latest, replica->scrub.at_ns - MIN(replica->scrub.at_ns, host_now(replica->host)));
     return latest;
 }
 

@@ -49,7 +49,7 @@ static void fence(void *run) { replica_fence(((struct run *)run)->victim, "the t
 static void want_scrub(void *ctx)
 {
     struct run *run = ctx;
-    run->victim->scrub_wanted = replica_leads(run->victim);
+    run->victim->scrub.is_wanted = replica_leads(run->victim);
     host_wake(run->victim);
 }
 

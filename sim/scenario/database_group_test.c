@@ -197,7 +197,7 @@ static void load(struct actor *a)
     data_bulk_close(bulk);
 }
 
-static uint64_t log_end(void) { return replica_on(&now.rig.c->servers[leader()], first_partition()->id)->log_end; }
+static uint64_t log_end(void) { return replica_on(&now.rig.c->servers[leader()], first_partition()->id)->loss.log_end; }
 
 static void commit_once(struct actor *a) { OK(txn_run(a->s, TXN_READ_COMMITTED, write_keys, NULL, &a->err)); }
 

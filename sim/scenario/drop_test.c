@@ -133,7 +133,7 @@ static bool leaves_no_rows(uint64_t seed)
     assert_true(admin_split_at(g.c, parent.id, SLOTS / 2));
     for (unsigned i = 0; i < 100000 && replica_on(s, parent.id + 1) == NULL; i++) world_run(g.w, NS_PER_MS / 10);
     cut_off(&g, node, true);
-    host_of(&g, node)->flush_wanted = true;
+    host_of(&g, node)->flush.is_wanted = true;
     world_run(g.w, NS_PER_S);
     assert_true(replica_on(s, parent.id + 1) != NULL && !catalog_has(s->node->shards[0].saved, parent.id + 1));
     server_crash(s, SIM_POWER_LOSS);

@@ -159,7 +159,7 @@ static void test_serializable_validates_what_a_follower_has_read(void **state)
 static void set_apply_stopped(void *is_stopped)
 {
     struct replica *r = host_replica(host_of(&now.rig, now.follower), partition_id());
-    r->fetching = is_stopped != NULL; /* as if its disk did not deliver a row */
+    r->apply.fetching = is_stopped != NULL; /* as if its disk did not deliver a row */
     host_wake(r);
 }
 

@@ -39,7 +39,7 @@ static unsigned snapshots_begun_within(struct rig *g, unsigned seconds)
     bool was_copying = false;
     for (uint64_t until_ns = world_now_ns(g->w) + seconds * NS_PER_S; world_now_ns(g->w) < until_ns;) {
         world_run(g->w, NS_PER_MS);
-        bool is_copying = host_of(g, 0)->snapshots + host_of(g, 1)->snapshots != 0;
+        bool is_copying = host_of(g, 0)->copies.count + host_of(g, 1)->copies.count != 0;
         begun += is_copying && !was_copying;
         was_copying = is_copying;
     }

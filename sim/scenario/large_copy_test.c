@@ -79,7 +79,7 @@ static bool is_copied_once(uint64_t seed)
         net_heal(from, to);
     }
     for (unsigned i = 0; i < 300000 && snapshot_sends(leader); i++) {
-        if (i % 200 == 0 && leader->sends != NULL && sender->copied_bytes - before < KEYS * VALUE * 9 / 10)
+        if (i % 200 == 0 && leader->copies.sends != NULL && sender->copied_bytes - before < KEYS * VALUE * 9 / 10)
             write_for(&run, 50);
         world_run(run.desk.g.w, NS_PER_MS / 4);
     }

@@ -252,7 +252,7 @@ static void test_published_index_is_a_lower_bound(void **state)
     for (struct sim_server *s = c->servers; s < c->servers + c->count; s++)
         if (s != primary && replica_on(s, id) != NULL) net_cut_both(primary->machine, s->machine);
     desk_expect(&d, 1, "SET k published", "OK");
-    const uint64_t published = r->promised;
+    const uint64_t published = r->loss.promised;
     while (r->told.promised != published && replica_leads(r)) world_run(d.g.w, NS_PER_MS);
     desk_expect(&d, 1, "SET k unpublished", "OK");
     world_run(d.g.w, 250 * NS_PER_MS);

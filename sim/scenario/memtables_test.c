@@ -99,11 +99,11 @@ static void test_busy_stores_flush_before_the_budget_is_full(void **state)
 static void test_writes_wait_while_flushes_are_behind(void **state)
 {
     for (unsigned i = 0; i < STORES; i++) {
-        assert_false(store(i)->flushing);
-        store(i)->flushing = true;
+        assert_false(store(i)->flush.is_running);
+        store(i)->flush.is_running = true;
     }
     assert_in_range(write_for(5 * NS_PER_S, STORES), BUDGET_BYTES / 2, BUDGET_BYTES / 4 * 5);
-    for (unsigned i = 0; i < STORES; i++) store(i)->flushing = false;
+    for (unsigned i = 0; i < STORES; i++) store(i)->flush.is_running = false;
     write_for(5 * NS_PER_S, 0);
     for (unsigned i = 0; i < STORES; i++) {
         assert_int_equal(writers[i].answered, writers[i].sent);

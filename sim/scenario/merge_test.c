@@ -29,12 +29,12 @@ static bool reached(struct rig *g, enum step step)
         const struct replica *left = host_replica(host_of(g, i), LEFT), *right = host_replica(host_of(g, i), RIGHT);
         bool has_all = left != NULL && left->hi.slot == SLOTS;
         merged += has_all;
-        durable += has_all && left->split_index == 0 && replica_leads(left);
-        told += left != NULL && left->merge != NULL && left->merge->closed_by.count != 0;
-        proposed += left != NULL && left->merge_term != 0;
-        marked += right == NULL || right->plan_epoch != 0;
-        closing += right == NULL || right->closing || right->into != 0;
-        closed += right == NULL || right->into != 0;
+        durable += has_all && left->shape.split_index == 0 && replica_leads(left);
+        told += left != NULL && left->merging.wanted != NULL && left->merging.wanted->closed_by.count != 0;
+        proposed += left != NULL && left->merging.term != 0;
+        marked += right == NULL || right->shape.plan_epoch != 0;
+        closing += right == NULL || right->closing || right->shape.into != 0;
+        closed += right == NULL || right->shape.into != 0;
     }
     switch (step) {
     case MARKED: return marked != 0;
@@ -135,7 +135,7 @@ static bool waits_for_the_disk(uint64_t seed)
     rig_init_with(&g, seed, 20 * NS_PER_MS, 100, 1, 2);
     merge_until(&g, seed, CLOSING);
     for (int t = 0; t < 50000; t++) {
-        for (unsigned i = 0; i < g.c->count; i++) host_of(&g, i)->flushing = true;
+        for (unsigned i = 0; i < g.c->count; i++) host_of(&g, i)->flush.is_running = true;
         world_run(g.w, 20 * NS_PER_US);
     }
     for (unsigned i = 0; i < g.c->count; i++) {

@@ -105,11 +105,11 @@ static bool drop_waits_for_room(uint64_t seed)
     sim_cluster_counters(d.g.c, &counters);
     bool good = counters.node_failures == 0;
     if (good) {
-        assert_int_equal(host_of(&d.g, 0)->dropping.count, 1);
+        assert_int_equal(host_of(&d.g, 0)->drop.by_partition.count, 1);
         desk_expect(&d, 0, "GET kept", "yes");
         disk->capacity_bytes = capacity;
         desk_run(&d, 10);
-        assert_int_equal(host_of(&d.g, 0)->dropping.count, 0);
+        assert_int_equal(host_of(&d.g, 0)->drop.by_partition.count, 0);
         assert_int_equal(host_of(&d.g, 0)->replicas.count, replicas - 1);
     }
     rig_deinit(&d.g);

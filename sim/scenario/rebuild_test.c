@@ -90,7 +90,7 @@ static void flush(void *ctx)
     struct damage *d = ctx;
     struct host *h = d->replica->host;
     d->flushed = false;
-    for (unsigned i = 0; i < 100 && !d->flushed && !h->flushing; i++)
+    for (unsigned i = 0; i < 100 && !d->flushed && !h->flush.is_running; i++)
         d->flushed = rows_flush(h->rows, NULL) == ST_OK && engine_flush(h->engine, NULL) == ST_OK;
 }
 
@@ -116,7 +116,7 @@ static void rebuilt(struct rig *g, bool leader, bool restart)
     struct sim_server *s = &g->c->servers[node];
     struct host_stats x = {0};
     uint64_t partition = d.replica->partition_id;
-    for (unsigned i = 0; restart && i < 1000 && (!d.flushed || d.replica->receive != NULL); i++) {
+    for (unsigned i = 0; restart && i < 1000 && (!d.flushed || d.replica->copies.receive != NULL); i++) {
         world_call(world_loop(s->machine, 0), flush, &d);
         world_run(g->w, NS_PER_MS);
     }
@@ -377,7 +377,7 @@ static void test_given_up_too_late(void **state)
         struct env_loop *loop = world_loop(g.c->servers[node].machine, 0);
         uint64_t installed = r->host->stats.snapshots_installed, until = world_now_ns(g.w) + 30 * NS_PER_S;
         world_call(loop, damage_fence, &d);
-        while (!(r->installing && r->jobs != 0 && !r->fetching && !r->reading) && world_now_ns(g.w) < until)
+        while (!(r->installing && r->jobs != 0 && !r->apply.fetching && !r->apply.reading) && world_now_ns(g.w) < until)
             world_step(g.w);
         assert_true(r->installing);
         world_call(loop, time_out, r);

@@ -329,7 +329,7 @@ static void test_a_large_transaction_keeps_every_lock(void **state)
     assert_true(packed_locks_are_exact(5));
     begin(5);
     for (unsigned i = 0; i < NODES; i++)
-        host_of(&rig, i)->packed_lock_bytes = rig.c->servers[i].node->shards[0].data->shard->packed_lock_bytes =
+        host_of(&rig, i)->locks.packed_bytes = rig.c->servers[i].node->shards[0].data->shard->packed_lock_bytes =
             PACKED_BUDGET_BYTES;
     assert_true(many_locks_outlast_their_leader(3000));
     assert_in_range(free_keys[1], 0, 100);

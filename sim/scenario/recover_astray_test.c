@@ -240,13 +240,13 @@ static void merge_without(struct astray *a)
         admin_merge_at(a->rig.c, PARTITION, true);
         world_run(a->rig.w, 50 * NS_PER_MS);
     }
-    for (int i = 0; i < 2000000 && leading(a, PARTITION)->merge_term == 0; i++) world_step(a->rig.w);
+    for (int i = 0; i < 2000000 && leading(a, PARTITION)->merging.term == 0; i++) world_step(a->rig.w);
     choose_left(a);
     cut(a, true);
     for (int i = 0; i < 600 && partition(a, PARTITION).hi.slot != SLOTS; i++) world_run(a->rig.w, 50 * NS_PER_MS);
     assert_int_equal(partition(a, PARTITION).hi.slot, SLOTS);
     assert_int_equal(replica_on(&a->rig.c->servers[a->left], PARTITION)->hi.slot, right.lo.slot);
-    assert_true(replica_on(&a->rig.c->servers[a->left], PARTITION)->log_end < leading(a, PARTITION)->log_end);
+    assert_true(replica_on(&a->rig.c->servers[a->left], PARTITION)->loss.log_end < leading(a, PARTITION)->loss.log_end);
 }
 
 /* The closed copy is still there. */

@@ -238,6 +238,21 @@ static void test_the_fence_is_enough(void **state)
     mutation_set(NULL);
 }
 
+static bool strengthens_a_lock(uint64_t seed)
+{
+    begin(seed, 0);
+    run("BEGIN; INSERT INTO events VALUES (0, 0); LOCK events IN EXCLUSIVE MODE; COMMIT");
+    return end().violations == 0;
+}
+
+/* No client notices these two. The checks of the lists of locks do. */
+static void test_broken_lists_of_locks_are_found(void **state)
+{
+    assert_true(strengthens_a_lock(1));
+    assert_true(caught("held_lock_forgets_earlier_step", strengthens_a_lock, 1));
+    assert_true(caught("table_lock_under_next_savepoint", strengthens_a_lock, 1));
+}
+
 static void test_planted_bugs_are_found(void **state)
 {
     static const char *const bugs[] = {"strong_lock_without_fence", "permit_outlives_recall", "permit_outlives_fence"};
@@ -268,6 +283,7 @@ int main(void)
 #ifdef CAIRN_MUTATIONS
         cmocka_unit_test(test_the_fence_is_enough),
         cmocka_unit_test(test_planted_bugs_are_found),
+        cmocka_unit_test(test_broken_lists_of_locks_are_found),
 #endif
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -30,7 +30,7 @@ static void test_a_repair_does_not_wait_for_the_pace(void **state)
     unsigned lost = NODES, spare = NODES;
     for (unsigned i = 0; i < NODES; i++) {
         *(has_rows(&g, i) ? &lost : &spare) = i;
-        host_of(&g, i)->copies_out.credit = host_of(&g, i)->copies_in.credit = INT64_MIN / 2;
+        host_of(&g, i)->copies.out.credit = host_of(&g, i)->copies.in.credit = INT64_MIN / 2;
     }
     assert_true(lost != NODES && spare != NODES);
     server_crash(&g.c->servers[lost], SIM_KILL);

@@ -44,7 +44,7 @@ static bool run_until_aside(struct rig *g, unsigned node)
 
 static void flush_all(struct rig *g)
 {
-    for (unsigned i = 0; i < g->c->count; i++) host_of(g, i)->flush_wanted = true;
+    for (unsigned i = 0; i < g->c->count; i++) host_of(g, i)->flush.is_wanted = true;
     world_run(g->w, NS_PER_S);
 }
 

@@ -285,10 +285,10 @@ static void test_checkpoints(void **state)
     desk_init(&d, 1, 1);
     unsigned node = (leader_of(&d.g, PARTITION) + 1) % NODES;
     struct replica *behind = host_replica(host_of(&d.g, node), PARTITION);
-    behind->fetching = true; /* it applies nothing meanwhile */
+    behind->apply.fetching = true; /* it applies nothing meanwhile */
     change(&d, "TABLE SALT default n AS counter PARTS 2");
     expect_checkpoint(&d, node, "has not applied the salting of a key");
-    behind->fetching = false;
+    behind->apply.fetching = false;
     change(&d, "SET other 1");
     expect_checkpoint(&d, node, NULL);
     desk_expect(&d, node, "TABLE UNSALT default n", "OK");
@@ -324,7 +324,7 @@ static void test_checkpoint_before_the_parts_have_the_value(void **state)
     begin_salting(&d, "TABLE SALT default n AS counter PARTS 2", "n");
     unsigned node = (leader_of(&d.g, first_part(&d, "n")) + 1) % NODES;
     struct replica *behind = host_replica(host_of(&d.g, node), first_part(&d, "n"));
-    behind->fetching = true;
+    behind->apply.fetching = true;
     expect_checkpoint(&d, node, "being salted or unsalted");
     desk_run(&d, 3);
     expect_checkpoint(&d, node, "has not applied the salting of a key");

@@ -267,7 +267,8 @@ static bool all_have_applied(void)
     for (size_t at = 0; host_each_replica(host_of(&now.rig, 0), &at, &r);)
         for (unsigned i = 0; i < NODES; i++) {
             const struct replica *other = host_replica(host_of(&now.rig, i), r->partition_id);
-            if (other != NULL && (other->applied + 2 < r->log_end || other->counters.transactions != 0)) return false;
+            if (other != NULL && (other->applied + 2 < r->loss.log_end || other->counters.transactions != 0))
+                return false;
         }
     return true;
 }

@@ -17,7 +17,7 @@ static bool comes_back(uint64_t seed, bool all)
     bool good = true;
     rig_init(&g, seed, 20 * NS_PER_MS, 100);
     unsigned leader = leader_of(&g, PARENT);
-    for (unsigned i = 0; i < g.c->count; i++) host_of(&g, i)->flushing = all || i != leader; /* none begins */
+    for (unsigned i = 0; i < g.c->count; i++) host_of(&g, i)->flush.is_running = all || i != leader; /* none begins */
     assert_true(admin_split_at(g.c, PARENT, SLOT));
     for (int i = 0; i < 100 && !(has_child(&g, 0) && has_child(&g, 1) && has_child(&g, 2)); i++)
         world_run(g.w, 20 * NS_PER_MS);
@@ -138,8 +138,8 @@ static bool nothing_old_is_read(uint64_t seed)
     unsigned node = leader_of(&g, PARENT);
     struct replica *r = host_replica(host_of(&g, node), PARENT);
     assert_true(admin_split_at(g.c, PARENT, SLOT));
-    for (int i = 0; i < 40000 && r->barrier == NULL; i++) world_run(g.w, 50 * NS_PER_US);
-    assert_int_equal(r->barrier->slot, SLOT);
+    for (int i = 0; i < 40000 && r->splitting.barrier == NULL; i++) world_run(g.w, 50 * NS_PER_US);
+    assert_int_equal(r->splitting.barrier->at.slot, SLOT);
     r->installing = true; /* nothing is applied meanwhile */
     assert_true(counts_what_it_serves(r));
     world_run(g.w, 7 * NS_PER_S); /* writes to it are sent elsewhere after a second or two */
@@ -196,8 +196,8 @@ static bool expired_meanwhile_is_gone(uint64_t seed)
     kv_build_set(&set.body, BYTES_LIT("a"), 0, (struct kv_when){KV_WHEN_RELATIVE, 2000}, BYTES_LIT("1"));
     give(&g, node, PARENT, &set, "a", KV_SET, LEVEL_STRONG);
     assert_true(admin_split_at(g.c, PARENT, SLOT));
-    for (int i = 0; i < 20000 && r->barrier == NULL; i++) world_run(g.w, 50 * NS_PER_US);
-    assert_true(r->barrier != NULL && set.answer.done);
+    for (int i = 0; i < 20000 && r->splitting.barrier == NULL; i++) world_run(g.w, 50 * NS_PER_US);
+    assert_true(r->splitting.barrier != NULL && set.answer.done);
     for (unsigned i = 0; i < g.c->count; i++) host_replica(host_of(&g, i), PARENT)->installing = true;
     world_run(g.w, 4 * NS_PER_S);
     for (unsigned i = 0; i < g.c->count; i++) host_replica(host_of(&g, i), PARENT)->installing = false;
@@ -239,7 +239,7 @@ static bool the_forgotten_are_not_new(uint64_t seed)
     world_run(g.w, NS_PER_S);
     struct replica *r = host_replica(host_of(&g, leader_of(&g, CHILD)), CHILD);
     for (unsigned i = 0; i < g.c->count; i++)
-        host_replica(host_of(&g, i), CHILD)->windows.forgotten = r->split_ts + hlc_from_ms(1000);
+        host_replica(host_of(&g, i), CHILD)->windows.forgotten = r->shape.split_ts + hlc_from_ms(1000);
     for (int i = 0; i == 0 || key_slot(bytes_str(key)) < SLOT; i++) snprintf(key, sizeof key, "key%d", i);
     kv_build_key(&body, bytes_str(key));
     struct op op = {.semantics = OP_SEMANTICS,
@@ -248,7 +248,7 @@ static bool the_forgotten_are_not_new(uint64_t seed)
                     .session = 12345,
                     .sequence = 1,
                     .resolved = 1,
-                    .since = r->split_ts + hlc_from_ms(2000),
+                    .since = r->shape.split_ts + hlc_from_ms(2000),
                     .body = buf_view(&body)};
     op_encode(&op, &encoded);
     a.request = (struct replica_request){.kind = REPLICA_WRITE,

@@ -489,11 +489,11 @@ static void test_move_and_merge_end_without_traffic(void **state)
 /* ---- the next leader ---- */
 
 /* As if it waited for a row from the disk. */
-static void stop_applying(void *replica) { ((struct replica *)replica)->fetching = true; }
+static void stop_applying(void *replica) { ((struct replica *)replica)->apply.fetching = true; }
 
 static void apply_again(void *replica)
 {
-    ((struct replica *)replica)->fetching = false;
+    ((struct replica *)replica)->apply.fetching = false;
     host_wake(replica);
 }
 

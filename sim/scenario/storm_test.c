@@ -34,7 +34,7 @@ static struct census census(const struct storm *s)
         struct host *h = s->c->servers[i].node->shards[0].hosts[0];
         struct replica *r;
         for (size_t at = 0; host_each_replica(h, &at, &r);)
-            n.serving += r->table != TABLE_CATALOG && raft_lease_until(r->raft) > h->ticked_ns;
+            n.serving += r->table != TABLE_CATALOG && raft_lease_until(r->raft) > h->ticks.last_ns;
         n.waiting += h->stats.admission_waiting;
         n.elections += h->stats.elections;
     }

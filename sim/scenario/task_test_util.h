@@ -104,7 +104,8 @@ static inline void check_counts(struct sim_server *server)
     now.held += h->background.held_count;
     world_enter(server->machine);
     for (size_t i = 0; host_each_replica(h, &i, &r);) {
-        if (!place_ordered(r->by) || r->applied == 0 || r->into != 0 || r->running_off || rows_dirty(h->rows)) continue;
+        if (!place_ordered(r->by) || r->applied == 0 || r->shape.into != 0 || r->running_off || rows_dirty(h->rows))
+            continue;
         struct disk_view disk = {.engine = h->engine};
         struct buf lo = {0}, hi = {0};
         int64_t heads = 0;

@@ -5,6 +5,7 @@
  * A simulated node plays an older binary by claiming an older version. tests/upgrade runs the real one. */
 #include "model/catalog/catalog_version.h"
 #include "model/kv/kv_build.h"
+#include "model/txn/txn_op.h"
 #include "sim/scenario/rig_test_util.h"
 
 #define SETTLE_NS (6 * NS_PER_S)
@@ -191,6 +192,34 @@ static void test_an_op_waits_for_its_version(void **state)
     rig_deinit(&rig);
 }
 
+static enum status forget_with_flags(struct rig *rig, uint64_t flags)
+{
+    struct request r = {.kind = REQUEST_WRITE,
+                        .table = TABLE_DEFAULT,
+                        .opcode = TXN_OP_FORGET,
+                        .status = ST_NOT_READY,
+                        .done = on_answer};
+    txn_header_put(&(struct txn_header){.owner = 1, .attempt = 1, .flags = flags}, &r.body);
+    gate_submit(rig->c->servers[0].node->shards[0].gate, &r);
+    for (unsigned i = 0; i < 600 && r.status == ST_NOT_READY; i++) world_run(rig->w, 100 * NS_PER_MS);
+    return r.status;
+}
+
+/* Version 6 would drop the flag unread. At version 7 the leader keeps it out of the log, where a later release would heed it. */
+static void test_an_unknown_flag_is_never_logged(void **state)
+{
+    const uint64_t unknown = UINT64_C(1) << 63;
+    struct rig rig;
+    found_old_cluster(&rig, 2);
+    assert_int_equal(forget_with_flags(&rig, 0), ST_OK);
+    assert_int_equal(forget_with_flags(&rig, unknown), ST_UNSUPPORTED);
+    for (unsigned i = 0; i < 3; i++) restart_as(&rig, i, CLUSTER_VERSION_7);
+    assert_int_equal(forget_with_flags(&rig, 0), ST_OK);
+    assert_int_equal(forget_with_flags(&rig, unknown), ST_INVALID);
+    assert_true(ends_well(&rig));
+    rig_deinit(&rig);
+}
+
 static void test_an_op_that_passes_too_early_would_be_noticed(void **state)
 {
 #ifdef CAIRN_MUTATIONS
@@ -214,6 +243,7 @@ int main(void)
                                        cmocka_unit_test(test_a_stale_announcement_would_be_noticed),
                                        cmocka_unit_test(test_a_hold_lasts_until_the_upgrade_is_finished),
                                        cmocka_unit_test(test_an_op_waits_for_its_version),
+                                       cmocka_unit_test(test_an_unknown_flag_is_never_logged),
                                        cmocka_unit_test(test_an_op_that_passes_too_early_would_be_noticed)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

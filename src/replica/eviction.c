@@ -127,7 +127,7 @@ static uint64_t last_use_ms(const struct replica *r, const struct candidate *c, 
 
 static void round_end(struct round *round)
 {
-    round->replica->sweeps--;
+    round->replica->sweep.proposals--;
     buf_deinit(&round->op);
     mem_free(round);
 }
@@ -144,7 +144,7 @@ static void round_submit(struct round *round, uint16_t opcode, struct bytes body
                                               .op = buf_view(&round->op),
                                               .own = true,
                                               .done = done};
-    r->sweeps++;
+    r->sweep.proposals++;
     if (replica_submit(r, &round->request) != ST_OK) round_end(round);
 }
 
@@ -158,7 +158,7 @@ static void hurry_if_behind(struct replica *r)
 {
     const struct table_definition *d = definition_of(r);
     if (r->dropped || d == NULL || excess_keys(r, d, cache_of(r)) < SAMPLE_MAX) return;
-    r->sweep_ns = MIN(r->sweep_ns, host_now(r->host));
+    r->sweep.due_ns = MIN(r->sweep.due_ns, host_now(r->host));
     host_wake(r);
 }
 
@@ -246,10 +246,10 @@ void eviction_sweep(struct replica *r)
     if (cache->cursor >> 48 < r->lo.slot || cache->cursor >> 48 >= r->hi.slot)
         cache->cursor = (uint64_t)r->lo.slot << 48;
     uint64_t body[] = {cache->cursor, MIN(MAX(excess_keys(r, d, cache) * SAMPLE_FACTOR, SAMPLE_MIN), SAMPLE_MAX)};
-    unsigned sweeps = r->sweeps;
+    unsigned sweeps = r->sweep.proposals;
     if (cache->sampled_applied != r->applied) cache->samples_left = SETTLING_SAMPLES;
     else if (cache->samples_left != 0) cache->samples_left--;
     cache->sampled_applied = r->applied;
     round_submit(round_new(r), KV_SAMPLE, bytes_of(body, sizeof body), on_sampled);
-    r->jobs += r->sweeps - sweeps;
+    r->jobs += r->sweep.proposals - sweeps;
 }

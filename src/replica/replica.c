@@ -82,7 +82,7 @@ void replica_encode_applied(const struct replica *r, struct buf *out)
                      NULL; /* a row that is made for a snapshot or a restore has none, and is read as just written */
     buf_put_u8(out, (uint8_t)((r->applied_config.n != 0 ? APPLIED_CONFIG : 0) | (led ? APPLIED_LED : 0) |
                               (r->is_copy ? APPLIED_COPY : 0) | (has_stamp ? APPLIED_STAMP : 0)));
-    if (led) buf_put_u64(out, r->led_last);
+    if (led) buf_put_u64(out, r->loss.led_last);
     if (has_stamp) buf_put_u64(out, r->write_stamp);
     buf_put_bytes(out, buf_view(&r->applied_config));
 }
@@ -129,7 +129,7 @@ static bool load_applied(struct replica *r, struct bytes row)
     uint8_t more = reader_u8(&in);
     bool has_config = (more & APPLIED_CONFIG) != 0;
     r->is_copy = (more & APPLIED_COPY) != 0;
-    r->led_last = more & APPLIED_LED ? reader_u64(&in) : 0;
+    r->loss.led_last = more & APPLIED_LED ? reader_u64(&in) : 0;
     r->write_stamp = more & APPLIED_STAMP ? reader_u64(&in) : r->applied_ts;
     if (in.failed || !has_config) return reader_done(&in);
     struct raft_config config;
@@ -165,8 +165,8 @@ static void put_window(struct replica *r, uint64_t session)
 
 void replica_put_applied(struct replica *r)
 {
-    if (!r->applied_dirty) return;
-    r->applied_dirty = false;
+    if (!r->apply.is_dirty) return;
+    r->apply.is_dirty = false;
     struct buf key = {0}, value = {0};
     row_system(&key, r->partition_id, SYSTEM_APPLIED, BYTES_LIT(""));
     replica_encode_applied(r, &value);
@@ -251,10 +251,10 @@ struct replica *replica_new(struct host *h, const struct replica_spec *spec)
                           .by = spec->by,
                           .lo = spec->lo,
                           .hi = spec->hi,
-                          .due_ns = UINT64_MAX};
+                          .due.ns = UINT64_MAX};
     keep_point(&r->first_hi, spec->first_hi.slot != 0 ? &spec->first_hi : &spec->hi);
     windows_init(&r->windows, h->limits.window_sessions_max);
-    r->acks_due_ns = UINT64_MAX;
+    r->members.acks_due_ns = UINT64_MAX;
     r->await_check_ns = UINT64_MAX;
     return r;
 }
@@ -277,8 +277,8 @@ void replica_free(struct replica *r)
     windows_deinit(&r->windows);
     buf_deinit(&r->applied_config);
     keep_point(&r->first_hi, &(struct point){0});
-    keep_point(&r->mark, &(struct point){0});
-    mem_free(r->sweep_at);
+    keep_point(&r->shape.mark, &(struct point){0});
+    mem_free(r->sweep.at);
     mem_free(r->cuts);
     mem_free(r->demand);
     replica_forget_read(r);
@@ -286,9 +286,9 @@ void replica_free(struct replica *r)
     mem_free(r->damage_text);
     mem_free(r->unfit);
     merge_free(r);
-    mem_free(r->scrub);
-    mem_free(r->watched);
-    mem_free(r->followers);
+    mem_free(r->scrub.reports);
+    mem_free(r->members.watched);
+    mem_free(r->members.followers);
     ahead_end(r);
     loss_forget(r);
     queues_free(r->queues);
@@ -305,9 +305,10 @@ void replica_rest(struct replica *r)
         queues_free(r->queues);
         r->queues = NULL;
     }
-    if (r->sweeps == 0 && !(replica_leads(r) && replica_sweeps(r))) { /* else the sweep would begin anew each time */
-        mem_free(r->sweep_at);
-        r->sweep_at = NULL;
+    if (r->sweep.proposals == 0 &&
+        !(replica_leads(r) && replica_sweeps(r))) { /* else the sweep would begin anew each time */
+        mem_free(r->sweep.at);
+        r->sweep.at = NULL;
     }
 }
 
@@ -356,14 +357,14 @@ static void persist(struct replica *r, const struct raft_ready *ready)
     struct host *h = r->host;
     if (ready->persist_from <= ready->persist_to) {
         loss_log_changes(r, ready->persist_from, raft_term_at(r->raft, ready->persist_to));
-        r->log_end = ready->persist_to;
-        r->log_end_term = raft_term_at(r->raft, ready->persist_to);
+        r->loss.log_end = ready->persist_to;
+        r->loss.log_end_term = raft_term_at(r->raft, ready->persist_to);
         for (uint64_t i = ready->persist_from; i <= ready->persist_to; i++) {
             struct entry *e = raft_entry_peek(r->raft, i);
             ASSERT(e != NULL);
             hlc_see(&h->clock, e->ts);
             txn_leader_note_logged(r, e);
-            if (e->kind == ENTRY_OPS) r->asked_ns = MAX(r->asked_ns, h->ticked_ns);
+            if (e->kind == ENTRY_OPS) r->asked_ns = MAX(r->asked_ns, h->ticks.last_ns);
             log_append(h->log, r->replica_id, &e, 1);
         }
         struct after *a = mem_zalloc(sizeof *a);
@@ -371,7 +372,7 @@ static void persist(struct replica *r, const struct raft_ready *ready)
         a->position = log_position(h->log);
         a->persisted_index = ready->persist_to;
         a->persisted_term = raft_term_at(r->raft, ready->persist_to);
-        list_push_back(&h->after, &a->link);
+        list_push_back(&h->log_waits.after, &a->link);
     }
     if (ready->vote_changed) {
         struct raft_view view;
@@ -407,13 +408,13 @@ static void role_changed(struct replica *r)
     if (view.role == RAFT_LEADER) {
         if (r->led_term != view.term) {
             if (r->led_term != 0) replica_lost_leadership(r); /* lost and won again between two turns */
-            r->led_term = r->led_last = view.term;
+            r->led_term = r->loss.led_last = view.term;
             loss_term_begins(r);
             r->host->stats.elections++;
             r->load = (struct load){.time.began_ns = host_now(r->host)}; /* as a follower it saw no requests */
             r->told.busy = 0;
             /* Who hands over because he stops does not want it back at once. */
-            r->transfer_retry_ns = host_now(r->host) + TRANSFER_AGAIN_NS;
+            r->members.transfer_retry_ns = host_now(r->host) + TRANSFER_AGAIN_NS;
             replica_spare_replay(r);
             /* Above all that a former leader may have stamped or served. */
             r->read_ts = MAX(r->read_ts, raft_hlc_floor(r->raft));
@@ -452,12 +453,12 @@ static bool take_ready(struct replica *r)
 uint64_t replica_news_due(const struct replica *r)
 {
     if (!replica_leads(r) || r->stopped) return UINT64_MAX;
-    if (r->told.hi != (uint32_t)point_hash(&r->hi) || r->told.plan_epoch != r->plan_epoch ||
-        r->told.copies != snapshot_sends(r) || r->told.behind != r->behind)
+    if (r->told.hi != (uint32_t)point_hash(&r->hi) || r->told.plan_epoch != r->shape.plan_epoch ||
+        r->told.copies != snapshot_sends(r) || r->told.behind != r->members.behind)
         return 0;
     bool asked = r->told.load != 0 || r->load.counts.reads != 0 || r->load.counts.writes != 0 ||
                  (r->demand != NULL && r->demand->run_ns != 0);
-    bool grown = r->told.promised != r->promised || r->told.keys != (uint64_t)r->counters.keys ||
+    bool grown = r->told.promised != r->loss.promised || r->told.keys != (uint64_t)r->counters.keys ||
                  r->told.bytes != r->bytes;
     return asked || grown ? r->told.at_ns + NS_PER_S : UINT64_MAX;
 }
@@ -470,11 +471,11 @@ static void tell_news(struct replica *r, uint64_t now)
     r->told.busy = r->told.load != 0 ? rates.busy_ns : 0;
     r->told.keys = (uint64_t)r->counters.keys;
     r->told.bytes = r->bytes;
-    r->told.plan_epoch = r->plan_epoch;
+    r->told.plan_epoch = r->shape.plan_epoch;
     r->told.hi = (uint32_t)point_hash(&r->hi);
     r->told.copies = snapshot_sends(r);
-    r->told.behind = r->behind;
-    r->told.promised = r->promised;
+    r->told.behind = r->members.behind;
+    r->told.promised = r->loss.promised;
     r->told.at_ns = now;
     r->host->options.changed(r->host->options.ctx, r);
 }
@@ -556,12 +557,12 @@ void replica_info(const struct replica *r, struct replica_info *out)
                                  .counters = r->counters,
                                  .bytes = r->bytes,
                                  .busy_us = r->told.busy / NS_PER_US,
-                                 .promised = r->promised_term == r->led_term ? r->promised : 0,
-                                 .began = r->began != NULL ? r->began->previous_index : 0,
-                                 .plan_epoch = r->plan_epoch,
-                                 .gained = r->gained,
-                                 .closed_for = r->into,
-                                 .plan_durable = r->split_index == 0 || r->only_marked,
+                                 .promised = r->loss.promised_term == r->led_term ? r->loss.promised : 0,
+                                 .began = r->loss.began != NULL ? r->loss.began->previous_index : 0,
+                                 .plan_epoch = r->shape.plan_epoch,
+                                 .gained = r->shape.gained,
+                                 .closed_for = r->shape.into,
+                                 .plan_durable = r->shape.split_index == 0 || r->only_marked,
                                  .stopped = r->stopped,
                                  .stopped_text = r->stop != NULL ? r->stop->text : NULL,
                                  .fenced = r->fenced,
@@ -605,18 +606,18 @@ enum status replica_scan(struct replica *r, struct bytes lo, struct bytes hi,
 
 void replica_want_retention(struct replica *r, uint64_t retention_ms)
 {
-    if (r->retention_known && r->wanted_retention_ms == retention_ms) return;
-    r->wanted_retention_ms = retention_ms;
-    r->retention_known = true;
-    if (retention_ms != r->counters.retention_ms) r->sweep_ns = 0;
+    if (r->sweep.retention_known && r->sweep.wanted_retention_ms == retention_ms) return;
+    r->sweep.wanted_retention_ms = retention_ms;
+    r->sweep.retention_known = true;
+    if (retention_ms != r->counters.retention_ms) r->sweep.due_ns = 0;
     host_wake(r);
 }
 
 void replica_want_hold(struct replica *r, uint8_t need)
 {
-    if (r->wanted_hold == need) return;
-    r->wanted_hold = need;
-    r->sweep_ns = 0;
+    if (r->sweep.wanted_hold == need) return;
+    r->sweep.wanted_hold = need;
+    r->sweep.due_ns = 0;
     host_wake(r);
 }
 
@@ -625,7 +626,7 @@ enum status replica_recover(struct replica *r, uint64_t epoch, uint64_t floor, u
 {
     struct buf ops = {0};
     if ((r->stopped && !r->fenced) || rebuild_has_no_rows(r)) return error_set(err, ST_DENIED, "%s", r->stop->text);
-    if (r->installing || r->receive != NULL) return error_set(err, ST_BUSY, "its rows are being replaced");
+    if (r->installing || r->copies.receive != NULL) return error_set(err, ST_BUSY, "its rows are being replaced");
     if (op.n != 0) {
         buf_put_varint(&ops, 1);
         buf_put_lp(&ops, op);

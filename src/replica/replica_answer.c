@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/large.h"
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "model/catalog/catalog.h"
 #include "model/result.h"
 #include "replica/replica_lead_internal.h"
@@ -111,7 +112,7 @@ static void answer_flight(struct replica *r, struct flight *f, struct buf *resul
             host_wake(r);
             continue;
         }
-        qs->pending_bytes -= q->op.n;
+        if (!MUTATION("answered_write_stays_pending")) qs->pending_bytes -= q->op.n;
         q->seen_hi = r->hi;
         q->consistency.got = got;
         q->result_whole = whole_for(results, start, ends[i]);
@@ -173,7 +174,7 @@ void replica_lost_leadership(struct replica *r)
     struct link *k;
     ahead_end(r);
     split_lost_leadership(r);
-    if (r->sweep_at != NULL) r->sweep_at->watermark_leaps_ns = 0;
+    if (r->sweep.at != NULL) r->sweep.at->watermark_leaps_ns = 0;
     while ((k = list_pop_front(&qs->answers)) != NULL || (k = list_pop_front(&qs->flights)) != NULL) {
         struct flight *f = CONTAINER_OF(k, struct flight, link);
         qs->pending_bytes -= f->results.n + f->weak_bytes;
@@ -182,7 +183,7 @@ void replica_lost_leadership(struct replica *r)
              i++) { /* of a partition that was taken over: what came after CLOSE did nothing */
             if (f->requests[i] == NULL) continue;
             qs->pending_bytes -= f->requests[i]->op.n;
-            finish(f->requests[i], ST_NOT_LEADER, r->retired_for == 0 || f->ends != NULL, (struct bytes){0});
+            finish(f->requests[i], ST_NOT_LEADER, r->merging.retired_for == 0 || f->ends != NULL, (struct bytes){0});
         }
         flight_free(f);
     }

@@ -13,7 +13,7 @@
 static void hold_back(struct replica *r, bool held)
 {
     if (link_linked(&r->held) == held) return;
-    if (held) list_push_back(&r->host->held, &r->held);
+    if (held) list_push_back(&r->host->log_waits.held, &r->held);
     else link_remove(&r->held);
 }
 

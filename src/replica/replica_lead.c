@@ -69,7 +69,7 @@ enum status replica_submit(struct replica *r, struct replica_request *q)
     q->near = false;
     if (q->kind == REPLICA_READ && q->consistency.level.kind != LEVEL_STRONG && near_serves(r, &q->consistency))
         return submit_near(r, q);
-    bool unsettled = r->barrier != NULL || r->born_ns != 0 || r->closing || r->into != 0;
+    bool unsettled = r->splitting.barrier != NULL || r->splitting.born_ns != 0 || r->closing || r->shape.into != 0;
     if (unsettled && split_park(r, q)) return ST_OK;
     if (!replica_leads(r)) return ST_NOT_LEADER;
     struct raft_view view;
@@ -84,7 +84,7 @@ enum status replica_submit(struct replica *r, struct replica_request *q)
     if (space != ST_OK) return space;
     begin_request(r, q);
     if (q->elsewhere && !MUTATION("since_of_another_partition"))
-        op_limit_since((uint8_t *)q->op.p, q->op.n, r->split_ts);
+        op_limit_since((uint8_t *)q->op.p, q->op.n, r->shape.split_ts);
     if (txn_leader_holds_back(r, q)) return ST_OK;
     enum status st = replica_enqueue(r, q);
     if (st != ST_OK) txn_leader_refused(q);
@@ -140,7 +140,8 @@ enum status replica_enqueue(struct replica *r, struct replica_request *q)
 struct op_counters replica_served_counters(const struct replica *r)
 {
     struct op_counters c = r->counters;
-    if (replica_serves_to(r) != &r->hi) c.keys -= r->barrier_keys + c.behind_keys;
+    const struct barrier *barrier = r->splitting.barrier;
+    if (replica_serves_to(r) != &r->hi) c.keys -= (barrier != NULL ? barrier->keys : 0) + c.behind_keys;
     return c;
 }
 
@@ -339,7 +340,7 @@ static bool read_leased(struct replica *r, const struct op *op, const struct con
                         uint64_t *out_began, uint64_t *out_ended)
 {
     struct host *h = r->host;
-    uint64_t now = *out_began = MUTATION("lease_by_old_clock") ? h->ticked_ns : host_now(h);
+    uint64_t now = *out_began = MUTATION("lease_by_old_clock") ? h->ticks.last_ns : host_now(h);
     if (h->failed || r->stopped || lease_until(r, op) <= now || !caught_up(r) || !serves(r)) return false;
     if (!applied_enough(r, client != NULL ? client->after : 0)) return false;
     hlc_t ts = read_timestamp(r);

@@ -152,7 +152,7 @@ static void change_config(struct replica *r, const struct raft_view *view, const
     uint64_t epoch = view->config->epoch;
     /* An earlier release may have left such a configuration, and the next change must be able to end it. */
     ASSERT(!counts_a_node_twice(next) || counts_a_node_twice(view->config) || MUTATION("node_counted_twice"));
-    r->change_retry_ns = now + 200 * NS_PER_MS;
+    r->members.change_retry_ns = now + 200 * NS_PER_MS;
     if (raft_change(r->raft, now, next, &err) != ST_OK) return;
     diag(DIAG_INFO, "raft.change partition=%llu epoch=%llu was=%llu members=%u", (unsigned long long)r->partition_id,
          (unsigned long long)next->epoch, (unsigned long long)epoch, next->count);
@@ -264,7 +264,7 @@ enum reconciled replica_reconcile(struct replica *r, const struct raft_config *w
     /* A split that is committed and not applied yet decides how new members begin. */
     if (r->applied_term != view.term) return RECONCILED_NOT_YET;
     struct raft_config next;
-    if (now >= r->change_retry_ns && next_config(r, &view, wanted, &next)) {
+    if (now >= r->members.change_retry_ns && next_config(r, &view, wanted, &next)) {
         if (needs_unfit(r, &next, now)) return RECONCILED_NOT_YET;
         bool leaves = !config_has_role(&next, r->replica_id, RAFT_VOTER);
         if (leaves && (!has_ready_successor(r, &next) || !txn_leader_hand_over(r))) return RECONCILED_NOT_YET;
@@ -274,12 +274,12 @@ enum reconciled replica_reconcile(struct replica *r, const struct raft_config *w
     }
     bool fenced = r->host->liveness.clock_off && view.config->count > 1;
     if (fenced) preferred = successor(r, view.config, now);
-    if (fenced && now >= r->transfer_retry_ns && !prefer_ready(r, view.config, now, &preferred))
+    if (fenced && now >= r->members.transfer_retry_ns && !prefer_ready(r, view.config, now, &preferred))
         return RECONCILED_NOT_YET;
     enum reconciled done = !as_wanted(view.config, wanted)                            ? RECONCILED_NOT_YET
                            : fenced || (preferred != 0 && preferred != r->replica_id) ? RECONCILED_MEMBERS
                                                                                       : RECONCILED_ALL;
-    if (preferred != 0 && preferred != r->replica_id && now >= r->transfer_retry_ns &&
+    if (preferred != 0 && preferred != r->replica_id && now >= r->members.transfer_retry_ns &&
         config_has_role(view.config, preferred, RAFT_VOTER) && !rebuild_unfit(r, preferred, now)) {
         const struct raft_member *m = raft_config_find(view.config, preferred);
         const struct liveness_peer *peer = liveness_peer(&r->host->liveness, m->store);
@@ -288,7 +288,7 @@ enum reconciled replica_reconcile(struct replica *r, const struct raft_config *w
             return done;
         if ((!fenced && readiness_of(r, preferred) != RAFT_READY) || !admit_try(r, now)) return done;
         if (!txn_leader_hand_over(r)) return RECONCILED_NOT_YET;
-        r->transfer_retry_ns = now + TRANSFER_AGAIN_NS;
+        r->members.transfer_retry_ns = now + TRANSFER_AGAIN_NS;
         if (raft_transfer(r->raft, host_now(r->host), preferred, &err) == ST_OK) host_wake(r);
     }
     return done;
@@ -315,4 +315,15 @@ bool replica_hand_over(struct replica *r)
     if (raft_transfer(r->raft, host_now(r->host), best, &err) != ST_OK) return false;
     host_wake(r);
     return true;
+}
+
+const char *members_check(const struct replica *r)
+{
+    const struct replica_members *m = &r->members;
+    for (size_t i = 0; i < m->watched_count; i++)
+        if (m->watched[i] != r->host->self && liveness_peer(&r->host->liveness, m->watched[i]) == NULL)
+            return "members 1: a member's store gets no heartbeats";
+    if (m->followers == NULL && (m->behind != 0 || m->acks_due_ns != UINT64_MAX))
+        return "members 2: it waits for a follower that it does not track";
+    return NULL;
 }

@@ -52,7 +52,7 @@ static void proposed(struct replica_request *q, enum status st, bool maybe, stru
     (void)st;
     (void)maybe;
     (void)result;
-    s->replica->sweeps--;
+    s->replica->sweep.proposals--;
     buf_deinit(&s->op);
     mem_free(s);
 }
@@ -70,7 +70,7 @@ static struct sweep *submit(struct replica *r, const struct op *op,
                                           .own = true,
                                           .done = done};
     if (replica_submit(r, &s->request) == ST_OK) {
-        r->sweeps++;
+        r->sweep.proposals++;
         return s;
     }
     buf_deinit(&s->op);
@@ -112,7 +112,7 @@ static void remove_expired(struct replica *r, struct reader in, uint64_t count)
 
 static struct point *sweep_position(struct replica *r, uint16_t opcode)
 {
-    return opcode == KV_GARBAGE_FIND ? &r->sweep_at->garbage : &r->sweep_at->expired;
+    return opcode == KV_GARBAGE_FIND ? &r->sweep.at->garbage : &r->sweep.at->expired;
 }
 
 /* A look gets through a few hundred slots. An automatic table has all slots in one partition, which must therefore look as often as
@@ -127,13 +127,13 @@ static unsigned looks_per_interval(const struct replica *r)
 
 static void keep_pace(struct replica *r)
 {
-    r->sweep_ns = MIN(r->sweep_ns, host_now(r->host) + r->host->limits.sweep_ns / looks_per_interval(r));
+    r->sweep.due_ns = MIN(r->sweep.due_ns, host_now(r->host) + r->host->limits.sweep_ns / looks_per_interval(r));
 }
 
 static bool is_amid_round(const struct replica *r)
 {
-    return (r->counters.garbage > 0 && r->sweep_at->garbage.slot > r->lo.slot) ||
-           (r->counters.expires > 0 && r->sweep_at->expired.slot > r->lo.slot);
+    return (r->counters.garbage > 0 && r->sweep.at->garbage.slot > r->lo.slot) ||
+           (r->counters.expires > 0 && r->sweep.at->expired.slot > r->lo.slot);
 }
 
 static bool has_much_garbage(const struct replica *r) { return r->counters.garbage > GARBAGE_FOUND_MAX; }
@@ -180,9 +180,10 @@ static void found_later(struct replica_request *q, enum status st, bool maybe, s
     struct sweep *s = CONTAINER_OF(q, struct sweep, request);
     struct op op;
     struct replica *r = s->replica;
-    unsigned before = r->sweeps;
+    unsigned before = r->sweep.proposals;
     if (st == ST_OK && op_decode(buf_view(&s->op), &op)) take_found(r, op.opcode, result, s->looks_left);
-    if (r->sweeps != before) r->sweep_ns = host_now(r->host) + r->host->limits.sweep_ns / 20; /* there may be more */
+    if (r->sweep.proposals != before)
+        r->sweep.due_ns = host_now(r->host) + r->host->limits.sweep_ns / 20; /* there may be more */
     else if (st == ST_OK && is_amid_round(r)) keep_pace(r);
     r->jobs--;
     proposed(q, st, maybe, result);
@@ -237,15 +238,15 @@ static uint64_t step_ms(uint64_t retention_ms) { return MAX(1000, retention_ms /
 
 static bool erase_waits(const struct replica *r)
 {
-    return r->sweep_at != NULL && !erase_is_due(&r->counters, r->sweep_at->watermark_wanted);
+    return r->sweep.at != NULL && !erase_is_due(&r->counters, r->sweep.at->watermark_wanted);
 }
 
 /* The watermark of a partition without history rows stands still, unless somebody waits for it. */
 bool replica_may_erase(struct replica *r, hlc_t retired)
 {
     if (erase_is_due(&r->counters, retired) || MUTATION("erased_above_a_snapshot")) return true;
-    if (r->sweep_at == NULL) r->sweep_at = mem_zalloc(sizeof *r->sweep_at);
-    r->sweep_at->watermark_wanted = MAX(r->sweep_at->watermark_wanted, retired);
+    if (r->sweep.at == NULL) r->sweep.at = mem_zalloc(sizeof *r->sweep.at);
+    r->sweep.at->watermark_wanted = MAX(r->sweep.at->watermark_wanted, retired);
     return false;
 }
 
@@ -260,17 +261,18 @@ static uint64_t watermark_allowed_ms(struct replica *r, uint64_t target_ms)
     hlc_t of_transactions = txn_leader_pinned(r), of_awaits = awaits_pinned(r);
     uint64_t allowed_ms = MIN(target_ms, hlc_ms(MIN(of_transactions, of_awaits)));
     if (allowed_ms > hlc_ms(c->watermark) + 2 * step_ms(kept_ms(r))) {
-        if (r->sweep_at->watermark_leaps_ns == 0) r->sweep_at->watermark_leaps_ns = now_ns + PIN_AGAIN_NS;
-        if (now_ns < r->sweep_at->watermark_leaps_ns) return 0;
+        if (r->sweep.at->watermark_leaps_ns == 0) r->sweep.at->watermark_leaps_ns = now_ns + PIN_AGAIN_NS;
+        if (now_ns < r->sweep.at->watermark_leaps_ns) return 0;
     }
-    r->sweep_at->watermark_leaps_ns = 0;
+    r->sweep.at->watermark_leaps_ns = 0;
     return allowed_ms;
 }
 
 static uint64_t retention_wanted_ms(const struct replica *r)
 {
-    if (!r->retention_known) return r->counters.retention_ms;
-    return r->wanted_retention_ms == 0 && r->counters.hold_epoch != 0 ? HOLD_RETENTION_MS : r->wanted_retention_ms;
+    if (!r->sweep.retention_known) return r->counters.retention_ms;
+    return r->sweep.wanted_retention_ms == 0 && r->counters.hold_epoch != 0 ? HOLD_RETENTION_MS
+                                                                            : r->sweep.wanted_retention_ms;
 }
 
 /* False if this node's catalog may lack a hold that the partition has been told of. */
@@ -300,7 +302,7 @@ static void propose_hold(struct replica *r, enum hold_need need)
 void replica_hold_from_birth(struct replica *r)
 {
     struct held held;
-    if (r->counters.versions_since != 0 || r->counters.last_delete != 0 || r->sweeps != 0) return;
+    if (r->counters.versions_since != 0 || r->counters.last_delete != 0 || r->sweep.proposals != 0) return;
     if (r->table != TABLE_CATALOG && find_held(r, &held) && held.need == HOLD_NEEDS_VERSIONS)
         propose_hold(r, held.need);
 }
@@ -347,7 +349,7 @@ static bool raise_watermark(struct replica *r)
 
 static void sweep_again_after(struct replica *r, uint64_t pause_ns)
 {
-    r->sweep_ns = MIN(r->sweep_ns, host_now(r->host) + pause_ns);
+    r->sweep.due_ns = MIN(r->sweep.due_ns, host_now(r->host) + pause_ns);
     if (!r->dropped) host_wake(r);
 }
 
@@ -415,11 +417,11 @@ static void drop_history(struct replica *r, struct bytes result)
     buf_put_bytes(&qs->history_at, next.bytes);
     qs->history_seen += (uint64_t)seen.number;
     bool has_no_history = qs->history_at.n == 0 && qs->history_seen == 0;
-    if (r->sweep_at != NULL && (list.count != 0 || has_no_history)) r->sweep_at->vain_until_ns = 0;
+    if (r->sweep.at != NULL && (list.count != 0 || has_no_history)) r->sweep.at->vain_until_ns = 0;
     if (has_no_history) {
-        r->history_none_applied = qs->history_round_applied;
+        r->sweep.history_none_applied = qs->history_round_applied;
         /* The sweeps may end here, and the wait for pins has to be a recent one. */
-        if (r->sweep_at != NULL && !erase_waits(r)) r->sweep_at->watermark_leaps_ns = 0;
+        if (r->sweep.at != NULL && !erase_waits(r)) r->sweep.at->watermark_leaps_ns = 0;
     }
     if (list.count == 0 && qs->history_seen != 0) {
         uint64_t now_ms = clock_guard_wall_ms(r->host->options.clock);
@@ -442,7 +444,7 @@ static void history_found_on_disk(struct replica_request *q, enum status st, boo
     struct queues *qs = queues(r);
     uint64_t now = host_now(r->host);
     if (st == ST_OK) drop_history(r, result);
-    else if (r->sweep_at != NULL) r->sweep_at->vain_until_ns = 0;
+    else if (r->sweep.at != NULL) r->sweep.at->vain_until_ns = 0;
     qs->history_spent_ns += now - qs->history_asked_ns;
     if (st == ST_OK && qs->history_at.n == 0)
         qs->history_rest_until_ns = MAX(qs->history_rest_until_ns,
@@ -455,7 +457,7 @@ static void history_found_on_disk(struct replica_request *q, enum status st, boo
 static bool sweep_history(struct replica *r)
 {
     struct queues *qs = queues(r);
-    struct sweep_places *places = r->sweep_at;
+    struct sweep_places *places = r->sweep.at;
     struct buf body = {0};
     qs->history_asked_ns = host_now(r->host);
     if (qs->history_asked_ns < qs->history_rest_until_ns && !is_pressed(r)) return false;
@@ -482,10 +484,10 @@ static bool has_history(const struct replica *r)
 {
     const struct op_counters *c = &r->counters;
     bool changed = retention_wanted_ms(r) != c->retention_ms ||
-                   (r->retention_known && r->wanted_hold != hold_need_met(c));
+                   (r->sweep.retention_known && r->sweep.wanted_hold != hold_need_met(c));
     if (!changed && c->retention_ms == 0 && c->watermark == 0) return false; /* never had any */
     /* Otherwise nothing is left, and nothing came since. */
-    return changed || r->history_none_applied != r->applied || erase_waits(r);
+    return changed || r->sweep.history_none_applied != r->applied || erase_waits(r);
 }
 
 bool replica_sweeps(const struct replica *r)
@@ -517,7 +519,7 @@ static void middle_found(struct replica_request *q, enum status st, bool maybe, 
     struct result found;
     (void)maybe;
     r->jobs--;
-    r->finding_middle = false;
+    r->sweep.finding_middle = false;
     if (st == ST_OK && result_next(&in, &found) && (found.tag == 'b' || found.tag == 'n')) {
         r->cuts->middle = (struct middle){.at = found.tag == 'b' ? kv_found_point(&found) : (struct point){0},
                                           .keys = f->keys};
@@ -534,7 +536,7 @@ struct point replica_middle(struct replica *r, uint64_t keys_max)
     const struct middle *m = &replica_cuts(r)->middle;
     bool old = keys > m->keys + m->keys / 4 || keys < m->keys / 4 * 3 ||
                (m->at.slot != 0 && !point_in(&m->at, &r->lo, &r->hi));
-    if (old && !r->finding_middle) {
+    if (old && !r->sweep.finding_middle) {
         struct finding *f = mem_zalloc(sizeof *f);
         struct op op = {.semantics = OP_SEMANTICS, .opcode = KV_MIDDLE, .flags = OP_READ};
         op_encode(&op, &f->op);
@@ -542,9 +544,9 @@ struct point replica_middle(struct replica *r, uint64_t keys_max)
         f->keys = keys;
         f->request = (struct replica_request){
             .kind = REPLICA_READ, .at = r->lo, .op = buf_view(&f->op), .own = true, .done = middle_found};
-        r->finding_middle = replica_submit(r, &f->request) == ST_OK;
-        r->jobs += r->finding_middle;
-        if (!r->finding_middle) {
+        r->sweep.finding_middle = replica_submit(r, &f->request) == ST_OK;
+        r->jobs += r->sweep.finding_middle;
+        if (!r->sweep.finding_middle) {
             buf_deinit(&f->op);
             mem_free(f);
         }
@@ -554,13 +556,13 @@ struct point replica_middle(struct replica *r, uint64_t keys_max)
 
 void replica_sweep(struct replica *r, uint64_t now)
 {
-    r->sweep_ns = now + r->host->limits.sweep_ns;
+    r->sweep.due_ns = now + r->host->limits.sweep_ns;
     /* A round that takes long must not cost a whole interval, or garbage could come faster than it goes. */
-    if (r->sweeps != 0 && has_much_garbage(r)) r->sweep_ns = now + r->host->limits.sweep_ns / 20;
-    if (r->sweeps != 0) keep_pace(r);
-    if (r->sweeps != 0 || r->table == TABLE_CATALOG || r->stopped) return;
-    if (r->sweep_at == NULL && (r->counters.garbage > 0 || r->counters.expires > 0 || has_history(r)))
-        r->sweep_at = mem_zalloc(sizeof *r->sweep_at);
+    if (r->sweep.proposals != 0 && has_much_garbage(r)) r->sweep.due_ns = now + r->host->limits.sweep_ns / 20;
+    if (r->sweep.proposals != 0) keep_pace(r);
+    if (r->sweep.proposals != 0 || r->table == TABLE_CATALOG || r->stopped) return;
+    if (r->sweep.at == NULL && (r->counters.garbage > 0 || r->counters.expires > 0 || has_history(r)))
+        r->sweep.at = mem_zalloc(sizeof *r->sweep.at);
     unsigned looks = 0; /* at workers */
     if (r->counters.garbage > 0) looks += look(r, KV_GARBAGE_FIND);
     if (r->counters.expires > 0 && replica_removes_keys(r)) looks += look(r, KV_EXPIRED_FIND);
@@ -568,14 +570,22 @@ void replica_sweep(struct replica *r, uint64_t now)
     if (has_history(r) && !raise_watermark(r)) looks += sweep_history(r);
     if (replica_removes_keys(r)) eviction_sweep(r);
     /* While there is much to do, go on soon. */
-    if (r->sweeps > looks || hold_looks(r)) r->sweep_ns = now + r->host->limits.sweep_ns / 20;
+    if (r->sweep.proposals > looks || hold_looks(r)) r->sweep.due_ns = now + r->host->limits.sweep_ns / 20;
     else if (is_amid_round(r)) keep_pace(r);
 }
 
 void replica_sweep_first(struct replica *r)
 {
-    bool is_awaited = r->counters.retention_ms == 0 && r->wanted_retention_ms != 0;
-    if (is_awaited && r->sweep_ns == 0 && r->sweeps == 0 && r->applied != 0 && r->host->limits.sweep_ns != 0 &&
-        replica_leads(r))
+    bool is_awaited = r->counters.retention_ms == 0 && r->sweep.wanted_retention_ms != 0;
+    if (is_awaited && r->sweep.due_ns == 0 && r->sweep.proposals == 0 && r->applied != 0 &&
+        r->host->limits.sweep_ns != 0 && replica_leads(r))
         replica_sweep(r, host_now(r->host));
+}
+
+const char *sweep_check(const struct replica *r)
+{
+    if (r->sweep.finding_middle && r->jobs == 0) return "sweep 1: the search for the middle does not hold the replica";
+    if (r->sweep.wanted_retention_ms != 0 && !r->sweep.retention_known)
+        return "sweep 2: it wants a retention that nobody named";
+    return NULL;
 }

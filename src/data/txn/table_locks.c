@@ -1,7 +1,12 @@
 /* table_locks.c - see table_locks.h.
  * SPDX-License-Identifier: Apache-2.0
  *
- * A commit names the locks that it relies on when it begins. A registration that is answered later is not among them, and says so. */
+ * A commit names the locks that it relies on when it begins. A registration that is answered later is not among them, and says so.
+ *
+ * Invariants, which a simulated transaction checks when it commits or rolls back to a savepoint:
+ * 1. An entry has a call exactly while it is ENTRY_ASKED, and that call is of this transaction and still wanted.
+ * 2. No entry is under a savepoint that is yet to come.
+ * 3. If a granted lock is relied on, the commit has its locks confirmed. */
 #include "data/txn/table_locks.h"
 
 #include <stdlib.h>
@@ -37,6 +42,17 @@ static int compare_keys(const void *left, const void *right)
 {
     const struct table_lock *a = left, *b = right;
     return a->table != b->table ? (a->table > b->table) - (a->table < b->table) : bytes_compare(key_of(a), key_of(b));
+}
+
+static void table_locks_check(const struct txn *t)
+{
+    for (size_t i = 0; t->data->env->simulated && i < entry_count(t); i++) {
+        const struct entry *entry = entry_at(t, i);
+        ASSERT((entry->state == ENTRY_ASKED) == (entry->call != NULL));
+        ASSERT(entry->call == NULL || (entry->call->session != NULL && entry->call->owner == t->owner));
+        ASSERT(entry->granted.savepoint <= t->locks.savepoint);
+        ASSERT(entry->state != ENTRY_GRANTED || !entry->granted.lock.is_relied_on || t->locks.need_confirming);
+    }
 }
 
 uint64_t txn_owner_id(const struct data_session *s) { return s->txn != NULL ? s->txn->owner : 0; }
@@ -76,7 +92,8 @@ enum status data_lock_table(struct data_session *s, const struct table_lock *loc
     enum status st = session_table(s, lock->table, TABLE_READ, &table, err);
     if (st == ST_OK) st = fetch_run(s, &fetch, err);
     if (st == ST_OK) {
-        struct entry entry = {{*lock, .savepoint = t->locks.savepoint}, ENTRY_ASKED};
+        struct entry entry = {{*lock, .savepoint = t->locks.savepoint + MUTATION("table_lock_under_next_savepoint")},
+                              ENTRY_ASKED};
         note_grant(t, &entry, key.read_at);
         buf_put(&t->locks.of_tables, &entry, sizeof entry);
         *out_since = key.read_at;
@@ -220,6 +237,7 @@ void table_locks_list(const struct txn *t, struct buf *out)
 void table_locks_list_relied_on(const struct txn *t, struct buf *out)
 {
     ASSERT(out->n == 0);
+    table_locks_check(t);
     if (!MUTATION("table_lock_not_confirmed")) table_locks_list(t, out);
     struct granted_table_lock *all = BUF_ITEMS(*out, struct granted_table_lock);
     size_t count = BUF_COUNT(*out, struct granted_table_lock), kept = 0;
@@ -242,6 +260,7 @@ void table_locks_forget_since(struct txn *t, uint64_t savepoint)
         else if (entry->call != NULL) entry->call->session = NULL;
     }
     t->locks.of_tables.n = kept * sizeof(struct entry);
+    table_locks_check(t);
 }
 
 void table_locks_free(struct txn *t)

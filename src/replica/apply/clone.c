@@ -54,7 +54,7 @@ bool entry_is_clone(const struct entry *e, struct txn_clone *out)
 
 static bool has_moment(const struct replica *source, const struct txn_clone *op)
 {
-    if (source == NULL || source->stopped || source->installing || source->into != 0) return false;
+    if (source == NULL || source->stopped || source->installing || source->shape.into != 0) return false;
     return source->applied_ts >= op->settled && source->counters.retention_ms != 0 &&
            source->counters.watermark <= op->moment;
 }

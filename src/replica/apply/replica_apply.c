@@ -112,7 +112,7 @@ static enum status run_op(struct applying *a, struct op *op, hlc_t ts)
     struct replica *r = a->r;
     struct buf *results = a->results;
     size_t at = results->n;
-    if (r->into != 0) { /* its neighbour takes over what there was when it was closed, outcomes included */
+    if (r->shape.into != 0) { /* its neighbour takes over what there was when it was closed, outcomes included */
         result_moved(results);
         op->flags &= (uint8_t)~OP_HAS_ID;
         return ST_OK;
@@ -125,7 +125,7 @@ static enum status run_op(struct applying *a, struct op *op, hlc_t ts)
         return ST_OK;
     }
     struct op_view view;
-    struct point mark = kept_point(&r->mark);
+    struct point mark = kept_point(&r->shape.mark);
     stage_view(a->stage, true, &view);
     view.del_range = a->count == 1 ? stage_del_range : NULL;
     view.table = r->table;
@@ -309,7 +309,7 @@ static void name_first_miss(const struct stage *stage, struct row_names *out)
 static bool may_fetch_again(struct replica *r, const struct entry *e)
 {
     const struct fetch_set *rows = prefetch_rows_of(r, e);
-    return r->fetch_tries < r->host->limits.apply_fetches_max && (rows == NULL || !fetch_set_overflowed(rows));
+    return r->apply.fetch_tries < r->host->limits.apply_fetches_max && (rows == NULL || !fetch_set_overflowed(rows));
 }
 
 static const struct entry *entry_at_hand(struct replica *r, uint64_t index)
@@ -325,7 +325,7 @@ static void fetch_for_entry(struct replica *r, const struct entry *e, const stru
 {
     struct raft_view view;
     raft_view(r->raft, &view);
-    r->fetch_tries++;
+    r->apply.fetch_tries++;
     r->host->stats.apply_fetches += names->count;
     prefetch_missed(r, e, names);
     uint64_t last = MIN(view.commit, e->index + ENTRIES_AHEAD);
@@ -340,11 +340,12 @@ static void fetch_missing(struct replica *r, const struct entry *e)
 {
     struct host *h = r->host;
     struct row_names names = {0};
-    struct point mark = kept_point(&r->mark);
+    struct point mark = kept_point(&r->shape.mark);
     struct op_view view = view_for_survey(r, e, &h->stage, &mark);
     name_first_miss(&h->stage, &names);
     if (e->kind == ENTRY_OPS)
-        survey_entry(entry_data(e), &view, (struct survey_bounds){h->limits.turn_budget, r->fetch_tries + 1}, &names);
+        survey_entry(entry_data(e), &view, (struct survey_bounds){h->limits.turn_budget, r->apply.fetch_tries + 1},
+                     &names);
     fetch_for_entry(r, e, &names);
     row_names_deinit(&names);
 }
@@ -360,7 +361,7 @@ static void fetch_missing(struct replica *r, const struct entry *e)
  * before the rest of the entry, a bounded number a turn; with the last of them goes the rest, as always. What writes more than its
  * body says is run in parts (op_parts), so that one part of it is in memory at a time. If the process ends in between, the entry is
  * applied again and writes the same rows; no op sees what is left of the first time (stage.fresh). Nobody may look at the
- * partition's rows as a whole meanwhile: that is what running_off and host.checkpoints are for. */
+ * partition's rows as a whole meanwhile: that is what running_off and host.flush.checkpoints are for. */
 
 struct long_run {
     struct env_job job;
@@ -375,7 +376,7 @@ struct long_run {
     struct clone *clone; /* NULL: the entry is none */
     enum status status;  /* ST_BUSY: one more part was run; ST_OVERLOADED: it waits for memory for its results */
     size_t at;           /* rows of the stage seen to */
-    bool early;          /* rows were written before the rest, or are about to be: counted in host.long_runs */
+    bool early;          /* rows were written before the rest, or are about to be: counted in host.flush.long_runs */
 };
 
 static bool applied_entry(struct replica *r, const struct entry *e, enum status st);
@@ -386,7 +387,7 @@ static struct long_run *long_new(struct replica *r, const struct entry *e)
     o->e = entry_ref((struct entry *)e);
     stage_init(&o->stage, r->host->rows);
     o->a = (struct applying){.r = r, .stage = &o->stage, .results = &o->results, .room = replica_results_for(r, e)};
-    r->fetching = r->running_off = true;
+    r->apply.fetching = r->running_off = true;
     r->jobs++;
     return o;
 }
@@ -395,10 +396,10 @@ static struct long_run *long_new(struct replica *r, const struct entry *e)
 static void long_free(struct long_run *o)
 {
     struct replica *r = o->a.r;
-    r->long_run = NULL;
-    r->fetching = r->running_off = false;
+    r->apply.long_run = NULL;
+    r->apply.fetching = r->running_off = false;
     r->jobs--;
-    r->host->long_runs -= o->early;
+    r->host->flush.long_runs -= o->early;
     applying_deinit(&o->a);
     stage_deinit(&o->stage);
     disk_view_deinit(&o->disk);
@@ -413,9 +414,9 @@ static void long_free(struct long_run *o)
 
 void replica_long_abandon(struct replica *r)
 {
-    if (r->long_run == NULL) return;
-    undo(&r->long_run->a);
-    long_free(r->long_run);
+    if (r->apply.long_run == NULL) return;
+    undo(&r->apply.long_run->a);
+    long_free(r->apply.long_run);
 }
 
 static bool long_ingests(const struct long_run *o) { return o->ingest.engine != NULL || o->clone != NULL; }
@@ -496,13 +497,13 @@ static void long_worked(struct env_job *job)
         ASSERT(!o->early);
         undo(&o->a);
         if (o->missed.ranges == 0) fetch_for_entry(r, o->e, &o->missed);
-        else r->fetch_tries = h->limits.apply_fetches_max; /* only the op knows how much of a range it needs */
+        else r->apply.fetch_tries = h->limits.apply_fetches_max; /* only the op knows how much of a range it needs */
         long_free(o);
     } else if (o->status == ST_OVERLOADED) {
         long_rewind(o);
-        r->long_run = o;
+        r->apply.long_run = o;
     } else if (o->status == ST_BUSY || (o->status == ST_OK && stage_bytes(&o->stage) > h->limits.put_bytes_per_turn)) {
-        r->long_run = o; /* its rows are put some at a time */
+        r->apply.long_run = o; /* its rows are put some at a time */
     } else {
         long_end(o);
     }
@@ -512,7 +513,7 @@ static void long_worked(struct env_job *job)
 static void long_submit(struct long_run *o)
 {
     struct host *h = o->a.r->host;
-    o->a.r->long_run = NULL;
+    o->a.r->apply.long_run = NULL;
     o->job = (struct env_job){.run = long_work, .done = long_worked};
     o->status = ST_STOPPED;                       /* unless it runs */
     if (long_ingests(o)) host_submit(h, &o->job); /* it writes and syncs, which would hold up reads */
@@ -579,7 +580,7 @@ static enum status run_large(struct replica *r, const struct entry *e)
         long_free(o);
         return st;
     }
-    r->long_run = o;
+    r->apply.long_run = o;
     h->stats.applied_slowly++;
     host_wake(r);
     return ST_BUSY;
@@ -587,16 +588,16 @@ static enum status run_large(struct replica *r, const struct entry *e)
 
 const char *long_run_obstacle(const struct replica *r)
 {
-    const struct long_run *o = r->long_run;
+    const struct long_run *o = r->apply.long_run;
     if (o != NULL && o->status == ST_OVERLOADED) return "memory for results";
-    return o != NULL && !o->early && r->host->checkpoints != 0 ? "a checkpoint" : NULL;
+    return o != NULL && !o->early && r->host->flush.checkpoints != 0 ? "a checkpoint" : NULL;
 }
 
 /* Some more of its rows; after the last of them the rest of the entry, or its next part. */
 static void long_step(struct replica *r)
 {
     struct host *h = r->host;
-    struct long_run *o = r->long_run;
+    struct long_run *o = r->apply.long_run;
     struct error err = {0};
     if (r->dropped || r->stopped || h->failed) {
         replica_long_abandon(r);
@@ -607,10 +608,10 @@ static void long_step(struct replica *r)
         return;
     }
     if (!o->early) {
-        if (h->checkpoints != 0) return; /* the tick wakes */
+        if (h->flush.checkpoints != 0) return; /* the tick wakes */
         o->early = true;
         o->disk.misses = DISK_MISSES_NOTHING; /* its later parts go on from here */
-        h->long_runs++;
+        h->flush.long_runs++;
     }
     if (!permit_try_suspend(r)) return;
     enum status st = stage_put_early(&o->stage, h->limits.put_bytes_per_turn, &o->at, &err);
@@ -667,11 +668,11 @@ static bool applied_entry(struct replica *r, const struct entry *e, enum status 
     r->applied_term = e->term;
     r->applied_ts = MAX(r->applied_ts, MAX(e->ts, r->last_ts));
     r->last_ts = r->applied_ts;
-    r->applied_dirty = true;
+    r->apply.is_dirty = true;
     host_applied(r);
     space_note_applied(r, e);
-    r->fetch_tries = 0;
-    r->has_sought = false;
+    r->apply.fetch_tries = 0;
+    r->apply.has_sought = false;
     prefetch_applied(r);
     hlc_see(&r->host->clock, r->applied_ts);
     raft_applied(r->raft, r->applied);
@@ -751,7 +752,7 @@ static void read_done(struct log_read *read)
 {
     struct apply_read *a = CONTAINER_OF(read, struct apply_read, read);
     a->replica->jobs--;
-    a->replica->reading = false;
+    a->replica->apply.reading = false;
     take_entries(a->replica, read);
     log_read_release(read);
     mem_free(a);
@@ -777,13 +778,13 @@ static const struct entry *next_entry(struct replica *r, uint64_t commit)
     if (qs->read_at < qs->read_count && qs->read_entries[qs->read_at]->index == index)
         return qs->read_entries[qs->read_at];
     const struct entry *e = raft_entry_peek(r->raft, index);
-    if (e != NULL || r->reading) return e;
+    if (e != NULL || r->apply.reading) return e;
     replica_forget_read(r);
     struct apply_read *a = mem_zalloc(sizeof *a);
     *a = (struct apply_read){
         .replica = r,
         .read = {.replica_id = r->replica_id, .lo = index, .hi = commit + 1, .bytes_max = 1 << 20, .done = read_done}};
-    r->reading = true;
+    r->apply.reading = true;
     r->jobs++;
     log_read(r->host->log, &a->read);
     return NULL;
@@ -794,9 +795,9 @@ void replica_apply(struct replica *r)
     struct host *h = r->host;
     struct raft_view view;
     uint64_t bytes = 0;
-    if (r->long_run != NULL) long_step(r);
+    if (r->apply.long_run != NULL) long_step(r);
     raft_view(r->raft, &view);
-    while (!r->installing && !r->stopped && !h->failed && !r->fetching && r->applied < view.commit) {
+    while (!r->installing && !r->stopped && !h->failed && !r->apply.fetching && r->applied < view.commit) {
         if (rows_full(h->rows) || bytes >= h->limits.apply_bytes_per_turn || (bytes != 0 && host_turn_is_over(h))) {
             /* The engine refuses writes, or the turn is long enough: go on in the next one. */
             if (!rows_full(h->rows)) host_wake(r);
@@ -808,4 +809,16 @@ void replica_apply(struct replica *r)
         if (!apply_entry(r, e)) return;
         if (r->partition_id == 1) h->options.changed(h->options.ctx, r);
     }
+}
+
+const char *apply_check(const struct replica *r)
+{
+    const struct apply_state *a = &r->apply;
+    struct raft_view view;
+    raft_view(r->raft, &view);
+    if ((a->long_run != NULL || r->running_off) && !(a->fetching && r->running_off && r->jobs != 0))
+        return "apply 1: a long entry does not hold the replica";
+    if (a->is_dirty && !link_linked(&a->link)) return "apply 2: rows would reach the engine without their applied row";
+    if (r->applied > view.commit && !r->stopped) return "apply 3: an entry that is not committed was applied";
+    return r->last_ts < r->applied_ts ? "apply 4: the last timestamp is below the applied one" : NULL;
 }

@@ -18,7 +18,7 @@ static const char *obstacle(const struct replica *r, const struct raft_view *vie
     if (long_run_obstacle(r) != NULL) return long_run_obstacle(r);
     if (h->engine_busy || rows_full(h->rows)) return "the engine, which takes no writes";
     if (r->running_off) return "a large entry";
-    if (r->reading) return "the log";
+    if (r->apply.reading) return "the log";
     if (e != NULL && e->kind != ENTRY_OPS) return "a scrub, split or merge";
     if (e != NULL && entry_run_bytes(e) != 0 && ingest_must_wait(r)) return "compactions";
     if (e != NULL && entry_is_clone(e, &(struct txn_clone){0})) return "the table that it copies, or room for the copy";

@@ -22,7 +22,7 @@
 enum write_state { WRITE_FETCHING, WRITE_FETCHED, WRITE_SUBMITTED };
 
 struct write_fetch {
-    struct link link; /* in host.write_fetches, oldest first */
+    struct link link; /* in host.write_fetch.all, oldest first */
     struct replica *replica;
     struct replica_request *request;
     void (*done)(struct replica_request *q, enum status st, bool maybe_executed,
@@ -38,7 +38,7 @@ static struct write_fetch *write_at(struct link *k) { return CONTAINER_OF(k, str
 
 static struct write_fetch *find(struct host *h, const struct replica_request *q)
 {
-    for (struct link *k = list_first(&h->write_fetches); k != NULL; k = list_next(&h->write_fetches, k))
+    for (struct link *k = list_first(&h->write_fetch.all); k != NULL; k = list_next(&h->write_fetch.all, k))
         if (write_at(k)->request == q) return write_at(k);
     return NULL;
 }
@@ -46,7 +46,7 @@ static struct write_fetch *find(struct host *h, const struct replica_request *q)
 /* Earlier RESOLVEs of the same transaction and partition that have not come beyond a state. */
 static uint32_t count_earlier(const struct write_fetch *w, enum write_state state)
 {
-    struct list *all = &w->replica->host->write_fetches;
+    struct list *all = &w->replica->host->write_fetch.all;
     uint32_t count = 0;
     for (struct link *k = list_first(all); w->resolves != 0 && k != &w->link; k = list_next(all, k))
         count += write_at(k)->replica == w->replica && write_at(k)->resolves == w->resolves &&
@@ -58,8 +58,8 @@ static void end_write(struct write_fetch *w, enum status st, bool maybe_executed
 {
     struct replica_request *q = w->request;
     link_remove(&w->link);
-    w->replica->host->write_fetch_count--;
-    w->replica->host->write_fetch_bytes -= w->op_bytes;
+    w->replica->host->write_fetch.count--;
+    w->replica->host->write_fetch.bytes -= w->op_bytes;
     w->replica->jobs--;
     q->done = w->done;
     fetch_set_free(w->search.rows);
@@ -76,7 +76,7 @@ static void on_answer(struct replica_request *q, enum status st, bool maybe_exec
 
 static struct write_fetch *next_to_submit(struct host *h)
 {
-    for (struct link *k = list_first(&h->write_fetches); k != NULL; k = list_next(&h->write_fetches, k))
+    for (struct link *k = list_first(&h->write_fetch.all); k != NULL; k = list_next(&h->write_fetch.all, k))
         if (write_at(k)->state == WRITE_FETCHED && count_earlier(write_at(k), WRITE_FETCHED) == 0) return write_at(k);
     return NULL;
 }
@@ -114,7 +114,7 @@ static void on_fetched(void *ctx)
 
 static bool has_room(const struct host *h, size_t op_bytes)
 {
-    return h->write_fetch_count < WRITES_MAX && h->write_fetch_bytes + op_bytes <= BYTES_MAX;
+    return h->write_fetch.count < WRITES_MAX && h->write_fetch.bytes + op_bytes <= BYTES_MAX;
 }
 
 bool write_fetch_holds_back(struct replica *r, struct replica_request *q)
@@ -143,9 +143,9 @@ bool write_fetch_holds_back(struct replica *r, struct replica_request *q)
     w->search.rows = fetch_set_new(h->rows, txn_bulk_attempt(&op) != 0 ? LANE_BULK : LANE_REQUESTS, on_fetched, w);
     fetch_set_add(w->search.rows, &names);
     row_names_deinit(&names);
-    list_push_back(&h->write_fetches, &w->link);
-    h->write_fetch_count++;
-    h->write_fetch_bytes += w->op_bytes;
+    list_push_back(&h->write_fetch.all, &w->link);
+    h->write_fetch.count++;
+    h->write_fetch.bytes += w->op_bytes;
     r->jobs++;
     q->replica = r;
     q->working = true;
@@ -154,10 +154,10 @@ bool write_fetch_holds_back(struct replica *r, struct replica_request *q)
 
 void write_fetch_refuse_all(struct host *h)
 {
-    for (struct link *k = list_first(&h->write_fetches); k != NULL;) {
+    for (struct link *k = list_first(&h->write_fetch.all); k != NULL;) {
         bool waits = write_at(k)->state != WRITE_SUBMITTED;
         if (waits) end_write(write_at(k), ST_NOT_LEADER, false, (struct bytes){0});
-        k = waits ? list_first(&h->write_fetches) : list_next(&h->write_fetches, k);
+        k = waits ? list_first(&h->write_fetch.all) : list_next(&h->write_fetch.all, k);
     }
 }
 
@@ -177,4 +177,15 @@ void write_fetch_for_evaluation(struct replica *r, struct replica_request *q, co
     survey_hints(op, view, &names);
     q->working = names.count > 1 && rows_fetch_all(h->rows, &names, ignore_fetch, NULL) == ST_OK;
     row_names_deinit(&names);
+}
+
+const char *write_fetches_check(const struct host *h)
+{
+    const struct write_fetches *f = &h->write_fetch;
+    size_t count = 0, bytes = 0;
+    for (struct link *k = list_first(&f->all); k != NULL; k = list_next(&f->all, k), count++) {
+        if (write_at(k)->replica->jobs == 0) return "write fetches: one does not hold its replica";
+        bytes += write_at(k)->op_bytes;
+    }
+    return count != f->count || bytes != f->bytes ? "write fetches: they are miscounted" : NULL;
 }

@@ -17,4 +17,11 @@ void write_fetch_refuse_all(struct host *h);
 void write_fetch_for_evaluation(struct replica *r, struct replica_request *q, const struct op *op,
                                 const struct op_view *view);
 
+/* Invariant: `count` and `bytes` are those of the listed writes, and each is a job of its replica. */
+struct write_fetches {
+    struct list all; /* oldest first */
+    size_t count, bytes;
+};
+const char *write_fetches_check(const struct host *h);
+
 #endif

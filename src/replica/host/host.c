@@ -12,6 +12,7 @@
 #include "replica/eviction.h"
 #include "replica/fetch/read_fetch.h"
 #include "replica/fetch/write_fetch.h"
+#include "replica/host/host_check.h"
 #include "replica/host/host_internal.h"
 #include "replica/host/host_stall.h"
 #include "replica/repair/takeover.h"
@@ -96,8 +97,8 @@ uint64_t host_now(struct host *h) { return env_now_ns(h->env); }
 
 void host_took(struct host *h, enum pace_signal s, uint64_t ns)
 {
-    pace_heard(&h->copies_out, s, ns);
-    pace_heard(&h->copies_in, s, ns);
+    pace_heard(&h->copies.out, s, ns);
+    pace_heard(&h->copies.in, s, ns);
     if (s == PACE_LOOP) background_hear_loop(&h->background.budget, ns);
 }
 
@@ -148,49 +149,46 @@ void host_each_loaded(struct host *h, void (*each)(void *ctx, struct replica *r)
 
 static void tick_after(struct host *h, uint64_t ns)
 {
-    h->next_tick_ns = host_now(h) + ns;
-    env_timer_start(&h->tick, ns);
+    h->ticks.next_ns = host_now(h) + ns;
+    env_timer_start(&h->ticks.timer, ns);
 }
 
 void host_tick_soon(struct host *h)
 {
-    if (!h->quiet || h->closing) return;
-    h->quiet = false;
-    tick_after(h, h->tick_ns);
+    if (!h->ticks.quiet || h->closing) return;
+    h->ticks.quiet = false;
+    tick_after(h, h->ticks.interval_ns);
 }
 
 void host_wake(struct replica *r)
 {
     struct host *h = r->host;
     if (h->closing || r->dropped) return;
-    if (!link_linked(&r->busy)) list_push_back(&h->busy, &r->busy);
-    env_defer(h->loop, &h->turn);
-    h->woken = true;
+    if (!link_linked(&r->busy)) list_push_back(&h->turns.busy, &r->busy);
+    env_defer(h->loop, &h->turns.task);
+    h->ticks.woken = true;
     host_tick_soon(h);
 }
 
 void host_share(struct replica *r, bool here)
 {
-    struct replica_share *was = &r->share, now = {0};
     struct host_stats *t = &r->host->stats;
-    if (here) {
-        now.damaged = r->damage_text != NULL;
-        now.leaders = replica_leads(r);
-        if (now.leaders != 0 && r->table != TABLE_CATALOG) {
-            now.keys = (uint64_t)r->counters.keys;
-            now.expires = (uint64_t)r->counters.expires;
-        }
-    }
-    t->leaders += now.leaders - was->leaders;
-    t->keys += now.keys - was->keys;
-    t->expires += now.expires - was->expires;
-    t->damaged += now.damaged - was->damaged;
-    *was = now;
+    bool leads = here && replica_leads(r), is_damaged = here && r->damage_text != NULL;
+    bool has_keys = leads && r->table != TABLE_CATALOG;
+    uint64_t keys = has_keys ? (uint64_t)r->counters.keys : 0, expires = has_keys ? (uint64_t)r->counters.expires : 0;
+    t->leaders += (uint64_t)leads - r->counts_as_leader;
+    t->damaged += (uint64_t)is_damaged - r->counts_as_damaged;
+    t->keys += keys - r->counted_keys;
+    t->expires += expires - r->counted_expires;
+    r->counts_as_leader = leads;
+    r->counts_as_damaged = is_damaged;
+    r->counted_keys = keys;
+    r->counted_expires = expires;
 }
 
 void host_applied(struct replica *r)
 {
-    if (!link_linked(&r->applied_link)) list_push_back(&r->host->applied, &r->applied_link);
+    if (!link_linked(&r->apply.link)) list_push_back(&r->host->applied, &r->apply.link);
 }
 
 static void fetched(void *ctx)
@@ -254,7 +252,7 @@ void host_send_raft(struct host *h, struct replica *r, const struct raft_message
     struct after *a = mem_zalloc(sizeof *a);
     *a = (struct after){.position = log_position(h->log), .replica = r, .node = node, .endpoint = endpoint};
     buf_put_bytes(&a->frame, buf_view(b));
-    list_push_back(&h->after, &a->link);
+    list_push_back(&h->log_waits.after, &a->link);
 }
 
 static void after_free(struct after *a)
@@ -265,14 +263,14 @@ static void after_free(struct after *a)
 
 static void wake_held(struct host *h)
 {
-    for (struct link *k = list_first(&h->held); k != NULL; k = list_next(&h->held, k))
+    for (struct link *k = list_first(&h->log_waits.held); k != NULL; k = list_next(&h->log_waits.held, k))
         host_wake(CONTAINER_OF(k, struct replica, held));
 }
 
 static void on_synced(void *ctx, uint64_t position)
 {
     struct host *h = ctx;
-    for (struct link *k; (k = list_first(&h->after)) != NULL;) {
+    for (struct link *k; (k = list_first(&h->log_waits.after)) != NULL;) {
         struct after *a = CONTAINER_OF(k, struct after, link);
         if (a->position > position) break;
         link_remove(k);
@@ -284,9 +282,9 @@ static void on_synced(void *ctx, uint64_t position)
         }
         after_free(a);
     }
-    if (h->bound_wanted != 0 && position >= h->bound_position) {
-        liveness_bound_durable(&h->liveness, h->bound_wanted);
-        h->bound_wanted = 0;
+    if (h->log_waits.bound_wanted != 0 && position >= h->log_waits.bound_position) {
+        liveness_bound_durable(&h->liveness, h->log_waits.bound_wanted);
+        h->log_waits.bound_wanted = 0;
         wake_held(h);
     }
 }
@@ -300,7 +298,7 @@ static void before_flush(void *ctx)
     struct host *h = ctx;
     if (MUTATION("applied_row_late")) return;
     for (struct link *k; (k = list_pop_front(&h->applied)) != NULL;)
-        replica_put_applied(CONTAINER_OF(k, struct replica, applied_link));
+        replica_put_applied(CONTAINER_OF(k, struct replica, apply.link));
 }
 
 void host_write_rows(struct host *h)
@@ -319,18 +317,19 @@ void host_write_rows(struct host *h)
  * a store that misses them loses its leaders, and their locks. So the sum is bounded too, and by time, as that is what leases count. */
 bool host_turn_is_over(struct host *h)
 {
-    return host_now(h) >= h->turn_ends_ns && !MUTATION("turn_without_time_limit");
+    return host_now(h) >= h->turns.ends_ns && !MUTATION("turn_without_time_limit");
 }
 
 static void on_turn(struct env_task *task)
 {
-    struct host *h = CONTAINER_OF(task, struct host, turn);
+    struct host *h = CONTAINER_OF(task, struct host, turns.task);
     if (h->closing) return;
     /* Those that wake again meanwhile have their turn in the next run of this task. */
     struct list now;
     list_init(&now);
-    for (unsigned n = 0; n < TURNS_MAX && !list_empty(&h->busy); n++) list_push_back(&now, list_pop_front(&h->busy));
-    h->turn_ends_ns = host_now(h) + TURN_NS;
+    for (unsigned n = 0; n < TURNS_MAX && !list_empty(&h->turns.busy); n++)
+        list_push_back(&now, list_pop_front(&h->turns.busy));
+    h->turns.ends_ns = host_now(h) + TURN_NS;
     for (size_t warm = 0; !list_empty(&now); warm--) {
         if (warm == 0) warm = prefetch_warm(h, &now);
         replica_turn(CONTAINER_OF(list_pop_front(&now), struct replica, busy));
@@ -338,12 +337,12 @@ static void on_turn(struct env_task *task)
     }
     for (struct link *k; (k = list_last(&now)) != NULL;) { /* these come first in the next run */
         link_remove(k);
-        list_push_front(&h->busy, k);
+        list_push_front(&h->turns.busy, k);
     }
-    if (!list_empty(&h->busy)) env_defer(h->loop, &h->turn);
+    if (!list_empty(&h->turns.busy)) env_defer(h->loop, &h->turns.task);
     admit_turn(h);
-    if (h->parked_count != 0) split_unpark(h);
-    if (!list_empty(&h->nears)) near_turn(h);
+    if (h->split_waits.parked_count != 0) split_unpark(h);
+    if (!list_empty(&h->near.asking)) near_turn(h);
     struct rows_stats rows;
     rows_stats(h->rows, &rows);
     if (rows.dirty >= h->limits.write_rows || rows.dirty_bytes >= h->limits.write_bytes) host_write_rows(h);
@@ -357,10 +356,10 @@ static void on_turn(struct env_task *task)
 /* Makes a bound durable before a limit below it is used here or acknowledged to a peer; one at a time. */
 static void want_bound(struct host *h, hlc_t bound)
 {
-    if (bound == 0 || h->bound_wanted != 0) return; /* whoever wants it asks again */
-    h->bound_wanted = bound;
+    if (bound == 0 || h->log_waits.bound_wanted != 0) return; /* whoever wants it asks again */
+    h->log_waits.bound_wanted = bound;
     log_set_bound(h->log, bound);
-    h->bound_position = log_position(h->log);
+    h->log_waits.bound_position = log_position(h->log);
 }
 
 /* A clock that has run ahead of the wall's stands nearly still until that has caught up, so it needs but little room. More
@@ -376,9 +375,9 @@ static void raise_limit(struct host *h)
 
 static void send_heartbeats_now(struct host *h, uint64_t now)
 {
-    h->hurried_ns = now;
+    h->log_waits.hurried_ns = now;
     liveness_hurry(&h->liveness, now, UINT64_MAX);
-    h->quiet = false;
+    h->ticks.quiet = false;
     tick_after(h, 1); /* raises the limit, and sends the beats */
 }
 
@@ -386,7 +385,7 @@ static void send_heartbeats_now(struct host *h, uint64_t now)
 void host_ask_limit(struct host *h)
 {
     uint64_t now = host_now(h);
-    if (now >= h->hurried_ns + HURRY_NS) send_heartbeats_now(h, now);
+    if (now >= h->log_waits.hurried_ns + HURRY_NS) send_heartbeats_now(h, now);
 }
 
 /* ---- leases from store to store ---- */
@@ -460,7 +459,7 @@ static void on_beat(struct host *h, const struct mesh_frame *f)
     wake_held(h);
     /* Awake anyway: what a quiet store would do soon it does now, and its own beats go with the answer. */
     uint64_t soon = now + h->limits.beat_ns / 2;
-    if (!h->quiet || in.reply || h->next_tick_ns > soon) return;
+    if (!h->ticks.quiet || in.reply || h->ticks.next_ns > soon) return;
     liveness_hurry(&h->liveness, now, soon);
     tick(h);
 }
@@ -486,14 +485,15 @@ static void tick_replica(struct host *h, struct replica *r, uint64_t now)
     takeover_tick(r);
     struct raft_view view;
     raft_view(r->raft, &view);
-    if (replica_waits(r) || MIN(MIN(r->await_check_ns, r->acks_due_ns), replica_news_due(r)) <= now) host_wake(r);
+    if (replica_waits(r) || MIN(MIN(r->await_check_ns, r->members.acks_due_ns), replica_news_due(r)) <= now)
+        host_wake(r);
     snapshot_tick(r, now);
     rebuild_tick(r, now);
     merge_tick(r, now);
     txn_leader_tick(r, now);
     stuck_tick(r, now);
     if (view.role == RAFT_LEADER && r->running_off && !MUTATION("queued_run_times_out")) replica_working_at(r, NULL);
-    if (view.role == RAFT_LEADER && h->limits.sweep_ns != 0 && now >= r->sweep_ns) replica_sweep(r, now);
+    if (view.role == RAFT_LEADER && h->limits.sweep_ns != 0 && now >= r->sweep.due_ns) replica_sweep(r, now);
     if (view.role == RAFT_LEADER) scrub_tick(r);
     host_note_unflushed(r);
     h->stats.visits++;
@@ -503,11 +503,11 @@ static void tick_replica(struct host *h, struct replica *r, uint64_t now)
 static void tick(struct host *h)
 {
     uint64_t now = host_now(h);
-    uint64_t gap_ns = h->ticked_ns != 0 ? now - h->ticked_ns : 0;
-    host_took(h, PACE_LOOP, now - MIN(now, h->next_tick_ns));
-    h->ticked_ns = now;
-    if (h->woken) h->busy_ns = now;
-    liveness_resting(&h->liveness, now > h->busy_ns + RESTING_NS);
+    uint64_t gap_ns = h->ticks.last_ns != 0 ? now - h->ticks.last_ns : 0;
+    host_took(h, PACE_LOOP, now - MIN(now, h->ticks.next_ns));
+    h->ticks.last_ns = now;
+    if (h->ticks.woken) h->ticks.busy_ns = now;
+    liveness_resting(&h->liveness, now > h->ticks.busy_ns + RESTING_NS);
     struct liveness_beat beats[32];
     raise_limit(h);
     wake_held(h);
@@ -521,23 +521,23 @@ static void tick(struct host *h)
     }
     struct log_stats log;
     log_stats(h->log, &log);
-    if (log.batches != h->paced_batches)
-        host_took(h, PACE_SYNC, (log.sync_ns_total - h->paced_ns) / (log.batches - h->paced_batches));
-    h->paced_batches = log.batches;
-    h->paced_ns = log.sync_ns_total;
+    if (log.batches != h->copies.paced_batches)
+        host_took(h, PACE_SYNC, (log.sync_ns_total - h->copies.paced_ns) / (log.batches - h->copies.paced_batches));
+    h->copies.paced_batches = log.batches;
+    h->copies.paced_ns = log.sync_ns_total;
     uint64_t started = log_sync_started_ns(h->log);
     liveness_sync_took(&h->liveness, MAX(log.sync_ns_last, started != 0 && started < now ? now - started : 0));
     check_support(h, now);
     admit_tick(h, now);
     host_reap_dropped(h);
-    if (h->engine_busy || !h->woken || now >= h->wrote_rows_ns + h->limits.write_ns) host_write_rows(h);
+    if (h->engine_busy || !h->ticks.woken || now >= h->wrote_rows_ns + h->limits.write_ns) host_write_rows(h);
     now = host_now(h); /* the rafts may have seen a later time than the one above */
     struct replica *r;
-    for (unsigned n = 0; n < TICKS_MAX && (r = due_first(h)) != NULL && r->due_ns <= now; n++) tick_replica(h, r, now);
-    uint64_t next = MIN(liveness_next_ns(&h->liveness, now), due_first(h) != NULL ? due_first(h)->due_ns : UINT64_MAX);
-    if (h->parked_count != 0) split_unpark(h);
-    pace_tick(&h->copies_out, now);
-    pace_tick(&h->copies_in, now);
+    for (unsigned n = 0; n < TICKS_MAX && (r = due_first(h)) != NULL && r->due.ns <= now; n++) tick_replica(h, r, now);
+    uint64_t next = MIN(liveness_next_ns(&h->liveness, now), due_first(h) != NULL ? due_first(h)->due.ns : UINT64_MAX);
+    if (h->split_waits.parked_count != 0) split_unpark(h);
+    pace_tick(&h->copies.out, now);
+    pace_tick(&h->copies.in, now);
     host_background_tick(h, now);
     request_tick(h, now);
     uint64_t question_ns = near_tick(h, now);
@@ -545,16 +545,17 @@ static void tick(struct host *h)
     disk_read_tick(h, now);
     host_flush_if_due(h, now);
     repair_tick(h, now);
+    if (h->env->simulated) host_check_if_due(h);
     /* Nothing happened and nothing is due: so the next tick is when something is, or after QUIET_NS. */
-    h->quiet = !h->woken && h->snapshots == 0 && !h->engine_busy && list_empty(&h->dropped) &&
-               h->stats.admission_waiting == 0 && h->parked_count == 0 && list_empty(&h->nears) &&
-               list_empty(&h->background.held) && log_sync_started_ns(h->log) == 0;
-    h->woken = false;
-    bool overdue = due_first(h) != NULL && due_first(h)->due_ns <= now;
-    tick_after(h, h->quiet || overdue ? MIN(MAX(next, now + NS_PER_MS) - now, QUIET_NS) : h->tick_ns);
+    h->ticks.quiet = !h->ticks.woken && h->copies.count == 0 && !h->engine_busy && list_empty(&h->drop.waiting) &&
+                     h->stats.admission_waiting == 0 && h->split_waits.parked_count == 0 &&
+                     list_empty(&h->near.asking) && list_empty(&h->background.held) && log_sync_started_ns(h->log) == 0;
+    h->ticks.woken = false;
+    bool overdue = due_first(h) != NULL && due_first(h)->due.ns <= now;
+    tick_after(h, h->ticks.quiet || overdue ? MIN(MAX(next, now + NS_PER_MS) - now, QUIET_NS) : h->ticks.interval_ns);
 }
 
-static void on_tick(struct env_timer *timer) { tick(CONTAINER_OF(timer, struct host, tick)); }
+static void on_tick(struct env_timer *timer) { tick(CONTAINER_OF(timer, struct host, ticks.timer)); }
 
 size_t host_hand_over_all(struct host *h)
 {
@@ -613,24 +614,24 @@ enum status host_open(const struct host_options *options, struct host **out, str
     h->env = env_loop_env(options->loop);
     h->mesh = options->mesh;
     h->self = store_addr(options->node_id, options->store);
-    list_init(&h->busy);
-    list_init(&h->watches);
-    list_init(&h->after);
+    list_init(&h->turns.busy);
+    list_init(&h->watch.by_use);
+    list_init(&h->log_waits.after);
     admit_init(h);
     list_init(&h->loaded);
-    list_init(&h->early);
-    list_init(&h->parked);
+    list_init(&h->split_waits.early);
+    list_init(&h->split_waits.parked);
     list_init(&h->background.held);
-    list_init(&h->held);
-    list_init(&h->dropped);
-    list_init(&h->open_queue);
+    list_init(&h->log_waits.held);
+    list_init(&h->drop.waiting);
+    list_init(&h->opening.queue);
     list_init(&h->applied);
-    list_init(&h->nears);
-    for (size_t i = 0; i < ARRAY_COUNT(h->kept_proofs); i++) list_init(&h->kept_proofs[i]);
-    list_init(&h->remotes);
+    list_init(&h->near.asking);
+    for (size_t i = 0; i < ARRAY_COUNT(h->near.kept_proofs); i++) list_init(&h->near.kept_proofs[i]);
+    list_init(&h->remote.all);
     list_init(&h->read_fetches);
-    list_init(&h->write_fetches);
-    h->turn.run = on_turn;
+    list_init(&h->write_fetch.all);
+    h->turns.task.run = on_turn;
     enum status st = open_parts(h, err);
     if (st != ST_OK) {
         engine_close(h->engine);
@@ -658,12 +659,12 @@ enum status host_open(const struct host_options *options, struct host **out, str
     clock_guard_resume(h->options.clock, hlc_ms(log_bound(h->log)));
     stage_init(&h->stage, h->rows);
     hot_init(&h->hot, h->self); /* not from env: what is sampled is no reason for another run of the simulator */
-    h->flushed_ns = host_now(h);
+    h->flush.ended_ns = host_now(h);
     h->space.flush_bytes = h->space.keep_bytes = UINT64_MAX; /* until the first tick */
-    pace_init(&h->copies_out, host_now(h));
-    pace_init(&h->copies_in, host_now(h));
-    h->tick_ns = MIN(h->limits.beat_ns / 4, 20 * NS_PER_MS);
-    env_timer_init(h->loop, &h->tick, on_tick);
+    pace_init(&h->copies.out, host_now(h));
+    pace_init(&h->copies.in, host_now(h));
+    h->ticks.interval_ns = MIN(h->limits.beat_ns / 4, 20 * NS_PER_MS);
+    env_timer_init(h->loop, &h->ticks.timer, on_tick);
     relax_init(h);
     raise_limit(h);
     tick_after(h, 1);
@@ -676,7 +677,7 @@ void host_stop(struct host *h)
     if (h == NULL || h->closing) return;
     struct replica *r;
     struct error err = {0};
-    env_timer_stop(&h->tick);
+    env_timer_stop(&h->ticks.timer);
     permits_stop(h);
     split_unpark_all(h, NULL, ST_NOT_LEADER);
     host_background_refuse(h, NULL, ST_NOT_LEADER);
@@ -710,32 +711,33 @@ void host_free(struct host *h)
     if (h == NULL) return;
     struct replica *r;
     for (size_t i = 0; host_each_replica(h, &i, &r);) free_replica_now(r);
-    for (struct link *k; (k = list_first(&h->dropped)) != NULL;)
+    for (struct link *k; (k = list_first(&h->drop.waiting)) != NULL;)
         free_replica_now(CONTAINER_OF(k, struct replica, busy));
-    for (struct link *k; (k = list_pop_front(&h->after)) != NULL;) after_free(CONTAINER_OF(k, struct after, link));
+    for (struct link *k; (k = list_pop_front(&h->log_waits.after)) != NULL;)
+        after_free(CONTAINER_OF(k, struct after, link));
     split_free_early(h);
     engine_close(h->engine); /* not before: what jobs held of it came back with their last news */
     host_open_deinit(h);
     due_deinit(h);
-    id_queue_deinit(&h->unflushed);
-    id_queue_deinit(&h->kept_logs);
+    id_queue_deinit(&h->flush.unflushed);
+    id_queue_deinit(&h->flush.kept_logs);
     space_deinit(h);
     map_deinit(&h->replicas);
     uint64_t gate;
     void *replay;
-    for (size_t i = 0; map_each(&h->replays, &i, &gate, &replay);) mem_free(replay);
-    map_deinit(&h->replays);
-    map_deinit(&h->remote_awaits);
+    for (size_t i = 0; map_each(&h->remote.replays, &i, &gate, &replay);) mem_free(replay);
+    map_deinit(&h->remote.replays);
+    map_deinit(&h->remote.awaits);
     map_deinit(&h->generations);
-    map_deinit(&h->dropping);
+    map_deinit(&h->drop.by_partition);
     liveness_deinit(&h->liveness);
     stage_deinit(&h->stage);
     recent_deletes_deinit(&h->deletes);
-    map_deinit(&h->watched);
+    map_deinit(&h->watch.by_replica);
     recent_writes_drop_saved(h);
     hot_deinit(&h->hot);
-    buf_deinit(&h->catching_up);
-    buf_deinit(&h->refusals);
+    buf_deinit(&h->copies.catching_up);
+    buf_deinit(&h->copies.refusals);
     buf_deinit(&h->scratch);
     buf_deinit(&h->results);
     buf_deinit(&h->message);
@@ -778,7 +780,8 @@ static void on_raft(struct host *h, const struct mesh_frame *f)
     if (f->body.n < 8) return;
     uint64_t partition_id = get_u64(f->body.p);
     struct replica *r = host_replica(h, partition_id);
-    if (h->failed || (r != NULL && r->stopped && !r->fenced) || map_get(&h->openings, partition_id) != NULL) return;
+    if (h->failed || (r != NULL && r->stopped && !r->fenced) || map_get(&h->opening.by_partition, partition_id) != NULL)
+        return;
     if (raft_message_decode_taking(bytes_of(f->body.p + 8, f->body.n - 8), f->whole, &m, entries, ARRAY_COUNT(entries),
                                    &err) != ST_OK) {
         diag(DIAG_WARN, "raft.bad_message from=%llu why=\"%s\"", (unsigned long long)f->from_node, err.text);

@@ -99,3 +99,11 @@ void host_background_refuse(struct host *h, const struct replica *r, enum status
 }
 
 bool host_has_clients(void *host) { return atomic_load(&((struct host *)host)->background.has_clients); }
+
+const char *host_background_check(const struct host *h)
+{
+    uint64_t bytes = 0;
+    for (const struct link *k = list_first(&h->background.held); k != NULL; k = list_next(&h->background.held, k))
+        bytes += CONTAINER_OF(k, struct replica_request, link)->op.n;
+    return bytes != h->background.held_bytes ? "background: the held requests are miscounted" : NULL;
+}

@@ -57,8 +57,8 @@ static void drop_if_left(struct clean *c, const struct found *f)
 {
     struct host *h = c->host;
     struct replica_spec spec;
-    if (map_get(&h->replicas, f->partition_id) != NULL || map_get(&h->openings, f->partition_id) != NULL ||
-        map_get(&h->dropping, f->partition_id) != NULL || !c->spec(c->ctx, f->partition_id, &spec))
+    if (map_get(&h->replicas, f->partition_id) != NULL || map_get(&h->opening.by_partition, f->partition_id) != NULL ||
+        map_get(&h->drop.by_partition, f->partition_id) != NULL || !c->spec(c->ctx, f->partition_id, &spec))
         return;
     spec.replica_id = f->replica_id;
     struct replica *r = replica_new(h, &spec);
@@ -81,7 +81,7 @@ static void clean_done(struct env_job *job)
              h->options.store, c->err.text);
     for (size_t i = 0; lives && i < c->count; i++) drop_if_left(c, &c->found[i]);
     if (!lives || !c->more) {
-        h->cleaned = lives;
+        h->drop.has_cleaned = lives;
         mem_free(c);
         return;
     }

@@ -12,8 +12,8 @@ void host_configure(struct host *h, const struct host_limits *limits)
     h->limits.scrub_ns = limits->scrub_ns;
     /* Each replica draws its next time anew, as a new one does. The old time may lie weeks ahead. */
     for (size_t at = 0; !h->closing && host_each_replica(h, &at, &r);) {
-        r->scrub_at_ns = 0;
-        r->scrub_round_bits = 0;
+        r->scrub.at_ns = 0;
+        r->scrub.round_bits = 0;
         due_update(r, host_now(h));
     }
 }

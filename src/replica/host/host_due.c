@@ -12,13 +12,13 @@
 
 static bool before(const struct replica *a, const struct replica *b)
 {
-    return a->due_ns != b->due_ns ? a->due_ns < b->due_ns : a->partition_id < b->partition_id;
+    return a->due.ns != b->due.ns ? a->due.ns < b->due.ns : a->partition_id < b->partition_id;
 }
 
 static void place(struct due_heap *d, size_t i, struct replica *r)
 {
     d->at[i] = r;
-    r->due_at = (uint32_t)i;
+    r->due.at = (uint32_t)i;
 }
 
 /* Puts r where it belongs, from the hole at i on. */
@@ -38,20 +38,20 @@ static void settle(struct due_heap *d, size_t i, struct replica *r)
 void due_set(struct replica *r, uint64_t due_ns)
 {
     struct due_heap *d = &r->host->due;
-    bool in = r->due_ns != UINT64_MAX;
-    if (r->due_ns == due_ns) return;
-    ASSERT(!in || d->at[r->due_at] == r);
-    r->due_ns = due_ns;
+    bool in = r->due.ns != UINT64_MAX;
+    if (r->due.ns == due_ns) return;
+    ASSERT(!in || d->at[r->due.at] == r);
+    r->due.ns = due_ns;
     if (due_ns == UINT64_MAX) {
         struct replica *last = d->at[--d->n];
-        if (last != r) settle(d, r->due_at, last);
+        if (last != r) settle(d, r->due.at, last);
         return;
     }
     if (!in && d->n == d->cap) {
         d->cap = d->cap != 0 ? 2 * d->cap : 64;
         d->at = mem_realloc(d->at, d->cap * sizeof(struct replica *));
     }
-    settle(d, in ? r->due_at : d->n++, r);
+    settle(d, in ? r->due.at : d->n++, r);
 }
 
 struct replica *due_first(const struct host *h) { return h->due.n != 0 ? h->due.at[0] : NULL; }
@@ -59,15 +59,17 @@ struct replica *due_first(const struct host *h) { return h->due.n != 0 ? h->due.
 void due_deinit(struct host *h)
 {
     mem_free(h->due.at);
+    buf_deinit(&h->due.stirred);
     h->due = (struct due_heap){0};
-    buf_deinit(&h->stirred);
 }
 
 bool replica_waits(const struct replica *r)
 {
     struct raft_view view;
     raft_view(r->raft, &view);
-    if ((r->applied < view.commit && !r->stopped && !r->fetching && !r->reading) || r->long_run != NULL) return true;
+    if ((r->applied < view.commit && !r->stopped && !r->apply.fetching && !r->apply.reading) ||
+        r->apply.long_run != NULL)
+        return true;
     const struct queues *qs = r->queues;
     return qs != NULL && (!list_empty(&qs->pending) || qs->batch_count != 0 || !list_empty(&qs->waits) ||
                           !list_empty(&qs->reads) || !list_empty(&qs->awaits_due));
@@ -89,34 +91,52 @@ static bool is_troubled(const struct replica *r)
 /* Trouble is a matter of a replica's own state too, so one that was well stays so until due_update. */
 size_t host_each_troubled(struct host *h, void (*each)(void *ctx, struct replica *r), void *ctx)
 {
-    uint64_t *ids = BUF_ITEMS(h->stirred, uint64_t);
-    size_t visits = BUF_COUNT(h->stirred, uint64_t), kept = 0;
+    uint64_t *ids = BUF_ITEMS(h->due.stirred, uint64_t);
+    size_t visits = BUF_COUNT(h->due.stirred, uint64_t), kept = 0;
     for (size_t i = 0; i < visits; i++) {
         struct replica *r = map_get(&h->replicas, ids[i]);
         if (r == NULL) continue;
-        r->is_stirred = is_troubled(r);
-        if (!r->is_stirred) continue;
+        r->due.is_stirred = is_troubled(r);
+        if (!r->due.is_stirred) continue;
         ids[kept++] = ids[i];
         each(ctx, r);
     }
-    h->stirred.n = kept * sizeof *ids;
+    h->due.stirred.n = kept * sizeof *ids;
     return visits;
 }
 
 void due_update(struct replica *r, uint64_t now)
 {
     struct host *h = r->host;
-    uint64_t due = r->admit_state == ADMIT_WAITING ? UINT64_MAX : raft_deadline(r->raft);
+    uint64_t due = r->admission.state == ADMIT_WAITING ? UINT64_MAX : raft_deadline(r->raft);
     if (r->dropped) return;
-    if (!r->is_stirred) buf_put(&h->stirred, &r->partition_id, sizeof r->partition_id);
-    r->is_stirred = true;
-    if (r->jobs != 0 || r->receive != NULL || snapshot_sends(r) || replica_waits(r)) due = MIN(due, now + h->tick_ns);
+    if (!r->due.is_stirred) buf_put(&h->due.stirred, &r->partition_id, sizeof r->partition_id);
+    r->due.is_stirred = true;
+    if (r->jobs != 0 || r->copies.receive != NULL || snapshot_sends(r) || replica_waits(r))
+        due = MIN(due, now + h->ticks.interval_ns);
     if (replica_leads(r)) {
-        if (h->limits.sweep_ns != 0 && replica_sweeps(r)) due = MIN(due, r->sweep_ns);
-        if (h->limits.scrub_ns != 0 && !r->stopped) due = MIN(due, r->scrub_wanted ? now + h->tick_ns : r->scrub_at_ns);
+        if (h->limits.sweep_ns != 0 && replica_sweeps(r)) due = MIN(due, r->sweep.due_ns);
+        if (h->limits.scrub_ns != 0 && !r->stopped)
+            due = MIN(due, r->scrub.is_wanted ? now + h->ticks.interval_ns : r->scrub.at_ns);
         due = MIN(due, replica_news_due(r));
     }
-    due = MIN(due, MIN(MIN(rebuild_due(r), merge_due(r)), MIN(r->await_check_ns, r->acks_due_ns)));
+    due = MIN(due, MIN(MIN(rebuild_due(r), merge_due(r)), MIN(r->await_check_ns, r->members.acks_due_ns)));
     due = MIN(due, txn_leader_due(r));
     due_set(r, MAX(due, now + NS_PER_MS));
+}
+
+const char *due_check(const struct host *h)
+{
+    const struct due_heap *d = &h->due;
+    struct replica *r;
+    size_t with_deadline = 0;
+    for (size_t i = 0; host_each_replica(h, &i, &r);) {
+        if (r->due.ns == UINT64_MAX) continue;
+        if (r->due.at >= d->n || d->at[r->due.at] != r) return "due 2: a replica with a deadline is not in the heap";
+        with_deadline++;
+    }
+    if (with_deadline != d->n) return "due 2: the heap has a replica that is not due, or not open";
+    for (size_t i = 1; i < d->n; i++)
+        if (before(d->at[i], d->at[(i - 1) / 2])) return "due 1: the heap is out of order";
+    return NULL;
 }

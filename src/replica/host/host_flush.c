@@ -28,7 +28,7 @@ struct flush_job {
     struct host *host;
     struct durable *replicas; /* of this step */
     size_t count;
-    size_t left;  /* at the front of host.unflushed, for later steps */
+    size_t left;  /* at the front of host.flush.unflushed, for later steps */
     bool flushed; /* the first step flushes the engine */
     bool wanted;  /* somebody waits for it */
     uint64_t ticket;
@@ -48,7 +48,7 @@ static uint64_t read_durable(struct engine *e, const struct durable *d)
         if (replica_load_applied(&as_of, value.bytes, NULL) != ST_OK) as_of.applied = 0;
         engine_value_release(&value);
     }
-    keep_point(&as_of.mark, &(struct point){0});
+    keep_point(&as_of.shape.mark, &(struct point){0});
     buf_deinit(&as_of.applied_config);
     buf_deinit(&key);
     return as_of.applied;
@@ -120,7 +120,7 @@ static uint64_t needless_through(const struct replica *r, const struct raft_view
     uint64_t through = MIN(MIN(r->durable_applied, r->applied), snapshot_retained(r));
     bool is_pressed = host_log_pressed(r->host);
     if (view->role != RAFT_LEADER)
-        return is_pressed ? through : MIN(through, raft_needless_through(r->raft, r->host->ticked_ns));
+        return is_pressed ? through : MIN(through, raft_needless_through(r->raft, r->host->ticks.last_ns));
     if (is_pressed && !is_branch(r)) return through;
     for (const struct raft_member *m = view->config->members; m < view->config->members + view->config->count; m++) {
         struct raft_progress p;
@@ -154,16 +154,16 @@ static void flush_done(struct env_job *job)
 {
     struct flush_job *f = CONTAINER_OF(job, struct flush_job, job);
     struct host *h = f->host;
-    h->flushing = false;
+    h->flush.is_running = false;
     if (h->closing) {
         flush_free(f);
         return;
     }
-    h->flushed_ns = host_now(h);
+    h->flush.ended_ns = host_now(h);
     bool waits = f->status == ST_DISK_FULL; /* the rows are still in memory, and in the log */
     if (f->status != ST_OK && f->status != ST_STOPPED && !waits) host_fail(h, f->status, f->err.text);
-    h->flush_wanted = h->flush_wanted || (waits && f->wanted);
-    h->space.flush_ns = waits ? h->flushed_ns + NS_PER_S : 0;
+    h->flush.is_wanted = h->flush.is_wanted || (waits && f->wanted);
+    h->space.flush_ns = waits ? h->flush.ended_ns + NS_PER_S : 0;
     for (size_t i = 0; waits && i < f->count; i++) {
         struct replica *r = host_replica(h, f->replicas[i].partition_id);
         if (r != NULL) host_note_unflushed(r);
@@ -175,10 +175,10 @@ static void flush_done(struct env_job *job)
         if (r->bytes != f->replicas[i].bytes) host_wake(r); /* it is news */
         r->bytes = f->replicas[i].bytes;
         if (replica_is_of_database(r)) replica_cuts(r)->history_bytes = f->replicas[i].history_bytes;
-        if (r->split_index != 0 && r->split_index <= r->durable_applied) {
-            r->split_index = 0;
-            if (r->into == 0) merge_say_flushed(r);
-            merge_tick(r, h->flushed_ns);          /* clients wait for it */
+        if (r->shape.split_index != 0 && r->shape.split_index <= r->durable_applied) {
+            r->shape.split_index = 0;
+            if (r->shape.into == 0) merge_say_flushed(r);
+            merge_tick(r, h->flush.ended_ns);      /* clients wait for it */
             h->options.changed(h->options.ctx, r); /* the catalog may hear of it */
         }
         compact(h, r);
@@ -191,7 +191,7 @@ static void flush_done(struct env_job *job)
     }
     struct log_stats log;
     log_stats(h->log, &log);
-    h->flushed_needed_bytes = log.needed_bytes;
+    h->flush.needed_bytes = log.needed_bytes;
     flush_free(f);
 }
 
@@ -212,18 +212,18 @@ void host_note_unflushed(struct replica *r)
     bool has_entries = view.first_index <= r->applied;
     r->unflushed = r->durable_applied < r->applied || is_large(r) ||
                    (has_entries && needless_through(r, &view) >= view.first_index);
-    if (r->unflushed) id_queue_push(&r->host->unflushed, r->partition_id);
-    else if (has_entries) id_queue_push(&r->host->kept_logs, r->partition_id);
+    if (r->unflushed) id_queue_push(&r->host->flush.unflushed, r->partition_id);
+    else if (has_entries) id_queue_push(&r->host->flush.kept_logs, r->partition_id);
 }
 
 /* When the log needs their room, or when most of them are of replicas that have gone. */
 static void review_kept_logs(struct host *h)
 {
-    bool has_full_peer = h->ticked_ns < h->space.full_peer_until_ns;
-    if (!host_log_pressed(h) && !has_full_peer && id_queue_count(&h->kept_logs) <= 2 * h->replicas.count) return;
+    bool has_full_peer = h->ticks.last_ns < h->space.full_peer_until_ns;
+    if (!host_log_pressed(h) && !has_full_peer && id_queue_count(&h->flush.kept_logs) <= 2 * h->replicas.count) return;
     if (MUTATION("kept_logs_forgotten")) return;
-    for (size_t i = 0, n = id_queue_count(&h->kept_logs); i < n; i++) {
-        struct replica *r = host_replica(h, id_queue_pop(&h->kept_logs));
+    for (size_t i = 0, n = id_queue_count(&h->flush.kept_logs); i < n; i++) {
+        struct replica *r = host_replica(h, id_queue_pop(&h->flush.kept_logs));
         if (r == NULL) continue;
         if (i < FLUSH_STEP) compact(h, r); /* before those of busy partitions, whose followers are alive */
         host_note_unflushed(r);
@@ -234,44 +234,44 @@ static void flush_step(struct flush_job *f)
 {
     struct host *h = f->host;
     for (f->count = 0; f->left != 0 && f->count < FLUSH_STEP; f->left--) {
-        struct replica *r = host_replica(h, id_queue_pop(&h->unflushed));
+        struct replica *r = host_replica(h, id_queue_pop(&h->flush.unflushed));
         if (r == NULL) continue;
         r->unflushed = false;
         f->replicas[f->count++] = (struct durable){r->partition_id, r->replica_id, r->table, r->lo, r->hi};
     }
     f->job = (struct env_job){.run = flush_run, .done = flush_done};
     f->status = ST_STOPPED;
-    h->flushing = true;
+    h->flush.is_running = true;
     if (f->wanted) host_submit(h, &f->job);
     else host_submit_unhurried(h, &f->job, &f->ticket);
 }
 
 static void start_flush(struct host *h)
 {
-    if (h->flushing || h->failed || host_now(h) < h->space.flush_ns) return;
+    if (h->flush.is_running || h->failed || host_now(h) < h->space.flush_ns) return;
     host_write_rows(h);
     review_kept_logs(h);
     h->space.flushed_bytes += engine_unflushed_bytes(h->engine);
     struct flush_job *f = mem_zalloc(sizeof *f);
-    h->erased_ns = 0;
+    h->flush.erased_ns = 0;
     f->host = h;
-    f->wanted = h->flush_wanted;
-    f->left = id_queue_count(&h->unflushed);
+    f->wanted = h->flush.is_wanted;
+    f->left = id_queue_count(&h->flush.unflushed);
     f->replicas = mem_alloc(MIN(f->left, FLUSH_STEP) * sizeof *f->replicas);
-    if (!h->engine_busy) h->flush_wanted = false; /* else the rows that it is wanted for are not in the engine yet */
+    if (!h->engine_busy) h->flush.is_wanted = false; /* else the rows that it is wanted for are not in the engine yet */
     flush_step(f);
 }
 
 void host_flush_soon(struct host *h)
 {
-    h->flush_wanted = true; /* with the next tick, which hands the rows to the engine first */
+    h->flush.is_wanted = true; /* with the next tick, which hands the rows to the engine first */
     host_hurry(h);
     host_tick_soon(h);
 }
 
 void host_flush_erased(struct host *h)
 {
-    if (h->erased_ns == 0) h->erased_ns = host_now(h);
+    if (h->flush.erased_ns == 0) h->flush.erased_ns = host_now(h);
 }
 
 /* Above flush_bytes, so that the engine does not flush by itself: the log would want a flush of its own soon after, which would make a
@@ -282,12 +282,13 @@ uint64_t host_write_buffer_bytes(const struct host_limits *l) { return MAX(l->fl
 static bool size_has_changed(struct host *h, uint64_t now)
 {
     struct engine_stats engine;
-    if (now <= MAX(h->measured_ns, h->flushed_ns) + h->limits.flush_ns || id_queue_count(&h->unflushed) == 0)
+    if (now <= MAX(h->flush.measured_ns, h->flush.ended_ns) + h->limits.flush_ns ||
+        id_queue_count(&h->flush.unflushed) == 0)
         return false;
     engine_stats(h->engine, &engine);
-    bool changed = engine.disk_bytes != h->measured_disk_bytes;
-    h->measured_ns = now;
-    h->measured_disk_bytes = engine.disk_bytes;
+    bool changed = engine.disk_bytes != h->flush.measured_disk_bytes;
+    h->flush.measured_ns = now;
+    h->flush.measured_disk_bytes = engine.disk_bytes;
     return changed;
 }
 
@@ -300,11 +301,11 @@ void host_flush_if_due(struct host *h, uint64_t now)
     struct log_stats log;
     log_stats(h->log, &log);
     bool is_over_budget = host_balance_memtables(h, bytes);
-    if ((h->flush_wanted && !h->engine_busy) || bytes >= h->space.flush_bytes || is_over_budget ||
-        (bytes > 0 && now > h->flushed_ns + h->limits.flush_ns) ||
-        log.needed_bytes > h->flushed_needed_bytes + MIN(keep_bytes(h) / 2, h->space.unflushed_log_bytes) ||
-        (log.needed_bytes >= keep_bytes(h) && now > h->flushed_ns + NS_PER_S) ||
-        (h->erased_ns != 0 && now > h->erased_ns + ERASED_FLUSH_NS) || size_has_changed(h, now))
+    if ((h->flush.is_wanted && !h->engine_busy) || bytes >= h->space.flush_bytes || is_over_budget ||
+        (bytes > 0 && now > h->flush.ended_ns + h->limits.flush_ns) ||
+        log.needed_bytes > h->flush.needed_bytes + MIN(keep_bytes(h) / 2, h->space.unflushed_log_bytes) ||
+        (log.needed_bytes >= keep_bytes(h) && now > h->flush.ended_ns + NS_PER_S) ||
+        (h->flush.erased_ns != 0 && now > h->flush.erased_ns + ERASED_FLUSH_NS) || size_has_changed(h, now))
         start_flush(h);
 }
 
@@ -329,7 +330,7 @@ static void checkpoint_run(struct env_job *job)
 static void checkpoint_done(struct env_job *job)
 {
     struct checkpoint_job *c = CONTAINER_OF(job, struct checkpoint_job, job);
-    c->host->checkpoints--;
+    c->host->flush.checkpoints--;
     if (c->status == ST_STOPPED) error_set(&c->err, ST_STOPPED, "the store is being closed");
     c->done(c->ctx, c->status, &c->err);
     mem_free(c);
@@ -338,7 +339,7 @@ static void checkpoint_done(struct env_job *job)
 static enum status may_checkpoint(struct host *h, struct error *err)
 {
     if (h->failed || h->closing) return error_set(err, ST_STOPPED, "store %u has stopped", h->options.store);
-    enum status st = h->long_runs != 0 ? ST_BUSY : rows_flush(h->rows, err);
+    enum status st = h->flush.long_runs != 0 ? ST_BUSY : rows_flush(h->rows, err);
     if (st == ST_BUSY)
         error_set(err, ST_BUSY, "the engine of store %u is too busy just now: try again", h->options.store);
     if (st == ST_OK && h->repair.aside)
@@ -362,7 +363,7 @@ static void verify_done(struct env_job *job)
         mem_free(c);
         return;
     }
-    h->checkpoints++;
+    h->flush.checkpoints++;
     c->status = ST_STOPPED;
     c->job = (struct env_job){.run = checkpoint_run, .done = checkpoint_done};
     host_submit(h, &c->job);
@@ -383,4 +384,14 @@ void host_checkpoint(struct host *h, const char *dir, void (*done)(void *ctx, en
     snprintf(c->dir, sizeof c->dir, "%s", dir);
     c->job = (struct env_job){.run = verify_run, .done = verify_done};
     read_pool_submit(h->options.readers, LANE_LARGE, h->loop, &c->job);
+}
+
+const char *flush_check(const struct host *h)
+{
+    struct replica *r;
+    if (h->flush.long_runs != 0 && h->flush.checkpoints != 0) return "flush 1: a checkpoint may hold half an entry";
+    for (size_t i = 0; host_each_replica(h, &i, &r);)
+        if (r->unflushed && map_get(&h->flush.unflushed.members, r->partition_id) == NULL)
+            return "flush 2: no flush will look at a replica";
+    return NULL;
 }

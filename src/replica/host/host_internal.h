@@ -3,41 +3,44 @@
 #ifndef CAIRN_REPLICA_HOST_INTERNAL_H
 #define CAIRN_REPLICA_HOST_INTERNAL_H
 
-#define MERGED_MAX           64
 #define HOST_BUFFER_KEEP     (1u << 20) /* bytes of a buffer that is used again; larger ones, of large values, go back */
 #define REPLICA_OP_BYTES_MAX (640u << 20) /* encoded, as it is logged */
 
 #include <stdatomic.h>
 
-#include "base/id_queue.h"
 #include "base/intervals.h"
 #include "base/map.h"
 #include "model/catalog/catalog_loss.h"
+#include "replica/apply/replica_apply.h"
 #include "replica/apply/stage.h"
 #include "replica/apply/stuck.h"
 #include "replica/apply/window.h"
 #include "replica/apply/write_results.h"
-#include "replica/host/background.h"
+#include "replica/fetch/write_fetch.h"
 #include "replica/host/host.h"
+#include "replica/host/host_admit.h"
+#include "replica/host/host_background.h"
+#include "replica/host/host_due.h"
+#include "replica/host/host_flush.h"
+#include "replica/host/host_loop.h"
 #include "replica/host/host_memory.h"
+#include "replica/host/host_open.h"
+#include "replica/host/host_replica.h"
 #include "replica/host/host_space.h"
 #include "replica/load/demand.h"
-#include "replica/repair/pace.h"
-#include "replica/repair/scrub_verdict.h"
+#include "replica/repair/loss.h"
+#include "replica/repair/scrub.h"
+#include "replica/repair/snapshot.h"
+#include "replica/replica_members.h"
+#include "replica/replica_sweep.h"
+#include "replica/reshape/merge.h"
+#include "replica/reshape/split.h"
+#include "replica/serve/near.h"
+#include "replica/serve/request.h"
 #include "replica/txn/recent_deletes.h"
+#include "replica/txn/recent_writes.h"
 #include "table/place.h"
 #include "table/replica_sets.h"
-
-/* A message, or the news that entries are durable, waiting for the log to reach `position`. */
-struct after {
-    struct link link;
-    uint64_t position;
-    struct replica *replica;                  /* NULL: it was dropped meanwhile */
-    uint64_t persisted_index, persisted_term; /* 0: a message */
-    uint64_t node;
-    uint16_t endpoint;
-    struct buf frame;
-};
 
 /* The requests of one proposed entry, in the order of its ops. */
 struct flight {
@@ -53,52 +56,6 @@ struct flight {
     uint32_t *ends;      /* … where each request's ends */
     struct quota *quota; /* … and what counts them */
     size_t held;
-};
-
-struct snapshot_send;
-struct snapshot_receive;
-struct near;
-
-struct replica_share {
-    uint64_t leaders, keys, expires, damaged;
-};
-
-/* A binary heap by due_ns, then partition id. */
-struct due_heap {
-    struct replica **at;
-    size_t n, cap;
-};
-
-/* host_admit.c */
-enum admit_state { ADMIT_IDLE, ADMIT_WAITING, ADMIT_ADMITTED };
-enum admit_class {
-    ADMIT_IN_USE,     /* replica_in_use */
-    ADMIT_BACKGROUND, /* the others, except: */
-    ADMIT_SERVING,    /* leaders that have their lease: a store that does not answer them must not hold up elections */
-    ADMIT_FALLBACK,   /* followers whose leader will probably be heard again, which is far cheaper than an election */
-    ADMIT_CLASSES
-};
-struct admit_window {
-    struct list waiting;
-    struct list admitted;      /* oldest first */
-    uint32_t count, count_max; /* of those admitted */
-};
-
-/* A request for a vote of a replica that is not here yet: a split may be about to make it. */
-struct early_vote {
-    struct link link;
-    uint64_t partition_id, at_ns;
-    struct raft_message message; /* without entries */
-};
-
-/* Of few replicas: it has no place in all of them. */
-struct merge_wanted {
-    struct replica_merge is; /* owns is.right */
-    struct map closed_by;    /* members beside whom the right one is closed */
-    uint64_t said_ns;        /* when the right one's leader was last told that this one is ready */
-    /* Of the right one's leader, which has only is.epoch of the above: */
-    uint64_t marked_ns;
-    struct map flushed_by; /* members that have made its MARK durable */
 };
 
 /* Of a replica that was stopped or fenced. */
@@ -139,27 +96,9 @@ struct cuts {
 };
 struct cuts *replica_cuts(struct replica *r); /* made when first asked for */
 
-/* A point as it is kept where there may be many: one that is only a slot takes no more than this. All zero: in slot 0. */
-struct kept_point {
-    uint16_t slot;
-    struct point *whole; /* NULL: it has no unit */
-};
-static inline struct point kept_point(const struct kept_point *k)
-{
-    return k->whole != NULL ? *k->whole : point_of_slot(k->slot);
-}
-void keep_point(struct kept_point *k, const struct point *p); /* one in slot 0 gives all memory back */
-
-struct sweep_places {
-    struct point garbage, expired;
-    uint64_t holds_term;         /* in which all locks were looked for once (hold.c) */
-    uint64_t watermark_leaps_ns; /* when a watermark that has fallen behind may catch up; 0: it is not waiting to */
-    hlc_t watermark_wanted;      /* a range deletion waits for the watermark to reach this */
-    hlc_t round_watermark;       /* at the beginning of the history sweep's last round */
-    uint64_t vain_until_ns; /* that round has found nothing so far, so the next waits until then for a new watermark */
-};
-
-/* What waits, or is under way. */
+/* What waits, or is under way. Invariants:
+ * 1. pending_bytes counts the ops of the writes that are not answered yet, the weak writes that are not applied, and the kept results.
+ * 2. Flights are in the order of their entries. */
 struct queues {
     uint64_t ingested_index; /* of the last entry that was an ingested run (ingest.c); 0 is always safe */
     /* leader: writes */
@@ -215,138 +154,94 @@ struct queues {
     uint64_t clone_index, clone_waits_ns; /* the last entry that had to wait for its source (clone.c), and since when */
 };
 
-/* There may be a hundred thousand that nobody asks for anything. So what is large and rarely there has a pointer (replica_rest), and
- * what is small stands together: between larger fields each would take eight bytes. */
+/* A subject's state is a part, which its header declares with its invariants and their check. Only what many subjects share stands here.
+ *
+ * There may be a hundred thousand replicas that nobody asks for anything. So what is large and rarely there has a pointer
+ * (replica_rest), and the single bits of several parts stand together: in its part, each would take eight bytes.
+ *
+ * Invariant: a fenced replica is stopped, and says why. */
 struct replica {
     struct host *host;
+    struct raft *raft;
     struct queues *queues; /* NULL: all are empty. Who puts something in asks queues() */
     uint64_t partition_id, replica_id;
     uint32_t table;
-    uint32_t fetch_tries;
-    uint32_t rebuilds : 31; /* asked for since it was fenced */
-    bool has_sought : 1;    /* the next entry is a MERGE, for which the closed copy was looked for on the disk */
-    unsigned sweeps;        /* proposals of the sweep under way */
-    unsigned jobs;          /* under way with a pointer to this replica: free only at 0 */
-    uint16_t behind;        /* bits, by the order in `followers`: voters that keep answers waiting (acks.c) */
-    uint8_t admit_state, admit_class; /* the enums of these names */
-    uint16_t scrub_count : 14;
-    bool scrub_wanted : 1; /* as the leader, it does not wait for scrub_at_ns */
-    bool is_copy : 1;      /* it has rows from a snapshot that no scrub has confirmed. In the applied row, too */
-    uint16_t watched_count;
-    uint32_t due_at;         /* its place in host.due */
-    uint8_t wanted_hold : 7; /* enum hold_need, as the catalog said last */
-    bool only_marked : 1;    /* while split_index is set: all of those that are not durable are lone MARKs */
-    bool by_snapshot : 1;    /* it has nothing, and the log from its beginning is not for it (split.c) */
-    bool installing : 1;     /* a snapshot is being put in place of the state: nothing is applied */
-    bool applied_dirty : 1;  /* the applied row has to be put before the next engine batch */
-    bool fetching : 1;       /* apply waits for an entry that takes long */
-    bool running_off : 1;    /* outcome windows are a worker's; or long_run is set */
-    bool reading : 1;        /* apply reads entries that raft no longer has in memory */
-    bool stopped : 1;
-    bool
-        fenced : 1; /* stopped because its rows are wrong; its log is not: it votes and acknowledges, and asks for other rows */
-    bool promised_at_most : 1; /* clients were answered up to `promised`, or not so far: it was started anew since */
-    bool born : 1;             /* a split made it since this process began */
-    bool closing : 1;          /* CLOSE is in the log: nothing is served or proposed from here on (merge.c) */
-    bool finding_middle : 1;
-    bool is_stirred : 1;      /* it is in host.stirred */
-    bool retention_known : 1; /* wanted_retention_ms was heard */
-    bool copies_held : 1;     /* replica_hold_copies */
-    bool is_watched : 1;      /* it is in host.watched */
+    unsigned jobs;     /* under way with a pointer to this replica: free only at 0 */
+    uint16_t rebuilds; /* asked for since it was fenced */
     bool dropped : 1;
-    bool unflushed : 1;           /* it is in host.unflushed */
-    uint8_t scrub_round_bits : 6; /* the bits of the round's length in ns when scrub_at_ns was set; 0: it never was */
-    struct point lo, hi;          /* replicated state, once anything is applied */
-    struct partitioner by;        /* the table's */
-    struct kept_point first_hi;   /* hi at the log's beginning */
-    struct raft *raft;
+    bool stopped : 1;
+    bool fenced : 1; /* its rows are wrong, and its log is not: it votes and acknowledges, and asks for other rows */
+    bool installing : 1;       /* a snapshot is being put in place of the state: nothing is applied */
+    bool running_off : 1;      /* outcome windows are a worker's; or apply.long_run is set */
+    bool closing : 1;          /* CLOSE is in the log: nothing is served or proposed from here on (merge.c) */
+    bool is_copy : 1;          /* it has rows from a snapshot that no scrub has confirmed. In the applied row, too */
+    bool by_snapshot : 1;      /* it has nothing, and the log from its beginning is not for it (split.c) */
+    bool born : 1;             /* a split made it since this process began */
+    bool only_marked : 1;      /* while shape.split_index is set: all of those that are not durable are lone MARKs */
+    bool promised_at_most : 1; /* clients were answered up to loss.promised, or not so far: it was started anew since */
+    bool copies_held : 1;      /* replica_hold_copies */
+    bool is_watched : 1;       /* it is in host.watch */
+    bool unflushed : 1;        /* it is in host.flush.unflushed */
+    bool counts_as_leader : 1, counts_as_damaged : 1; /* in the host's totals */
+    struct point lo, hi;                              /* replicated state, once anything is applied */
+    struct partitioner by;                            /* the table's */
+    struct kept_point first_hi;                       /* hi at the log's beginning */
+    struct interval *slots;                           /* in host.slots; NULL: they are not known yet */
+    struct link busy;                                 /* in host.turns.busy; once it is dropped, in host.drop.waiting */
+
+    /* the state machine */
+    uint64_t applied, applied_term;
+    hlc_t applied_ts, last_ts;
+    hlc_t write_stamp; /* txn/write_stamp.h */
+    hlc_t read_ts;     /* the highest timestamp at which reads were served */
+    struct op_counters counters;
+    struct windows windows;
+    struct buf applied_config; /* as of applied, encoded; empty: none yet */
+    uint64_t durable_applied;  /* as of the last flush */
+    uint64_t bytes;            /* about what its rows take on disk, as of then */
+
+    struct replica_due due;
+    struct replica_admission admission;
+    struct apply_state apply;
+    struct replica_shape shape;
+    struct replica_splitting splitting;
+    struct replica_merging merging;
+    struct replica_members members;
+    struct replica_loss loss;
+    struct replica_sweep sweep;
+    struct replica_scrub scrub;
+    struct replica_copies copies;
+
+    /* parts that few replicas have: NULL in the others */
+    struct replica_stop *stop; /* it was stopped at some time */
+    struct unfit *unfit;       /* leader: RAFT_VOTERS_MAX who told that they are fenced, and so can't lead */
+    char *damage_text;         /* what was found wrong with its log when it was opened */
+    struct ahead *ahead;       /* ahead.c: entries that are answered and not applied yet */
+    struct near *near;         /* it was asked for follower reads */
+    struct cuts *cuts;         /* where it could be split, once it was large enough */
+    struct demand *demand;     /* it leads a partition of a database */
+
+    /* leading and serving */
+    uint64_t led_term;   /* the term whose floor the clock was raised for */
+    uint64_t nears_term; /* in which followers asked it for strong reads of theirs (near.c) */
+    struct link
+        held; /* in host.log_waits.held: a batch waits for a higher limit of the clock, or for room in the raft */
+    uint64_t await_check_ns;
+    uint64_t
+        ask_catalog_ns; /* when it may next propose something (takeover.h, in_sync.h); 0 while it follows a leader */
+    uint64_t asked_ns;  /* when the last request came, or the last entry with ops */
+
+    /* what it reports */
+    struct load load;
+    struct link loaded;                     /* in host.loaded */
+    uint64_t counted_keys, counted_expires; /* its share of the host's totals */
     struct {
         uint64_t keys, load, busy, bytes, plan_epoch, at_ns;
         uint32_t hi; /* its hash */
         bool copies;
         uint16_t behind;
         uint64_t promised;
-    } told;           /* leader: what it last reported of itself, but for its members */
-    struct link busy; /* in host.busy: has something to do at the end of this turn */
-    uint64_t due_ns;  /* when a tick has to look at it again; UINT64_MAX: never (host_due.c) */
-
-    /* state machine */
-    uint64_t applied, applied_term;
-    hlc_t applied_ts, last_ts;
-    hlc_t write_stamp; /* txn/write_stamp.h */
-    hlc_t read_ts;     /* the highest timestamp at which reads were served */
-    struct op_counters counters;
-    struct kept_point
-        mark; /* where it is being split: what ops change behind it is counted apart; in slot 0: it is not */
-    uint64_t plan_epoch, mark_index; /* split.c: the newest plan applied, and the entry of its MARK */
-    uint64_t gained;        /* the epoch of the plan by which it last got places; 0: those that it was founded with */
-    uint64_t into;          /* it is closed, and this partition is to take it over (merge.c); 0: it is open */
-    hlc_t split_ts;         /* of the first split on the way from a founded partition to this one; 0: none */
-    uint64_t split_index;   /* of the last SPLIT, MERGE, CLOSE or lone MARK applied that is not durable yet; 0: none */
-    struct interval *slots; /* in host.slots; NULL: they are not known yet */
-    struct windows windows;
-    struct buf applied_config; /* as of applied, encoded; empty: none yet */
-    struct long_run *long_run; /* an entry whose rows are being written, some a turn */
-    struct replica_stop *stop; /* NULL: it never was stopped */
-    uint64_t
-        ask_catalog_ns;  /* when it may next propose something (takeover.h, in_sync.h); 0 while it follows a leader */
-    struct unfit *unfit; /* leader: RAFT_VOTERS_MAX who told that they are fenced, and so can't lead; NULL: nobody */
-    char *damage_text;   /* what was found wrong with its log when it was opened; NULL: nothing */
-    uint64_t durable_applied; /* as of the last flush */
-    uint64_t bytes;           /* about what its rows take on disk, as of then */
-
-    /* leader */
-    struct link held;    /* in host.held: a batch waits for a higher limit of the clock, or for room in the raft */
-    struct ahead *ahead; /* ahead.c: entries that are answered and not applied yet; NULL: none are */
-    uint64_t promised, promised_term; /* … up to where clients were answered so, as leader of that term */
-    hlc_t promised_ts;                /* the last timestamp of that */
-    uint64_t led_last;              /* the last term in which it led; 0: none that is known. In the applied row, too */
-    uint64_t open_term;             /* loss.c: it led in that term, and has not told how it ended; 0: none */
-    struct catalog_term *began;     /* … how the term began that it leads an asynchronous partition in; else NULL */
-    uint64_t log_end, log_end_term; /* the last entry handed to the log */
-    struct follower *followers;     /* acks.c: RAFT_VOTERS_MAX; NULL: nobody keeps answers waiting */
-    uint64_t acks_due_ns;           /* … when they have to be looked at again; UINT64_MAX: no need */
-    uint64_t await_check_ns;
-    uint64_t led_term;   /* the term whose floor the clock was raised for */
-    uint64_t nears_term; /* in which followers asked it for strong reads of theirs (near.c) */
-    struct near *near;   /* not a leader's alone; NULL: nobody asked for such reads */
-    uint64_t change_retry_ns, transfer_retry_ns;
-    uint64_t sweep_ns, scrub_at_ns;
-    uint64_t scrub_index;         /* of the scrub whose reports or verdict it awaits; 0: none */
-    struct scrub_report *scrub;   /* NULL: none */
-    uint64_t born_ns;             /* when it campaigned to be the first leader of a new group; 0: not, or long ago */
-    struct point *barrier;        /* a SPLIT is in the log: nothing is served or proposed from here on; NULL: none */
-    int64_t barrier_keys;         /* how many there were behind it as of MARK */
-    uint64_t marked_term;         /* in which it proposed a MARK; 0: none, or that came to nothing */
-    struct split_count *counting; /* … and counts the rows behind it */
-    /* merge.c: the left one's leader */
-    struct merge_wanted *merge; /* NULL: none ever was */
-    uint64_t merge_term;        /* in which it proposed MERGE; 0: none */
-    /* … the right one's */
-    uint64_t ready_epoch, ready_ns; /* the left one's leader said that he is, for this plan, then */
-    uint64_t closed_said_ns;        /* each copy: when it last told him */
-    struct sweep_places *sweep_at;  /* where it goes on; NULL: from the beginning */
-    struct cuts *cuts;              /* where it could be split; NULL: it never was large enough */
-    uint64_t wanted_retention_ms;   /* as the catalog says */
-    uint64_t history_none_applied;  /* applied at the beginning of a round that saw no history rows */
-
-    struct snapshot_send *sends; /* each leads to the next */
-    struct snapshot_receive *receive;
-    uint64_t held_ns;     /* since when copies_held is so, or is not */
-    uint64_t retired_for; /* the partition that took its rows over; 0: none did */
-
-    struct link admit_link; /* in a list of host.admission[admit_class], unless ADMIT_IDLE */
-    uint64_t admitted_ns;
-    struct link scan_link;    /* in host.scan */
-    uint64_t lease_event;     /* the last of liveness.events that its raft was told of */
-    struct link applied_link; /* in host.applied: its applied row has to be put before the next engine batch */
-    uint64_t asked_ns;        /* when the last request came, or the last entry with ops */
-    struct load load;
-    struct demand *demand;      /* NULL: it does not lead a partition of a database */
-    struct link loaded;         /* in host.loaded */
-    struct replica_share share; /* its part of the host's totals */
-    store_addr_t *watched;      /* stores of its members: they are in liveness because of this replica */
-    uint64_t watched_index;     /* of the configuration */
+    } told; /* leader: what it last reported of itself, but for its members */
 };
 _Static_assert(sizeof(struct replica) <= 1280,
                "the next size class takes 256 bytes more: put rare state behind a pointer");
@@ -371,6 +266,7 @@ struct repair {
     size_t at;         /* among the replicas: who asks for rows next */
 };
 
+/* It has parts as a replica does. Invariant: the totals in `stats` are the sums of its open replicas' shares. */
 struct host {
     struct host_options options;
     struct host_limits limits;
@@ -381,127 +277,83 @@ struct host {
     const struct catalog *catalog; /* the shard's; NULL: none yet */
     uint8_t role;                  /* enum cluster_role, by that catalog */
     uint64_t required_epoch;       /* host_require_catalog */
-    struct eviction *eviction;     /* NULL: it has led no partition of a cache table */
+    struct liveness liveness;
+    struct hlc clock;
+    bool strange_beats; /* some could not be read: it was said */
+    bool leaving;       /* its node stops */
+    bool closing, failed;
+    char failed_text[300];
+
+    /* storage */
     struct log *log;
     struct engine *engine;
     struct rows *rows;
+    struct stage stage;
+    struct list applied;       /* replicas whose applied row is to be put */
+    uint64_t wrote_rows_ns;    /* when dirty rows were last given to the engine */
+    bool engine_busy;          /* … and it refused them */
     struct env_worker *worker; /* flushes, drops, snapshots, checksums */
     struct {
         _Atomic uint64_t tickets, unhurried; /* the last one given; that of the last job that began to take its time */
     } work;
-    struct liveness liveness;
-    struct hlc clock;
-    struct map replicas; /* partition id → struct replica */
-    struct list busy;
-    struct list after;
-    struct env_task turn;
-    struct env_timer tick;
-    uint64_t tick_ns, ticked_ns;    /* its usual distance; when it last fired */
-    uint64_t turn_ends_ns;          /* see host_turn_is_over */
-    uint64_t wrote_rows_ns;         /* when dirty rows were last given to the engine */
-    uint64_t next_tick_ns, busy_ns; /* when it fires next; when a replica was last seen to have been woken */
-    bool woken, quiet;              /* a replica was woken since the last tick; the next tick is far */
-    struct list held;               /* replicas whose batch is held back */
-    struct due_heap due;            /* replicas that a tick has to look at, the next first */
-    uint64_t hurried_ns;            /* when beats were last sent before their time (host_ask_limit) */
-    hlc_t bound_wanted;             /* being made durable; 0: none */
-    uint64_t bound_position;
-    struct list applied;        /* replicas whose applied row is to be put */
-    struct list nears;          /* replicas that ask their leaders how far they are (near.c) */
-    struct list kept_proofs[2]; /* those that do so unasked, by enum proof_upkeep less one */
-    uint64_t kept_proofs_due_ns[2];
-    struct list remotes;      /* requests from gates elsewhere, under way here (request.c) */
-    struct map remote_awaits; /* … those that are awaits, by a hash of the gate and its request id */
-    uint64_t notes_ns;        /* when they were last told of what takes long */
-    struct map generations;   /* replica id → its set's generation, as a pointer; absent: 0 */
-    struct map replays;       /* gate and lane: (node << 16 | shard) << 1 | bulk → struct replay of its requests */
-    struct map dropping;      /* partition id → its former replica, until its rows are gone */
-    struct map openings;      /* partition id → struct opening (host_open.c) */
-    struct map kept_out;      /* partition id → the one that had its slots when it was to be opened, as a pointer */
-    struct list open_queue;
-    unsigned opens_out;     /* of them: being read */
-    struct intervals slots; /* of the replicas (host_slots.c) */
-    struct {
-        uint64_t from, to;
-    } merged[MERGED_MAX]; /* partitions taken over here lately, and by whom: for those who still ask for them */
-    size_t merged_at;
-    struct list dropped; /* waiting for their jobs to end, or for other drops to (through replica.busy) */
-    bool drops;          /* rows of some are being dropped */
-    struct admit_window admission[ADMIT_CLASSES];
-    struct list scan;   /* all replicas, rotated as they are checked for lease changes */
-    size_t scan_left;   /* how many at its front are still to be checked */
-    struct list early;  /* struct early_vote */
-    struct list parked; /* requests for slots of which it will be known in a moment who serves them (split.c) */
-    size_t parked_count;
-    bool leaving;       /* its node stops */
-    bool strange_beats; /* some could not be read: it was said */
+
+    /* its replicas */
+    struct map replicas;    /* partition id → struct replica */
+    struct intervals slots; /* host_slots.c */
+    struct map generations; /* replica id → its set's generation, as a pointer; absent: 0 */
+    struct list loaded;     /* those that have counted requests lately */
+
+    struct host_turns turns;
+    struct host_ticks ticks;
+    struct log_waits log_waits;
+    struct due_heap due;
+    struct host_admission admission;
+    struct host_openings opening;
+    struct host_drops drop;
+    struct host_flush flush;
+    struct host_background background;
+    struct split_waits split_waits;
+    struct host_copies copies;
+    struct host_remotes remote;
+    struct host_nears near;
+    struct write_fetches write_fetch;
+    struct host_watches watch;
     struct repair repair;
     struct host_space space;
     struct host_memory memory;
-    bool failed;
-    char failed_text[300];
-    bool closing;
-    struct id_queue unflushed; /* partitions whose log a flush may shorten */
-    struct id_queue kept_logs; /* … and those whose log it could not, as a follower needed it */
-    struct list loaded;        /* replicas that have counted requests lately */
-    struct buf stirred;        /* uint64_t: partitions whose replica has had a turn since it was last found well */
-    bool flushing, flush_wanted;
-    bool cleaned;                    /* host_clean has looked through the store */
-    unsigned long_runs, checkpoints; /* under way; one excludes the other */
-    uint64_t flushed_ns;
-    uint64_t erased_ns; /* the first deletion of keys by range since the last flush began; 0: none */
-    uint64_t measured_ns, measured_disk_bytes; /* when the size of an idle engine was last looked at; what it was */
+    struct hot hot;
+    struct recent_deletes deletes;
+    struct eviction *eviction; /* NULL: it has led no partition of a cache table */
+    struct permits *permits;   /* NULL: no other shard has ever read here */
+    struct {
+        struct map rosters;                 /* the address of an ordered table's replica → its roster (txn/grace.c) */
+        size_t packed_bytes, history_bytes; /* of all its leaders */
+    } locks;
     struct {
         double rounds;     /* the engine's size, in units of what may be scrubbed in a round of the usual length */
         uint64_t until_ns; /* then it is measured again */
     } scrub_size;
-    uint64_t flushed_needed_bytes; /* what the log held of needed entries after the last flush */
-    uint64_t stalled_since_ns;
-    bool engine_busy;
-    unsigned snapshots;     /* sending or receiving */
-    struct buf catching_up; /* snapshot.c: members for which logs are kept after their snapshots */
-    struct buf refusals;    /* snapshot.c: members that have refused their snapshots */
-    struct {
-        struct background budget;
-        struct list held; /* requests, oldest first */
-        uint64_t held_bytes;
-        uint64_t held_count;     /* since the store was opened */
-        atomic_bool has_clients; /* the budget's, for other threads */
-    } background;
     struct {
         struct buf partitions; /* uint64_t: those that were relaxed since the timer last fired */
         struct env_timer timer;
     } relax;
-    struct pace copies_out, copies_in;
-    uint64_t copy_rate;               /* bound for each partition that sends, in bytes a second; 0: none */
-    uint64_t paced_batches, paced_ns; /* of the log's syncs, up to which the paces have heard */
-    uint32_t awaits, holds;
-    uint64_t read_id_last;
-    struct list read_fetches, write_fetches; /* of the files of these names */
-    size_t write_fetch_count, write_fetch_bytes;
-    unsigned plans; /* prefetch.c */
-    uint64_t planned_bytes;
-    struct next_part next_parts[NEXT_PARTS_MAX];
-    struct stage stage;
-    struct buf scratch, results, message;
-    struct hot hot;
-    struct recent_deletes deletes;
-    struct permits *permits; /* NULL: no other shard has ever read here */
-    struct list watches;     /* of recent_writes.c, the least recently asked first */
-    size_t watch_bytes;
-    struct map saved_watches; /* a replica id → its watches from before the restart, until it is open */
-    size_t written_bytes;     /* of all lists of written_keys.h */
-    struct map watched;       /* the address of a replica → its watches */
-    struct host_stats stats;  /* its leaders, keys, expires and damaged are kept up to date by host_share */
-
-    struct map rosters; /* the address of an ordered table's replica → its roster (txn/grace.c) */
-    size_t packed_lock_bytes, grant_history_bytes; /* of all its leaders */
     struct {
         uint64_t sync_started_ns, sync_paused_ns; /* of the sync under way; how long the loop stood still during it */
         uint64_t settled_ns;                      /* when, during a stall, no leader was last about to leave */
         uint64_t timers_from_ns;
         bool holds_timers; /* those of Raft, after a pause */
     } stall;
+
+    /* serving */
+    uint32_t awaits, holds;
+    uint64_t read_id_last;
+    struct list read_fetches;
+    unsigned plans; /* prefetch.c */
+    uint64_t planned_bytes;
+    size_t written_bytes; /* of all lists of written_keys.h */
+    struct next_part next_parts[NEXT_PARTS_MAX];
+    struct buf scratch, results, message;
+    struct host_stats stats; /* its leaders, keys, expires and damaged are kept up to date by host_share */
 };
 
 uint64_t host_now(struct host *h);
@@ -514,30 +366,6 @@ void host_applied(struct replica *r);          /* its applied row has to be in t
 void host_watch_config(struct replica *r);     /* the members may have changed: watch their stores */
 void host_share(struct replica *r, bool here); /* counts it among the host's totals as it is now, or no more */
 
-/* host_admit.c */
-void admit_init(struct host *h);
-void admit_add(struct replica *r); /* with host.replicas */
-void admit_remove(struct replica *r);
-bool admit_try(struct replica *r, uint64_t now);   /* true: it holds a slot; false: it is not queued for one */
-void admit_timer(struct replica *r, uint64_t now); /* ticks its raft, now or when a slot is free */
-void admit_release(struct replica *r);             /* gives its slot back if it is done */
-void admit_leases_changed(struct host *h);         /* the next turns tell the replicas concerned */
-void admit_turn(struct host *h);
-void admit_tick(struct host *h, uint64_t now);
-bool replica_in_use(const struct replica *r); /* it had a request lately, or holds the catalog */
-
-/* host_background.c */
-bool host_background_takes(const struct replica_request *q);
-enum status host_background_submit(struct replica *r, struct replica_request *q); /* as replica_submit */
-void host_background_tick(struct host *h, uint64_t now);
-void host_background_refuse(struct host *h, const struct replica *r, enum status st); /* those held for r; NULL: all */
-bool host_has_clients(void *host);                                                    /* any thread */
-
-/* host_due.c */
-void due_set(struct replica *r, uint64_t due_ns); /* UINT64_MAX: a tick need not look at it */
-struct replica *due_first(const struct host *h);  /* NULL: none */
-void due_update(struct replica *r, uint64_t now); /* from what it is waiting for now */
-void due_deinit(struct host *h);
 /* Gives back the memory that only work needs, if there is none; the next work takes it anew. */
 void replica_rest(struct replica *r);
 bool replica_waits(const struct replica *r); /* for what a later turn may bring, without being woken */
@@ -545,11 +373,6 @@ bool replica_waits(const struct replica *r); /* for what a later turn may bring,
 bool host_fetch(struct replica *r, struct bytes lo, struct bytes hi);
 void host_fail(struct host *h, enum status st, const char *text);
 void host_send_raft(struct host *h, struct replica *r, const struct raft_message *m, bool after_sync);
-
-/* host_open.c */
-void host_open_again(struct host *h, uint64_t partition_id);   /* the rows of an earlier replica are gone */
-bool host_open_abandon(struct host *h, uint64_t partition_id); /* drops one that is being opened; false: none is */
-void host_open_deinit(struct host *h);
 
 /* host_work.c. A job that no request waits for gets a ticket, which its run shows to host_take_time. From then on its flushes rest between
  * pieces, and host_may_rest is true (any thread), until another job is submitted or host_hurry is called. */
@@ -561,11 +384,7 @@ void host_rest(struct host *h, uint64_t rows); /* by such a job after each row, 
 void host_hurry(struct host *h);
 
 void host_tick_soon(struct host *h);
-void host_ask_limit(struct host *h);     /* a batch waits for a higher limit of the clock: it is asked for now */
-void host_drop_later(struct replica *r); /* its rows, once no job points at it */
-void host_reap_dropped(struct host *h);  /* frees what was dropped once no job points at it any more */
-void host_flush_soon(struct host *h);    /* what was put into the rows has to be durable soon */
-void host_flush_erased(struct host *h);  /* keys were deleted by range: their space comes back only after a flush */
+void host_ask_limit(struct host *h); /* a batch waits for a higher limit of the clock: it is asked for now */
 /* About what the rows of the points take on disk. On workers. */
 uint64_t host_range_bytes(struct engine *e, uint32_t table, const struct point *lo, const struct point *hi);
 static inline bool space_is_history(unsigned space)
@@ -573,10 +392,6 @@ static inline bool space_is_history(unsigned space)
     return space == SPACE_HISTORY || space == SPACE_ELEMENT_HISTORY || space == SPACE_CHANGE;
 }
 void host_write_rows(struct host *h); /* gives the dirty rows to the engine; if that is busy, the next tick does */
-void host_flush_if_due(struct host *h, uint64_t now); /* host_flush.c */
-void host_note_unflushed(struct replica *r);          /* it may have applied something: the next flush looks at it */
-bool host_log_pressed(
-    const struct host *h); /* so much of the log is needed that nobody's convenience keeps more of it */
 
 /* replica.c */
 struct replica *replica_new(struct host *h, const struct replica_spec *spec);
@@ -618,11 +433,7 @@ hlc_t ahead_ts(const struct replica *r);
 bool ahead_pause(struct replica *r);        /* true: ask again, in a turn in which the rows are all there is */
 bool ahead_active(const struct replica *r); /* do reads look through the overlay? */
 
-/* replica_apply.c */
-/* Was the op applied before? If its session tells, or can't tell any more, that is appended to out. */
-enum window_answer replica_outcome(const struct replica *r, const struct op *op, struct buf *out);
-void replica_apply(struct replica *r);
-void replica_forget_read(struct replica *r); /* entries that were read from the log to be applied */
+/* replica_answer.c */
 void flight_free(struct flight *f);
 /* As replica_answer_entry, this may take the memory of `results`, and leave it empty. */
 void replica_answer_ahead(struct replica *r, const struct entry *e, hlc_t ts, struct buf *results,
@@ -631,21 +442,7 @@ void replica_answer_waiting(struct replica *r); /* those that enough disks have 
 /* weak.c */
 /* Before a write joins a batch: may it be answered once that is proposed? Then its level stays LEVEL_WEAK, and `evaluated` is the answer. */
 void weak_prepare(struct replica *r, struct replica_request *q, const struct op *op);
-void weak_answer(struct replica *r, struct flight *f);    /* its entry was proposed */
-void replica_long_abandon(struct replica *r);             /* it is being dropped or freed */
-void replica_forgot_session(void *ctx, uint64_t session); /* for windows_evict; ctx: the replica */
-/* near.c */
-bool near_serves(const struct replica *r, const struct consistency *c); /* without the leader's lease? */
-bool near_waits(const struct level *l);                                 /* for an answer of its leader */
-bool near_allows(struct replica *r, struct consistency *c, uint64_t now);
-bool near_holds(const struct replica *r, const struct replica_request *q);
-enum status near_submit(struct replica *r, struct replica_request *q);
-void near_on_question(struct host *h, const struct mesh_frame *f);
-void near_on_answer(struct host *h, const struct mesh_frame *f);
-void near_turn(struct host *h);                                  /* sends the questions of this turn */
-uint64_t near_tick(struct host *h, uint64_t now);                /* returns when the next question is due */
-void near_note_loaded(struct replica *r, const struct entry *e); /* from its log, while it is opened */
-void near_free(struct replica *r);                               /* forgets what was proved, too */
+void weak_answer(struct replica *r, struct flight *f); /* its entry was proposed */
 /* prefetch.c */
 void prefetch_entry(struct replica *r, struct entry *e); /* it is appended, in place of any at its index or above */
 bool prefetch_ready(struct replica *r, const struct entry *e); /* false: wait; the replica is woken */
@@ -687,11 +484,6 @@ void replica_refuse_read(struct replica *r,
  * *out_ts. */
 bool replica_vouches(struct replica *r, hlc_t *out_ts);
 void replica_run_waits(struct replica *r);
-/* Transactions wait for a partition's first retention, so that does not wait for a tick. */
-void replica_sweep_first(struct replica *r);
-void replica_sweep(struct replica *r, uint64_t now);
-bool replica_may_erase(struct replica *r, hlc_t retired); /* if not, the sweep raises the watermark when it may */
-bool replica_sweeps(const struct replica *r);             /* is there anything to sweep? */
 /* await.c */
 enum status await_begin(struct replica *r, struct replica_request *q);
 void await_changed(struct replica *r, const struct stage *stage); /* an entry is about to be committed */
@@ -726,34 +518,6 @@ bool rebuild_unfit(const struct replica *r, uint64_t replica_id, uint64_t now); 
 void rebuild_sent(struct replica *r, uint64_t to); /* leader: it has installed a snapshot, and may lead again */
 void rebuild_give_up(struct replica *r);           /* its rows count as they are */
 void rebuild_done(struct replica *r);              /* a snapshot has replaced the rows */
-/* split.c */
-bool split_apply_mark(struct replica *r, const struct entry *e,
-                      enum status *out_st); /* false: not now, as scrub_apply */
-enum status split_apply(struct replica *r, const struct entry *e);
-void split_lost_leadership(struct replica *r);
-bool split_park(struct replica *r, struct replica_request *q); /* false: it need not wait, or has no room to */
-void split_unpark(struct host *h);                             /* those that need not wait any longer */
-void split_unpark_all(struct host *h, const struct replica *r, enum status st); /* refuses them: r goes; NULL: all do */
-/* An entry of the replica's own, stamped above all that was stamped or read here. False: not now. */
-bool split_propose(struct replica *r, uint8_t kind, const struct buf *data);
-void split_early_vote(struct host *h, uint64_t partition_id, const struct raft_message *m);
-void split_take_early_votes(struct replica *child);
-void split_free_early(struct host *h);
-/* merge.c */
-enum { MERGE_READY = 4, MERGE_CLOSED = 5, MERGE_FLUSHED = 6 }; /* verdicts of scrub_send */
-void merge_heard(struct replica *r, uint64_t from, uint8_t what, uint64_t epoch);
-void merge_say_flushed(struct replica *r); /* a lone MARK has become durable */
-void merge_free(struct replica *r);
-void merge_tick(struct replica *r, uint64_t now);
-uint64_t merge_due(const struct replica *r);                      /* when merge_tick has something to do */
-bool merge_apply_close(struct replica *r, const struct entry *e); /* false: it can't be read */
-bool merge_apply(struct replica *r, const struct entry *e, enum status *out_st); /* false: not now, as scrub_apply */
-/* host_replica.c */
-/* r's rows are by's now: nothing of it is left but its log, until that is durable. */
-void host_retire(struct replica *r, struct replica *by);
-void host_drop_now(struct replica *r); /* as host_drop_replica, whatever it is waiting for */
-/* The partition's replica here, or that of the one that took it over lately; NULL: neither. */
-struct replica *host_replica_or_heir(const struct host *h, uint64_t partition_id);
 static inline uint64_t replica_generation(const struct replica *r)
 {
     return r->by.kind == EVERYWHERE ? (uintptr_t)map_get(&r->host->generations, r->replica_id) : 0;
@@ -777,28 +541,6 @@ enum status host_hash_rows(struct engine *e, const struct engine_snapshot *s, co
 /* A replica that a split makes, with this state (its windows are taken). NULL: err says why. */
 struct replica *host_add_child(struct host *h, const struct replica_spec *spec, struct replica *begins,
                                struct error *err);
-/* scrub.c */
-void scrub_send(struct host *h, store_addr_t to_store, struct replica *r, uint64_t to, const struct scrub_report *p,
-                uint8_t verdict);
-bool scrub_apply(struct replica *r, const struct entry *e); /* false: not now, the entry stays to be applied */
-void scrub_on_frame(struct host *h, const struct mesh_frame *f);
-void scrub_tick(struct replica *r);
-bool scrub_counts_keys(const struct replica *r); /* counters.keys must be the number of its heads */
-void scrub_note_copied_rows(struct replica *r);  /* it has got rows that no scrub has confirmed */
-/* request.c */
-void request_on_frame(struct host *h, const struct mesh_frame *f);
-void request_tick(struct host *h, uint64_t now); /* tells other nodes' gates what is being worked at */
-/* snapshot.c */
-bool snapshot_sends(const struct replica *r);        /* rows to any member */
-uint64_t snapshot_retained(const struct replica *r); /* the log keeps the entries above this index for such members */
-void snapshot_start(struct replica *r, uint64_t to); /* for a member that was just heard from */
-void snapshot_on_chunk(struct host *h, const struct mesh_frame *f);
-void snapshot_on_ack(struct host *h, const struct mesh_frame *f);
-void snapshot_tick(struct replica *r, uint64_t now);
-void snapshot_end_doubts(struct replica *r, uint64_t index); /* at that entry, a witness had the same rows */
-void snapshot_abort_all(struct replica *r);
-void snapshot_free_all(struct replica *r); /* at the end, when the engine is closed */
-
 /* ---- host_relax.c ---- */
 
 void relax_init(struct host *h);

@@ -68,7 +68,8 @@ bool host_balance_memtables(struct host *h, uint64_t unflushed_bytes)
 {
     struct memory_account *memory = h->options.memory;
     publish(&memory->memtable_bytes, &h->memory.memtable_bytes, unflushed_bytes);
-    publish(&memory->waiting_memtable_bytes, &h->memory.waiting_memtable_bytes, h->flushing ? 0 : unflushed_bytes);
+    publish(&memory->waiting_memtable_bytes, &h->memory.waiting_memtable_bytes,
+            h->flush.is_running ? 0 : unflushed_bytes);
     uint64_t budget = memory->memtable_bytes_max, waiting = memory->waiting_memtable_bytes;
     bool is_worth_a_file = unflushed_bytes > h->limits.flush_bytes / FLUSHED_PART_MIN;
     bool refuses = is_worth_a_file && memory->memtable_bytes >= budget && unflushed_bytes >= budget / memory->stores;

@@ -30,7 +30,7 @@
 
 struct opening {
     struct env_job job;
-    struct link link; /* in host.open_queue */
+    struct link link; /* in host.opening.queue */
     struct host *host;
     struct replica_spec spec;
     struct raft_config *first_config; /* what spec points at */
@@ -107,8 +107,8 @@ static void opening_free(struct opening *o)
 static void opening_end(struct opening *o)
 {
     struct host *h = o->host;
-    if (!o->forgotten) map_remove(&h->openings, o->spec.partition_id);
-    h->opens_out--;
+    if (!o->forgotten) map_remove(&h->opening.by_partition, o->spec.partition_id);
+    h->opening.reading--;
     opening_free(o);
     open_next(h);
 }
@@ -201,7 +201,7 @@ static void accept_loss(struct host *h, struct replica *r, struct raft_state *st
 
 bool host_is_opening(const struct replica *r)
 {
-    const struct opening *o = map_get(&r->host->openings, r->partition_id);
+    const struct opening *o = map_get(&r->host->opening.by_partition, r->partition_id);
     return o != NULL && o->replica == r;
 }
 
@@ -209,17 +209,17 @@ bool host_is_opening(const struct replica *r)
  * fall further behind. So it notes who is in the way; that only saves work, and may be forgotten. */
 static void note_kept_out(struct host *h, uint64_t partition_id, const struct replica *by)
 {
-    if (h->kept_out.count >= KEPT_OUT_MAX)
-        map_deinit(&h->kept_out); /* those of dropped tables are not asked for again */
-    map_set(&h->kept_out, partition_id, (void *)(uintptr_t)by->partition_id);
+    if (h->opening.kept_out.count >= KEPT_OUT_MAX)
+        map_deinit(&h->opening.kept_out); /* those of dropped tables are not asked for again */
+    map_set(&h->opening.kept_out, partition_id, (void *)(uintptr_t)by->partition_id);
 }
 
 static bool still_kept_out(struct host *h, const struct replica_spec *spec)
 {
-    uint64_t id = (uintptr_t)map_get(&h->kept_out, spec->partition_id);
+    uint64_t id = (uintptr_t)map_get(&h->opening.kept_out, spec->partition_id);
     const struct replica *by = id != 0 && spec->from_split ? map_get(&h->replicas, id) : NULL;
     if (by != NULL && point_compare(&by->lo, &spec->hi) < 0 && point_compare(&spec->lo, &by->hi) < 0) return true;
-    map_remove(&h->kept_out, spec->partition_id);
+    map_remove(&h->opening.kept_out, spec->partition_id);
     return false;
 }
 
@@ -345,8 +345,8 @@ static void begin(struct host *h, struct replica *r)
 static void join_first_election(struct replica *r, bool campaigns)
 {
     if (campaigns) {
-        r->born_ns = host_now(r->host);
-        raft_campaign(r->raft, r->born_ns);
+        r->splitting.born_ns = host_now(r->host);
+        raft_campaign(r->raft, r->splitting.born_ns);
     }
     split_take_early_votes(r);
 }
@@ -356,7 +356,7 @@ static void opened(struct opening *o)
     struct replica *r = o->replica;
     begin(o->host, r);
     if (r->applied == 0 && r->applied_config.n != 0) {
-        r->applied_dirty = true; /* the first configuration is found again after a restart */
+        r->apply.is_dirty = true; /* the first configuration is found again after a restart */
         host_applied(r);
         if (o->spec.is_new && o->last == 0) join_first_election(r, o->spec.campaigns);
     }
@@ -456,7 +456,7 @@ static void rows_read(struct env_job *job)
     }
     if (is_foreign(o)) { /* it waits until they are gone, and begins again */
         drop_found(o);
-        h->opens_out--;
+        h->opening.reading--;
         open_next(h);
         return;
     }
@@ -479,9 +479,9 @@ static void rows_read(struct env_job *job)
 
 static void open_next(struct host *h)
 {
-    while (!h->closing && h->opens_out < OPENS_MAX && !list_empty(&h->open_queue)) {
-        struct opening *o = CONTAINER_OF(list_pop_front(&h->open_queue), struct opening, link);
-        h->opens_out++;
+    while (!h->closing && h->opening.reading < OPENS_MAX && !list_empty(&h->opening.queue)) {
+        struct opening *o = CONTAINER_OF(list_pop_front(&h->opening.queue), struct opening, link);
+        h->opening.reading++;
         buf_clear(&o->applied);
         buf_clear(&o->fence);
         buf_clear(&o->windows);
@@ -501,7 +501,7 @@ void host_set_generation(struct host *h, uint64_t replica_id, uint64_t generatio
 enum status host_open_replica(struct host *h, const struct replica_spec *spec, struct error *err)
 {
     const struct replica *r = map_get(&h->replicas, spec->partition_id);
-    struct opening *o = map_get(&h->openings, spec->partition_id);
+    struct opening *o = map_get(&h->opening.by_partition, spec->partition_id);
     uint64_t here = r != NULL ? r->replica_id : o != NULL ? o->spec.replica_id : 0;
     if (o != NULL && o->dropped)
         return error_set(err, ST_BUSY, "an earlier replica of partition %llu is still being dropped",
@@ -520,23 +520,23 @@ enum status host_open_replica(struct host *h, const struct replica_spec *spec, s
         o->first_config = raft_config_keep(spec->first_config);
         o->spec.first_config = o->first_config;
     }
-    map_set(&h->openings, spec->partition_id, o);
-    if (map_get(&h->dropping, spec->partition_id) == NULL) list_push_back(&h->open_queue, &o->link);
+    map_set(&h->opening.by_partition, spec->partition_id, o);
+    if (map_get(&h->drop.by_partition, spec->partition_id) == NULL) list_push_back(&h->opening.queue, &o->link);
     open_next(h);
     return ST_NOT_READY;
 }
 
 void host_open_again(struct host *h, uint64_t partition_id)
 {
-    struct opening *o = map_get(&h->openings, partition_id);
+    struct opening *o = map_get(&h->opening.by_partition, partition_id);
     if (o == NULL) return;
-    list_push_back(&h->open_queue, &o->link);
+    list_push_back(&h->opening.queue, &o->link);
     open_next(h);
 }
 
 bool host_open_abandon(struct host *h, uint64_t partition_id)
 {
-    struct opening *o = map_get(&h->openings, partition_id);
+    struct opening *o = map_get(&h->opening.by_partition, partition_id);
     if (o == NULL) return false;
     if (o->dropped) return true;
     log_drop(h->log, o->spec.replica_id);
@@ -544,7 +544,7 @@ bool host_open_abandon(struct host *h, uint64_t partition_id)
         o->dropped = true;
         return true;
     }
-    map_remove(&h->openings, partition_id);
+    map_remove(&h->opening.by_partition, partition_id);
     opening_free(o);
     return true;
 }
@@ -552,7 +552,7 @@ bool host_open_abandon(struct host *h, uint64_t partition_id)
 /* It is made by a split that is applied again after a crash: what was being read of it does not count. */
 static void forget(struct host *h, uint64_t partition_id)
 {
-    struct opening *o = map_remove(&h->openings, partition_id);
+    struct opening *o = map_remove(&h->opening.by_partition, partition_id);
     if (o == NULL) return;
     o->forgotten = true;
     if (o->replica != NULL) return; /* it ends when the worker has read */
@@ -580,24 +580,25 @@ static enum status load_now(struct host *h, struct replica *r, uint64_t from, ui
 struct replica *host_add_child(struct host *h, const struct replica_spec *spec, struct replica *begins,
                                struct error *err)
 {
-    ASSERT(map_get(&h->replicas, spec->partition_id) == NULL && map_get(&h->dropping, spec->partition_id) == NULL);
+    ASSERT(map_get(&h->replicas, spec->partition_id) == NULL &&
+           map_get(&h->drop.by_partition, spec->partition_id) == NULL);
     uint64_t next, last;
     forget(h, spec->partition_id);
-    map_remove(&h->kept_out, spec->partition_id);
+    map_remove(&h->opening.kept_out, spec->partition_id);
     struct replica *r = replica_new(h, spec);
     uint64_t session;
     r->applied = r->applied_term = 1; /* as raft_state says of new groups */
     r->applied_ts = r->last_ts = r->write_stamp = begins->applied_ts;
     r->counters = begins->counters;
-    r->plan_epoch = begins->plan_epoch;
-    r->gained = begins->gained;
-    r->split_ts = begins->split_ts;
+    r->shape.plan_epoch = begins->shape.plan_epoch;
+    r->shape.gained = begins->shape.gained;
+    r->shape.split_ts = begins->shape.split_ts;
     r->is_copy = begins->is_copy;
     replica_set_applied_config(r, spec->first_config);
     windows_deinit(&r->windows);
     r->windows = begins->windows;
     for (size_t i = 0; windows_each(&r->windows, &i, &session);) map_set(&queues(r)->windows_dirty, session, r);
-    r->applied_dirty = true;
+    r->apply.is_dirty = true;
     r->born = true;
     enum status st = open_raft(h, r, spec, &next, &last, err);
     if (st == ST_OK) st = load_now(h, r, next, last, err);
@@ -610,17 +611,31 @@ struct replica *host_add_child(struct host *h, const struct replica_spec *spec, 
     return r;
 }
 
-size_t host_opening(const struct host *h) { return h->openings.count; }
+size_t host_opening(const struct host *h) { return h->opening.by_partition.count; }
 
 void host_open_deinit(struct host *h)
 {
     uint64_t id;
     void *value;
-    for (size_t i = 0; map_each(&h->openings, &i, &id, &value);) {
+    for (size_t i = 0; map_each(&h->opening.by_partition, &i, &id, &value);) {
         struct opening *o = value;
         if (o->replica != NULL) replica_free(o->replica);
         opening_free(o);
     }
-    map_deinit(&h->openings);
-    map_deinit(&h->kept_out);
+    map_deinit(&h->opening.by_partition);
+    map_deinit(&h->opening.kept_out);
+}
+
+const char *openings_check(const struct host *h)
+{
+    uint64_t id;
+    void *value;
+    for (size_t i = 0; map_each(&h->opening.by_partition, &i, &id, &value);)
+        if (host_replica(h, id) != NULL) return "openings 1: an open partition is being opened";
+    for (const struct link *k = list_first(&h->opening.queue); k != NULL; k = list_next(&h->opening.queue, k)) {
+        const struct opening *o = CONTAINER_OF(k, struct opening, link);
+        if (map_get(&h->opening.by_partition, o->spec.partition_id) != o)
+            return "openings 2: a queued opening is not listed";
+    }
+    return NULL;
 }

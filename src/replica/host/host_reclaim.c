@@ -109,7 +109,7 @@ bool reclaim_starts_held(const struct host *h)
 
 static bool is_recovering(const struct host *h)
 {
-    return space_is_full(h) || h->ticked_ns < h->space.recovers_until_ns;
+    return space_is_full(h) || h->ticks.last_ns < h->space.recovers_until_ns;
 }
 
 bool reclaim_is_wanted(const struct host *h) { return h->space.reclaim.starved || is_recovering(h); }

@@ -134,7 +134,7 @@ void repair_explain(struct host *h, struct error *failure)
 static void look_at_damage(struct host *h, const char *damage)
 {
     struct error why = {0};
-    if (h->openings.count != 0) return;
+    if (h->opening.by_partition.count != 0) return;
     if (check_replaceable(h, true, &why) == ST_OK) {
         host_fail(h, ST_CORRUPT, damage);
     } else if (!h->repair.told) {

@@ -35,16 +35,16 @@ void host_watch_config(struct replica *r)
     raft_view(r->raft, &view);
     const struct raft_config *c = view.config;
     uint8_t roles = watched_roles(r, &view);
-    size_t count = 0, old_count = r->watched_count;
+    size_t count = 0, old_count = r->members.watched_count;
     for (size_t i = 0; i < c->count; i++) count += (c->members[i].roles & roles) != 0;
-    if (r->watched_index == view.config_index && old_count == count) return;
-    store_addr_t *old = r->watched;
-    r->watched_index = view.config_index;
-    r->watched_count = 0;
-    r->watched = mem_alloc(count * sizeof *r->watched);
+    if (r->members.watched_index == view.config_index && old_count == count) return;
+    store_addr_t *old = r->members.watched;
+    r->members.watched_index = view.config_index;
+    r->members.watched_count = 0;
+    r->members.watched = mem_alloc(count * sizeof *r->members.watched);
     for (size_t i = 0; i < c->count; i++) {
         if (!(c->members[i].roles & roles)) continue;
-        r->watched[r->watched_count++] = c->members[i].store;
+        r->members.watched[r->members.watched_count++] = c->members[i].store;
         liveness_ref(&h->liveness, c->members[i].store);
     }
     unwatch(h, old, old_count); /* after that, so that who stays is not forgotten in between */
@@ -111,7 +111,7 @@ static void drop_finish(struct host *h, struct replica *r, bool rows_gone)
 {
     diag(DIAG_INFO, "replica.dropped partition=%llu replica=%llu", (unsigned long long)r->partition_id,
          (unsigned long long)r->replica_id);
-    map_remove(&h->dropping, r->partition_id);
+    map_remove(&h->drop.by_partition, r->partition_id);
     if (rows_gone) host_open_again(h, r->partition_id);
     replica_free(r);
 }
@@ -121,7 +121,7 @@ static void drop_done(struct env_job *job)
 {
     struct drop_job *d = CONTAINER_OF(job, struct drop_job, job);
     struct host *h = d->host;
-    h->drops = false;
+    h->drop.is_running = false;
     bool waits = d->status == ST_DISK_FULL && !MUTATION("full_disk_fails_drop");
     if (waits) {
         h->space.drop_ns = host_now(h) + NS_PER_S;
@@ -130,7 +130,7 @@ static void drop_done(struct env_job *job)
         host_fail(h, d->status, d->err.text);
     }
     for (size_t i = 0; i < d->count; i++) {
-        if (waits) list_push_back(&h->dropped, &d->replicas[i]->busy);
+        if (waits) list_push_back(&h->drop.waiting, &d->replicas[i]->busy);
         else drop_finish(h, d->replicas[i], d->status == ST_OK);
         if (d->status == ST_OK && !h->closing) reclaim_note_dropped(h, &d->rows[i]);
         else row_ranges_deinit(&d->rows[i]);
@@ -154,8 +154,8 @@ static void add_drop(struct drop_job *d, struct replica *r)
 void host_drop_later(struct replica *r)
 {
     host_takes_slots(r);
-    map_set(&r->host->dropping, r->partition_id, r);
-    list_push_back(&r->host->dropped, &r->busy);
+    map_set(&r->host->drop.by_partition, r->partition_id, r);
+    list_push_back(&r->host->drop.waiting, &r->busy);
     host_tick_soon(r->host);
 }
 
@@ -176,14 +176,14 @@ static void detach(struct replica *r, enum status st)
     prefetch_forget_all(r);
     disk_read_forget(r);
     near_free(r);
-    unwatch(h, r->watched, r->watched_count);
-    r->watched = NULL;
-    r->watched_count = 0;
+    unwatch(h, r->members.watched, r->members.watched_count);
+    r->members.watched = NULL;
+    r->members.watched_count = 0;
     if (link_linked(&r->busy)) link_remove(&r->busy);
     admit_remove(r);
     if (link_linked(&r->loaded)) link_remove(&r->loaded);
-    if (link_linked(&r->applied_link)) link_remove(&r->applied_link);
-    for (struct link *k = list_first(&h->after); k != NULL; k = list_next(&h->after, k)) {
+    if (link_linked(&r->apply.link)) link_remove(&r->apply.link);
+    for (struct link *k = list_first(&h->log_waits.after); k != NULL; k = list_next(&h->log_waits.after, k)) {
         struct after *a = CONTAINER_OF(k, struct after, link);
         if (a->replica == r) a->replica = NULL;
     }
@@ -201,10 +201,10 @@ void host_drop_now(struct replica *r)
 static bool is_needed(const struct replica *r)
 {
     const struct host *h = r->host;
-    const struct replica *left = r->into != 0 ? host_replica(h, r->into) : NULL;
-    if (r->into == 0 || h->failed || MUTATION("closed_copy_dropped")) return false;
-    if (left == NULL) return map_get(&h->openings, r->into) != NULL;
-    return left->applied != 0 && !left->stopped && left->plan_epoch < r->plan_epoch;
+    const struct replica *left = r->shape.into != 0 ? host_replica(h, r->shape.into) : NULL;
+    if (r->shape.into == 0 || h->failed || MUTATION("closed_copy_dropped")) return false;
+    if (left == NULL) return map_get(&h->opening.by_partition, r->shape.into) != NULL;
+    return left->applied != 0 && !left->stopped && left->shape.plan_epoch < r->shape.plan_epoch;
 }
 
 bool host_drop_replica(struct host *h, uint64_t partition_id)
@@ -213,7 +213,7 @@ bool host_drop_replica(struct host *h, uint64_t partition_id)
     struct replica *r = host_replica(h, partition_id);
     if (r == NULL) return true;
     if (is_needed(r)) return false;
-    if (r->split_index != 0 && !h->failed) { /* a crash now would leave nobody who makes the child again */
+    if (r->shape.split_index != 0 && !h->failed) { /* a crash now would leave nobody who makes the child again */
         host_flush_soon(h);
         return false;
     }
@@ -228,7 +228,7 @@ void host_retire(struct replica *r, struct replica *by)
     struct host *h = r->host;
     struct buf lo = {0}, hi = {0};
     bool led = replica_leads(r);
-    r->retired_for = by->partition_id;
+    r->merging.retired_for = by->partition_id;
     if (led) raft_step_down(r->raft, host_now(h), "it was merged");
     detach(r, ST_MOVED);
     if (led) h->options.changed(h->options.ctx, r); /* it leads no more */
@@ -238,10 +238,10 @@ void host_retire(struct replica *r, struct replica *by)
     rows_delete_range(h->rows, buf_view(&lo), buf_view(&hi));
     buf_deinit(&lo);
     buf_deinit(&hi);
-    h->merged[h->merged_at].from = r->partition_id;
-    h->merged[h->merged_at].to = by->partition_id;
-    h->merged_at = (h->merged_at + 1) % MERGED_MAX;
-    list_push_back(&h->dropped, &r->busy);
+    h->drop.merged[h->drop.merged_at].from = r->partition_id;
+    h->drop.merged[h->drop.merged_at].to = by->partition_id;
+    h->drop.merged_at = (h->drop.merged_at + 1) % MERGED_MAX;
+    list_push_back(&h->drop.waiting, &r->busy);
     host_tick_soon(h);
 }
 
@@ -251,9 +251,9 @@ struct replica *host_replica_or_heir(const struct host *h, uint64_t partition_id
     for (size_t hops = 0; r == NULL && hops < MERGED_MAX;
          hops++) { /* who took it over may have been taken over since */
         size_t i = 0;
-        while (i < MERGED_MAX && h->merged[i].from != partition_id) i++;
+        while (i < MERGED_MAX && h->drop.merged[i].from != partition_id) i++;
         if (i == MERGED_MAX || partition_id == 0) return NULL;
-        partition_id = h->merged[i].to;
+        partition_id = h->drop.merged[i].to;
         r = host_replica(h, partition_id);
     }
     return r;
@@ -263,8 +263,8 @@ struct replica *host_replica_or_heir(const struct host *h, uint64_t partition_id
 static void reap_retired(struct replica *r)
 {
     struct host *h = r->host;
-    const struct replica *by = host_replica(h, r->retired_for);
-    if (by != NULL && by->split_index != 0 && !h->failed) return;
+    const struct replica *by = host_replica(h, r->merging.retired_for);
+    if (by != NULL && by->shape.split_index != 0 && !h->failed) return;
     link_remove(&r->busy);
     log_drop(h->log, r->replica_id);
     replica_free(r);
@@ -273,8 +273,9 @@ static void reap_retired(struct replica *r)
 bool host_freed(const struct host *h, uint64_t partition_id, uint64_t replica_id)
 {
     const struct replica *r = map_get(&h->replicas, partition_id);
-    return h->cleaned && !h->failed && !h->closing && (r == NULL || r->replica_id != replica_id) &&
-           map_get(&h->openings, partition_id) == NULL && map_get(&h->dropping, partition_id) == NULL;
+    return h->drop.has_cleaned && !h->failed && !h->closing && (r == NULL || r->replica_id != replica_id) &&
+           map_get(&h->opening.by_partition, partition_id) == NULL &&
+           map_get(&h->drop.by_partition, partition_id) == NULL;
 }
 
 /* Frees what was dropped once no job points at it any more. */
@@ -282,12 +283,12 @@ void host_reap_dropped(struct host *h)
 {
     struct drop_job *d = NULL;
     struct link *next;
-    bool must_wait = h->drops || host_now(h) < h->space.drop_ns;
-    for (struct link *k = list_first(&h->dropped); k != NULL; k = next) {
+    bool must_wait = h->drop.is_running || host_now(h) < h->space.drop_ns;
+    for (struct link *k = list_first(&h->drop.waiting); k != NULL; k = next) {
         struct replica *r = CONTAINER_OF(k, struct replica, busy);
-        next = list_next(&h->dropped, k);
-        if (r->jobs != 0 || r->receive != NULL) continue;
-        if (r->retired_for != 0) {
+        next = list_next(&h->drop.waiting, k);
+        if (r->jobs != 0 || r->copies.receive != NULL) continue;
+        if (r->merging.retired_for != 0) {
             reap_retired(r);
             continue;
         }
@@ -302,7 +303,7 @@ void host_reap_dropped(struct host *h)
         add_drop(d, r);
     }
     if (d == NULL) return;
-    h->drops = true;
+    h->drop.is_running = true;
     host_submit_unhurried(h, &d->job, &d->ticket);
 }
 
@@ -384,4 +385,20 @@ enum status host_checksum(struct replica *r, bool (*skip)(void *replica, struct 
     }
     row_ranges_deinit(&rows);
     return st;
+}
+
+const char *drops_check(const struct host *h)
+{
+    struct replica *r;
+    uint64_t id;
+    void *former;
+    for (size_t i = 0; host_each_replica(h, &i, &r);)
+        if (r->dropped || r->merging.retired_for != 0) return "drops 1: a dropped replica is open";
+    for (const struct link *k = list_first(&h->drop.waiting); k != NULL; k = list_next(&h->drop.waiting, k)) {
+        r = CONTAINER_OF(k, struct replica, busy);
+        if (host_replica(h, r->partition_id) == r) return "drops 2: an open replica waits to be freed";
+    }
+    for (size_t i = 0; map_each(&h->drop.by_partition, &i, &id, &former);)
+        if (host_replica(h, id) == former) return "drops 2: the rows of an open replica are being deleted";
+    return NULL;
 }

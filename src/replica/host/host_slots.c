@@ -38,7 +38,8 @@ static bool is_open(void *unused, void *replica)
 static bool has_rows_and_is_not(void *r, void *replica)
 {
     struct replica *q = replica;
-    return q != r && (is_open(NULL, q) || map_get(&q->host->dropping, q->partition_id) == q || host_is_opening(q));
+    return q != r &&
+           (is_open(NULL, q) || map_get(&q->host->drop.by_partition, q->partition_id) == q || host_is_opening(q));
 }
 
 struct replica *host_in_the_way(struct replica *r, const struct point *lo, const struct point *hi)

@@ -86,7 +86,7 @@ static uint64_t owed_bytes(const struct host *h, const struct log_stats *log)
 {
     struct rows_stats rows;
     rows_stats(h->rows, &rows);
-    uint64_t logged = log->needed_bytes - MIN(log->needed_bytes, h->flushed_needed_bytes);
+    uint64_t logged = log->needed_bytes - MIN(log->needed_bytes, h->flush.needed_bytes);
     return MAX(engine_unflushed_bytes(h->engine) + rows.dirty_bytes, logged) + log->segment_bytes;
 }
 
@@ -97,7 +97,7 @@ static enum store_room judge(const struct host *h)
     const struct disk_space *disk = h->options.disk;
     uint64_t available = space_available(h), full_below = disk_full_below(disk);
     bool swings = disk->reclaiming;
-    bool is_new = h->ticked_ns < h->space.full_since_ns + FULL_NS_MIN;
+    bool is_new = h->ticks.last_ns < h->space.full_since_ns + FULL_NS_MIN;
     if (h->space.room != STORE_HAS_ROOM) full_below += swings || is_new ? full_below : disk->reserve_bytes / 4;
     if (available < disk_exhausted_below(disk)) return STORE_EXHAUSTED;
     return available < full_below || log_full(h->log) ? STORE_FULL : STORE_HAS_ROOM;
@@ -115,7 +115,7 @@ static void set_room(struct host *h, enum store_room room)
         return;
     }
     h->options.disk->full_stores++;
-    h->space.full_since_ns = h->ticked_ns;
+    h->space.full_since_ns = h->ticks.last_ns;
     h->space.notes_bytes = 0;
     host_flush_soon(h); /* which lets the log shrink */
     reclaim_note_full(h);

@@ -134,7 +134,7 @@ enum status space_admit(struct replica *r, const struct replica_request *write)
     struct host *h = r->host;
     struct op op;
     bool is_full = space_is_full(h);
-    bool peers_are_full = h->ticked_ns < h->space.full_peer_until_ns && majority_is_full(r);
+    bool peers_are_full = h->ticks.last_ns < h->space.full_peer_until_ns && majority_is_full(r);
     if (!is_full && !peers_are_full && !is_too_large(r, write->op)) return ST_OK;
     if (r->table == TABLE_CATALOG) return ST_OK; /* dropping a table, and adding a node, are changes of the catalog */
     enum op_effect effect = op_decode(write->op, &op) ? effect_of(&op) : EFFECT_GROWS;

@@ -24,8 +24,8 @@ struct follower {
 
 static struct follower *find(const struct replica *r, uint64_t id)
 {
-    for (size_t i = 0; r->followers != NULL && i < RAFT_VOTERS_MAX; i++)
-        if (r->followers[i].id == id) return &r->followers[i];
+    for (size_t i = 0; r->members.followers != NULL && i < RAFT_VOTERS_MAX; i++)
+        if (r->members.followers[i].id == id) return &r->members.followers[i];
     return NULL;
 }
 
@@ -59,17 +59,17 @@ void in_sync_watch(struct replica *r)
     struct raft_view view;
     uint64_t now = host_now(r->host);
     raft_view(r->raft, &view);
-    r->acks_due_ns = UINT64_MAX;
+    r->members.acks_due_ns = UINT64_MAX;
     if (view.role != RAFT_LEADER || view.config->acks != RAFT_ACKS_IN_SYNC) {
-        mem_free(r->followers);
-        r->followers = NULL;
-        r->behind = 0;
+        mem_free(r->members.followers);
+        r->members.followers = NULL;
+        r->members.behind = 0;
         return;
     }
-    if (r->followers == NULL) r->followers = mem_zalloc(RAFT_VOTERS_MAX * sizeof *r->followers);
+    if (r->members.followers == NULL) r->members.followers = mem_zalloc(RAFT_VOTERS_MAX * sizeof *r->members.followers);
     for (size_t i = 0; i < RAFT_VOTERS_MAX; i++)
-        if (!is_member(view.config, r->followers[i].id)) r->followers[i] = (struct follower){0};
-    r->behind = 0;
+        if (!is_member(view.config, r->members.followers[i].id)) r->members.followers[i] = (struct follower){0};
+    r->members.behind = 0;
     for (size_t i = 0; i < view.config->count; i++) {
         const struct raft_member *m = &view.config->members[i];
         struct raft_progress p;
@@ -82,8 +82,8 @@ void in_sync_watch(struct replica *r)
             *f = (struct follower){.id = m->replica_id};
             f->behind = (m->roles & RAFT_BEHIND) != 0;
         }
-        r->acks_due_ns = MIN(r->acks_due_ns, look(f, &p, &view, now));
-        r->behind |= (uint16_t)(f->behind << (f - r->followers));
+        r->members.acks_due_ns = MIN(r->members.acks_due_ns, look(f, &p, &view, now));
+        r->members.behind |= (uint16_t)(f->behind << (f - r->members.followers));
     }
 }
 

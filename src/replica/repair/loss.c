@@ -33,13 +33,13 @@ void loss_loaded(struct replica *r, const struct entry *e)
 {
     struct bytes data = entry_data(e);
     if (e->kind == ENTRY_NOOP && data.n == 8 && get_u64(data.p) == r->replica_id)
-        r->led_last = MAX(r->led_last, e->term);
+        r->loss.led_last = MAX(r->loss.led_last, e->term);
 }
 
 bool loss_keeps_led(const struct replica *r)
 {
     struct raft_view view;
-    if (r->raft == NULL || r->led_last == 0) return false;
+    if (r->raft == NULL || r->loss.led_last == 0) return false;
     raft_view(r->raft, &view);
     return view.config->acks == RAFT_ACKS_LEADER;
 }
@@ -48,14 +48,14 @@ void loss_opened(struct replica *r)
 {
     struct raft_view view;
     raft_view(r->raft, &view);
-    r->log_end = view.last_index;
-    r->log_end_term = raft_term_at(r->raft, view.last_index);
+    r->loss.log_end = view.last_index;
+    r->loss.log_end_term = raft_term_at(r->raft, view.last_index);
     r->promised_at_most = true;
-    if (r->led_last != r->log_end_term) return;
-    r->promised = r->log_end; /* at most that much was */
-    r->promised_ts = end_of(r, r->log_end);
-    r->promised_term = r->log_end_term;
-    if (!view.suspect) r->open_term = r->log_end_term; /* else its log may have been longer */
+    if (r->loss.led_last != r->loss.log_end_term) return;
+    r->loss.promised = r->loss.log_end; /* at most that much was */
+    r->loss.promised_ts = end_of(r, r->loss.log_end);
+    r->loss.promised_term = r->loss.log_end_term;
+    if (!view.suspect) r->loss.open_term = r->loss.log_end_term; /* else its log may have been longer */
 }
 
 /* ---- the new leader ---- */
@@ -85,21 +85,21 @@ void loss_term_begins(struct replica *r)
                              .at_ms = env_wall_ms(r->host->env)};
     /* A leader acknowledges nothing before its first entry is committed. A split's entry 1 stands for the rows, and has no leader. */
     if (index == 0 || (index == 1 && r->born)) t.succession = SUCCESSION_FIRST;
-    else if (view.by_transfer || r->open_term == t.previous_term) t.succession = SUCCESSION_WHOLE;
-    r->began = mem_copy(&t, sizeof t);
+    else if (view.by_transfer || r->loss.open_term == t.previous_term) t.succession = SUCCESSION_WHOLE;
+    r->loss.began = mem_copy(&t, sizeof t);
 }
 
 void loss_forget(struct replica *r)
 {
-    mem_free(r->began);
-    r->began = NULL;
+    mem_free(r->loss.began);
+    r->loss.began = NULL;
 }
 
 bool loss_register_step(struct replica *r, const struct catalog *c, struct buf *out_ask)
 {
     struct raft_view view;
     raft_view(r->raft, &view);
-    if (r->began == NULL && view.config->acks != RAFT_ACKS_LEADER) return false;
+    if (r->loss.began == NULL && view.config->acks != RAFT_ACKS_LEADER) return false;
     if (catalog_registered_term(c, r->partition_id) >= view.term) return false;
     uint64_t now = host_now(r->host);
     if (r->led_term != view.term || r->applied_term != view.term || now < r->ask_catalog_ns) return true;
@@ -107,7 +107,7 @@ bool loss_register_step(struct replica *r, const struct catalog *c, struct buf *
     const struct catalog_term altered = {.partition_id = r->partition_id,
                                          .term = view.term,
                                          .succession = SUCCESSION_FIRST}; /* it became asynchronous in this term */
-    catalog_op_term(out_ask, r->began != NULL ? r->began : &altered);
+    catalog_op_term(out_ask, r->loss.began != NULL ? r->loss.began : &altered);
     return true;
 }
 
@@ -116,10 +116,11 @@ bool loss_unknown_to_gate(const struct replica *r, const struct consistency *c)
     struct raft_view view;
     if (c->term_below == 0 || MUTATION("loss_unknown_to_gate")) return false;
     raft_view(r->raft, &view);
-    if (r->began == NULL && view.config->acks != RAFT_ACKS_LEADER) return false;
+    if (r->loss.began == NULL && view.config->acks != RAFT_ACKS_LEADER) return false;
     if (view.role != RAFT_LEADER) return r->applied_term >= c->term_below;
-    bool whole = r->began != NULL && r->began->term == view.term && r->began->succession == SUCCESSION_WHOLE;
-    return (whole ? r->began->previous_term : view.term) >= c->term_below;
+    bool whole = r->loss.began != NULL && r->loss.began->term == view.term &&
+                 r->loss.began->succession == SUCCESSION_WHOLE;
+    return (whole ? r->loss.began->previous_term : view.term) >= c->term_below;
 }
 
 /* ---- the former leader ---- */
@@ -128,10 +129,10 @@ static void end_term(struct replica *r)
 {
     struct host *h = r->host;
     struct catalog_term_end e = {.partition_id = r->partition_id,
-                                 .term = r->open_term,
-                                 .acknowledged = r->promised_term == r->open_term ? r->promised : 0,
+                                 .term = r->loss.open_term,
+                                 .acknowledged = r->loss.promised_term == r->loss.open_term ? r->loss.promised : 0,
                                  .state = r->promised_at_most ? LOSS_ABOUT : LOSS_EXACT};
-    r->open_term = 0;
+    r->loss.open_term = 0;
     if (e.term != 0 && h->options.term_ended != NULL) h->options.term_ended(h->options.ctx, &e);
 }
 
@@ -160,14 +161,15 @@ void loss_log_changes(struct replica *r, uint64_t from, uint64_t last_term)
     struct raft_view view;
     raft_view(r->raft, &view);
     bool async = may_have_promised(r, view.config);
-    if (async && last_term > r->open_term) end_term(r);
-    if (r->led_term != 0) r->open_term = r->led_term;
-    else if (last_term > r->open_term) r->open_term = 0;
-    if (r->log_end < from || !async) return;
-    bool promised = r->promised_term == r->log_end_term; /* else another led, and this is what he may have promised */
-    tell_lost(r, r->log_end_term, from, promised ? r->promised : r->log_end, promised && !r->promised_at_most,
-              promised ? r->promised_ts : 0);
-    r->promised = MIN(r->promised, from - 1);
+    if (async && last_term > r->loss.open_term) end_term(r);
+    if (r->led_term != 0) r->loss.open_term = r->led_term;
+    else if (last_term > r->loss.open_term) r->loss.open_term = 0;
+    if (r->loss.log_end < from || !async) return;
+    bool promised = r->loss.promised_term ==
+                    r->loss.log_end_term; /* else another led, and this is what he may have promised */
+    tell_lost(r, r->loss.log_end_term, from, promised ? r->loss.promised : r->loss.log_end,
+              promised && !r->promised_at_most, promised ? r->loss.promised_ts : 0);
+    r->loss.promised = MIN(r->loss.promised, from - 1);
 }
 
 void loss_log_discarded(struct replica *r)
@@ -177,6 +179,12 @@ void loss_log_discarded(struct replica *r)
     if (!may_have_promised(r, view.config)) return;
     if (view.role != RAFT_LEADER && !r->host->closing) end_term(r);
     /* Also if entries of a later term follow them: it may have been elected again, and have committed nothing. */
-    tell_lost(r, r->promised_term, view.commit + 1, r->promised, false, r->promised_ts);
-    r->promised = MIN(r->promised, view.commit);
+    tell_lost(r, r->loss.promised_term, view.commit + 1, r->loss.promised, false, r->loss.promised_ts);
+    r->loss.promised = MIN(r->loss.promised, view.commit);
+}
+
+const char *loss_check(const struct replica *r)
+{
+    if (r->led_term == 0) return r->loss.began != NULL ? "loss 1: a follower would register a term" : NULL;
+    return r->loss.led_last != r->led_term ? "loss 2: the applied row would not say that it leads" : NULL;
 }

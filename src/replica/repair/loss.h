@@ -26,4 +26,17 @@ void loss_forget(struct replica *r);                        /* it leads no more 
 void loss_log_changes(struct replica *r, uint64_t from, uint64_t last_term);
 void loss_log_discarded(struct replica *r);
 
+/* Invariants:
+ * 1. `began` is set only while it leads.
+ * 2. While it leads, led_last is that term. */
+struct replica_loss {
+    uint64_t promised, promised_term; /* up to where clients were answered ahead (ahead.c), as leader of that term */
+    hlc_t promised_ts;                /* the last timestamp of that */
+    uint64_t led_last;              /* the last term in which it led; 0: none that is known. In the applied row, too */
+    uint64_t open_term;             /* it led in that term, and has not told how it ended; 0: none */
+    struct catalog_term *began;     /* how the term began that it leads an asynchronous partition in; else NULL */
+    uint64_t log_end, log_end_term; /* the last entry handed to the log */
+};
+const char *loss_check(const struct replica *r);
+
 #endif

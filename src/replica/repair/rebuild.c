@@ -83,7 +83,7 @@ void rebuild_begin(struct replica *r, const char *why)
 static bool rebuild_waits(const struct replica *r)
 {
     struct raft_view view;
-    if (!r->fenced || r->receive != NULL) return false;
+    if (!r->fenced || r->copies.receive != NULL) return false;
     raft_view(r->raft, &view);
     return view.leader != 0 && view.leader != r->replica_id;
 }
@@ -134,7 +134,7 @@ static bool pass_over(struct replica *r, uint64_t now)
     r->applied_term = term;
     r->applied_ts = r->last_ts = r->write_stamp = MAX(r->applied_ts, raft_hlc_floor(r->raft));
     if (view.config->count != 0) replica_set_applied_config(r, view.config); /* it may have gone with the rows */
-    r->applied_dirty = true;
+    r->apply.is_dirty = true;
     host_applied(r);
     prefetch_applied(r);
     raft_applied(r->raft, r->applied);

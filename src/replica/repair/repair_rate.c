@@ -14,7 +14,7 @@ static bool restores_redundancy(const struct host *h, const struct raft_config *
 {
     for (const struct raft_member *m = config->members; m < config->members + config->count; m++) {
         bool is_away = store_addr_node(m->store) != h->options.node_id &&
-                       liveness_epoch_for(&h->liveness, m->store, h->ticked_ns) == 0;
+                       liveness_epoch_for(&h->liveness, m->store, h->ticks.last_ns) == 0;
         if (m->roles != RAFT_LEARNER && (m == member || is_away)) return true;
     }
     return false;
@@ -24,6 +24,6 @@ bool repair_is_too_slow(const struct host *h, const struct raft_config *config, 
                         uint64_t for_ns)
 {
     const struct raft_member *member = raft_config_find(config, member_id);
-    if (h->copy_rate != 0 && h->copy_rate < REPAIR_RATE) return false;
+    if (h->copies.rate != 0 && h->copies.rate < REPAIR_RATE) return false;
     return bytes < for_ns / NS_PER_MS * REPAIR_RATE / 1000 && restores_redundancy(h, config, member);
 }

@@ -50,8 +50,8 @@ static void put_state(struct engine_batch *b, const struct restore_partition *p,
     struct buf key = {0}, row = {0};
     r->replica_id = p->new_replica_id;
     r->applied = r->applied_term = 1;
-    keep_point(&r->mark, &(struct point){0});
-    r->into = 0; /* a merge that was under way is none any more */
+    keep_point(&r->shape.mark, &(struct point){0});
+    r->shape.into = 0; /* a merge that was under way is none any more */
     struct raft_config alone = {.epoch = 1, .count = 1, .members = {{p->new_replica_id, p->store, RAFT_VOTER}}};
     replica_set_applied_config(r, &alone);
     row_system(&key, p->partition_id, SYSTEM_APPLIED, BYTES_LIT(""));
@@ -206,7 +206,7 @@ enum status restore_engine(struct env *env, const char *engine_dir, struct resto
     engine_close(e);
     for (size_t i = 0; i < count; i++) {
         buf_deinit(&states[i].applied_config);
-        keep_point(&states[i].mark, &(struct point){0});
+        keep_point(&states[i].shape.mark, &(struct point){0});
     }
     mem_free(states);
     return st;

@@ -54,10 +54,10 @@ bool scrub_counts_keys(const struct replica *r)
 
 static void await_scrub(struct replica *r, uint64_t index)
 {
-    mem_free(r->scrub);
-    r->scrub = NULL;
-    r->scrub_count = 0;
-    r->scrub_index = index;
+    mem_free(r->scrub.reports);
+    r->scrub.reports = NULL;
+    r->scrub.count = 0;
+    r->scrub.index = index;
 }
 
 void scrub_note_copied_rows(struct replica *r)
@@ -95,8 +95,8 @@ static void become_witness(struct replica *r) { r->is_copy = false; }
 
 static const struct scrub_report *report_of(const struct replica *r, uint64_t replica_id)
 {
-    for (size_t i = 0; i < r->scrub_count; i++)
-        if (r->scrub[i].replica_id == replica_id) return &r->scrub[i];
+    for (size_t i = 0; i < r->scrub.count; i++)
+        if (r->scrub.reports[i].replica_id == replica_id) return &r->scrub.reports[i];
     return NULL;
 }
 
@@ -104,10 +104,11 @@ static const struct scrub_report *report_of(const struct replica *r, uint64_t re
 static struct scrub_verdict weigh_reports(struct replica *r, const struct raft_config *config)
 {
     uint16_t kept = 0;
-    for (size_t i = 0; i < r->scrub_count; i++)
-        if (raft_config_find(config, r->scrub[i].replica_id) != NULL) r->scrub[kept++] = r->scrub[i];
-    r->scrub_count = kept;
-    return scrub_verdict(r->scrub, kept, config->count);
+    for (size_t i = 0; i < r->scrub.count; i++)
+        if (raft_config_find(config, r->scrub.reports[i].replica_id) != NULL)
+            r->scrub.reports[kept++] = r->scrub.reports[i];
+    r->scrub.count = kept;
+    return scrub_verdict(r->scrub.reports, kept, config->count);
 }
 
 static bool is_wrong(const struct scrub_report *p, struct scrub_verdict verdict)
@@ -138,7 +139,7 @@ static bool leaves_electable(const struct replica *r, const struct raft_config *
 static void give_way(struct replica *r, const struct raft_config *config, struct scrub_verdict verdict)
 {
     struct error no_voter;
-    for (const struct scrub_report *p = r->scrub; p < r->scrub + r->scrub_count; p++) {
+    for (const struct scrub_report *p = r->scrub.reports; p < r->scrub.reports + r->scrub.count; p++) {
         if (is_wrong(p, verdict) || raft_transfer(r->raft, host_now(r->host), p->replica_id, &no_voter) != ST_OK)
             continue;
         tell(r, config, p, SCRUB_NEXT);
@@ -151,14 +152,14 @@ static void give_way(struct replica *r, const struct raft_config *config, struct
 static bool log_mismatches(const struct replica *r, struct scrub_verdict verdict)
 {
     bool any = false;
-    for (size_t i = 1; i < r->scrub_count; i++) any |= !scrub_reports_agree(&r->scrub[0], &r->scrub[i]);
-    for (size_t i = 0; any && i < r->scrub_count; i++) {
-        const struct scrub_report *p = &r->scrub[i];
+    for (size_t i = 1; i < r->scrub.count; i++) any |= !scrub_reports_agree(&r->scrub.reports[0], &r->scrub.reports[i]);
+    for (size_t i = 0; any && i < r->scrub.count; i++) {
+        const struct scrub_report *p = &r->scrub.reports[i];
         if (verdict.right != NULL && !is_wrong(p, verdict)) continue;
         diag(DIAG_ERROR,
              "scrub.mismatch partition=%llu replica=%llu index=%llu rows=%llu hash=%016llx reports=%zu copy=%d",
              (unsigned long long)r->partition_id, (unsigned long long)p->replica_id, (unsigned long long)p->index,
-             (unsigned long long)p->rows, (unsigned long long)p->hash, (size_t)r->scrub_count,
+             (unsigned long long)p->rows, (unsigned long long)p->hash, (size_t)r->scrub.count,
              (p->flags & SCRUB_IS_COPY) != 0);
     }
     return any;
@@ -166,8 +167,8 @@ static bool log_mismatches(const struct replica *r, struct scrub_verdict verdict
 
 static void announce(struct replica *r, const struct raft_config *config, struct scrub_verdict verdict)
 {
-    for (size_t i = 0; i < r->scrub_count; i++) {
-        const struct scrub_report *p = &r->scrub[i];
+    for (size_t i = 0; i < r->scrub.count; i++) {
+        const struct scrub_report *p = &r->scrub.reports[i];
         bool is_own = p->replica_id == r->replica_id;
         if (is_wrong(p, verdict)) {
             if (!is_own) tell(r, config, p, DIFFERS);
@@ -195,7 +196,7 @@ static void judge(struct replica *r)
 
 static bool has_witness(const struct replica *r, const struct scrub_report *own)
 {
-    for (const struct scrub_report *p = r->scrub; p < r->scrub + r->scrub_count; p++)
+    for (const struct scrub_report *p = r->scrub.reports; p < r->scrub.reports + r->scrub.count; p++)
         if (p != own && (p->flags & SCRUB_IS_COPY) == 0 && scrub_reports_agree(p, own)) return true;
     return false;
 }
@@ -205,8 +206,8 @@ static bool has_witness(const struct replica *r, const struct scrub_report *own)
 static bool is_urgent(const struct replica *r, const struct scrub_report *own, struct scrub_verdict so_far)
 {
     if (is_wrong(own, so_far)) return snapshot_sends(r);
-    for (size_t i = 0; i < r->scrub_count; i++)
-        if (is_wrong(&r->scrub[i], so_far)) return true;
+    for (size_t i = 0; i < r->scrub.count; i++)
+        if (is_wrong(&r->scrub.reports[i], so_far)) return true;
     return false;
 }
 
@@ -214,16 +215,16 @@ static void add_report(struct replica *r, const struct scrub_report *p)
 {
     struct raft_view view;
     raft_view(r->raft, &view);
-    if (view.role != RAFT_LEADER || p->index != r->scrub_index || report_of(r, p->replica_id) != NULL) return;
-    r->scrub = mem_realloc(r->scrub, (r->scrub_count + 1u) * sizeof *r->scrub);
-    r->scrub[r->scrub_count++] = *p;
+    if (view.role != RAFT_LEADER || p->index != r->scrub.index || report_of(r, p->replica_id) != NULL) return;
+    r->scrub.reports = mem_realloc(r->scrub.reports, (r->scrub.count + 1u) * sizeof *r->scrub.reports);
+    r->scrub.reports[r->scrub.count++] = *p;
     struct scrub_verdict so_far = weigh_reports(r, view.config);
     const struct scrub_report *own = report_of(r, r->replica_id);
     if (own != NULL && has_witness(r, own)) snapshot_end_doubts(r, own->index);
-    if (r->scrub_count == view.config->count) {
+    if (r->scrub.count == view.config->count) {
         judge(r);
     } else if (own != NULL && is_urgent(r, own, so_far)) {
-        r->scrub_wanted = !is_wrong(own, so_far); /* for those who have not reported */
+        r->scrub.is_wanted = !is_wrong(own, so_far); /* for those who have not reported */
         judge(r);
         host_wake(r);
     }
@@ -279,7 +280,7 @@ static void submit_slice(struct scrub_job *s)
     s->job = (struct env_job){.run = run, .done = done};
     s->status = ST_STOPPED;
     /* A new ticket would hurry the flush that came before this slice. */
-    if (h->flushing && s->row_count != 0) env_worker_submit(h->worker, h->loop, &s->job);
+    if (h->flush.is_running && s->row_count != 0) env_worker_submit(h->worker, h->loop, &s->job);
     else host_submit_unhurried(h, &s->job, &s->ticket);
 }
 
@@ -336,8 +337,8 @@ bool scrub_apply(struct replica *r, const struct entry *e)
     if (s->leader != r->replica_id && h->limits.scrub_ns != 0) {
         /* if it becomes the leader, it goes on with this round */
         uint64_t now = host_now(h), round = round_ns(h, now);
-        r->scrub_at_ns = now + round;
-        r->scrub_round_bits = bits_of(round) & 63;
+        r->scrub.at_ns = now + round;
+        r->scrub.round_bits = bits_of(round) & 63;
     }
     r->jobs++;
     submit_slice(s);
@@ -364,9 +365,9 @@ void scrub_on_frame(struct host *h, const struct mesh_frame *f)
     } else if (verdict == WANTS_ROWS || verdict == FENCED) {
         rebuild_asked(r, p.replica_id, p.index, verdict == WANTS_ROWS);
     } else if (verdict == CONFIRMED) {
-        if (p.index == r->scrub_index) become_witness(r);
+        if (p.index == r->scrub.index) become_witness(r);
     } else if (verdict == SCRUB_NEXT) {
-        r->scrub_wanted = true;
+        r->scrub.is_wanted = true;
         host_wake(r);
     } else if (verdict == DIFFERS) {
         struct raft_view view;
@@ -386,7 +387,7 @@ static uint64_t round_ns(struct host *h, uint64_t now)
                                    (double)engine.disk_bytes / (double)SCRUB_BYTES_MAX);
         h->scrub_size.until_ns = now + NS_PER_S;
     }
-    double rounds = MAX(h->scrub_size.rounds, (double)(h->replicas.count + h->openings.count) / SCRUBS_MAX);
+    double rounds = MAX(h->scrub_size.rounds, (double)(h->replicas.count + h->opening.by_partition.count) / SCRUBS_MAX);
     double needed_ns = rounds * (double)MIN(h->limits.scrub_ns, HOST_SCRUB_NS);
     return MAX(h->limits.scrub_ns, (uint64_t)MIN(needed_ns, (double)HOST_SCRUB_MAX_NS));
 }
@@ -396,29 +397,40 @@ void scrub_tick(struct replica *r)
     struct host *h = r->host;
     uint64_t index, term;
     uint64_t now = host_now(h); /* afresh: the raft may have seen a later time in this very tick */
-    if (h->limits.scrub_ns == 0 || r->stopped || r->into != 0) return;
-    if (now < r->scrub_at_ns && !r->scrub_wanted) return;
+    if (h->limits.scrub_ns == 0 || r->stopped || r->shape.into != 0) return;
+    if (now < r->scrub.at_ns && !r->scrub.is_wanted) return;
     /* A new replica draws its time, so that not all scrub at once. So does one whose store has outgrown the time that it had:
      * otherwise all that a load has written would be read within the short round of the empty store. */
     uint64_t round = round_ns(h, now);
     uint8_t round_bits = bits_of(round);
-    bool grown = round_bits > r->scrub_round_bits;
-    r->scrub_round_bits = round_bits & 63;
-    if (grown && !r->scrub_wanted) {
-        r->scrub_at_ns = now + env_random_u64(h->env) % round;
-        if (now < r->scrub_at_ns) return;
+    bool grown = round_bits > r->scrub.round_bits;
+    r->scrub.round_bits = round_bits & 63;
+    if (grown && !r->scrub.is_wanted) {
+        r->scrub.at_ns = now + env_random_u64(h->env) % round;
+        if (now < r->scrub.at_ns) return;
     }
     /* Who has not answered by the next time is left out. */
-    if (r->scrub_index != 0 && r->scrub_count > 1) judge(r);
+    if (r->scrub.index != 0 && r->scrub.count > 1) judge(r);
     await_scrub(r, 0);
     if (r->stopped) return;
     now = host_now(h); /* a verdict may have told the raft a later time */
-    r->scrub_at_ns = now + round;
+    r->scrub.at_ns = now + round;
     hlc_see(&h->clock, raft_hlc_floor(r->raft)); /* a configuration's entry may have raised it */
     hlc_t ts = MAX(h->clock.last, r->last_ts) + 1;
     if (ts > raft_hlc_limit(r->raft, now)) return;
     if (raft_propose(r->raft, now, ENTRY_SCRUB, ts, (struct bytes){0}, &index, &term) != ST_OK) return;
-    r->scrub_wanted = false;
+    r->scrub.is_wanted = false;
     hlc_see(&h->clock, ts);
     host_wake(r);
+}
+
+const char *scrub_check(const struct replica *r)
+{
+    const struct replica_scrub *s = &r->scrub;
+    for (size_t i = 0; i < s->count; i++) {
+        if (s->reports[i].index != s->index) return "scrub: a report is of another scrub";
+        for (size_t k = 0; k < i; k++)
+            if (s->reports[k].replica_id == s->reports[i].replica_id) return "scrub: a replica has two votes";
+    }
+    return NULL;
 }

@@ -98,7 +98,7 @@ static bool is_silent(uint64_t begun_ns, uint64_t active_ns, uint64_t now)
 struct snapshot_send {
     struct env_job job;
     struct replica *replica;
-    struct snapshot_send *next; /* of replica.sends */
+    struct snapshot_send *next; /* of replica.copies.sends */
     uint64_t to, id;
     store_addr_t to_store;
     struct engine_snapshot *snapshot;
@@ -124,7 +124,7 @@ struct snapshot_send {
     } marks[2]; /* the older one first */
 };
 
-bool snapshot_sends(const struct replica *r) { return r->sends != NULL; }
+bool snapshot_sends(const struct replica *r) { return r->copies.sends != NULL; }
 
 /* A member that has installed a snapshot. */
 struct catching_up {
@@ -135,14 +135,14 @@ struct catching_up {
 static void note_catching_up(const struct snapshot_send *s)
 {
     struct host *h = s->replica->host;
-    struct catching_up *all = BUF_ITEMS(h->catching_up, struct catching_up);
+    struct catching_up *all = BUF_ITEMS(h->copies.catching_up, struct catching_up);
     uint64_t now = host_now(h);
     size_t kept = 0;
-    for (size_t i = 0; i < BUF_COUNT(h->catching_up, struct catching_up); i++)
+    for (size_t i = 0; i < BUF_COUNT(h->copies.catching_up, struct catching_up); i++)
         if (all[i].until_ns > now) all[kept++] = all[i];
-    h->catching_up.n = kept * sizeof *all;
+    h->copies.catching_up.n = kept * sizeof *all;
     struct catching_up added = {s->replica->replica_id, s->to, s->index, now + CATCH_UP_FACTOR * (now - s->begun_ns)};
-    if (!MUTATION("log_not_kept_after_copy")) buf_put(&h->catching_up, &added, sizeof added);
+    if (!MUTATION("log_not_kept_after_copy")) buf_put(&h->copies.catching_up, &added, sizeof added);
 }
 
 /* A member that refuses one snapshot after the other, most likely because its disk has no room. Each costs the leader a flush, and both
@@ -156,16 +156,16 @@ struct refusal {
 static struct refusal *find_refusal(const struct replica *r, uint64_t member)
 {
     struct host *h = r->host;
-    struct refusal *all = BUF_ITEMS(h->refusals, struct refusal), *found = NULL;
+    struct refusal *all = BUF_ITEMS(h->copies.refusals, struct refusal), *found = NULL;
     uint64_t now = host_now(h);
     size_t kept = 0;
-    for (size_t i = 0; i < BUF_COUNT(h->refusals, struct refusal); i++) {
+    for (size_t i = 0; i < BUF_COUNT(h->copies.refusals, struct refusal); i++) {
         if (all[i].at_ns + 4 * REFUSED_MAX_NS < now) continue;
         all[kept] = all[i];
         if (all[kept].sender == r->replica_id && all[kept].member == member) found = &all[kept];
         kept++;
     }
-    h->refusals.n = kept * sizeof *all;
+    h->copies.refusals.n = kept * sizeof *all;
     return found;
 }
 
@@ -175,7 +175,7 @@ static void note_refusal(const struct snapshot_send *s)
     struct refusal *known = find_refusal(s->replica, s->to), next = {s->replica->replica_id, s->to, host_now(h)};
     if (known != NULL) next.pause_ns = MIN(MAX(2 * known->pause_ns, NS_PER_S), REFUSED_MAX_NS);
     if (known != NULL) *known = next;
-    else buf_put(&h->refusals, &next, sizeof next);
+    else buf_put(&h->copies.refusals, &next, sizeof next);
 }
 
 static bool has_just_refused(const struct replica *r, uint64_t member)
@@ -188,9 +188,9 @@ static bool has_just_refused(const struct replica *r, uint64_t member)
 uint64_t snapshot_retained(const struct replica *r)
 {
     uint64_t index = UINT64_MAX;
-    for (const struct snapshot_send *s = r->sends; s != NULL; s = s->next) index = MIN(index, s->index);
-    for (size_t i = 0; i < BUF_COUNT(r->host->catching_up, struct catching_up); i++) {
-        const struct catching_up *c = &BUF_ITEMS(r->host->catching_up, struct catching_up)[i];
+    for (const struct snapshot_send *s = r->copies.sends; s != NULL; s = s->next) index = MIN(index, s->index);
+    for (size_t i = 0; i < BUF_COUNT(r->host->copies.catching_up, struct catching_up); i++) {
+        const struct catching_up *c = &BUF_ITEMS(r->host->copies.catching_up, struct catching_up)[i];
         struct raft_progress progress;
         if (c->sender == r->replica_id && host_now(r->host) < c->until_ns &&
             raft_peer_progress(r->raft, c->member, &progress))
@@ -200,11 +200,11 @@ uint64_t snapshot_retained(const struct replica *r)
 }
 
 /* The bound is for each partition that copies. */
-static void share_rate(struct host *h) { pace_set_bound(&h->copies_out, h->copy_rate * MAX(h->stats.copying, 1)); }
+static void share_rate(struct host *h) { pace_set_bound(&h->copies.out, h->copies.rate * MAX(h->stats.copying, 1)); }
 
 void host_copy_rate(struct host *h, uint64_t bytes_per_s)
 {
-    h->copy_rate = bytes_per_s;
+    h->copies.rate = bytes_per_s;
     share_rate(h);
 }
 
@@ -212,14 +212,14 @@ void replica_hold_copies(struct replica *r, bool hold)
 {
     if (r->copies_held == hold) return;
     r->copies_held = hold;
-    r->held_ns = host_now(r->host);
+    r->copies.held_ns = host_now(r->host);
     host_wake(r);
 }
 
 bool replica_copying(const struct replica *r, uint64_t to, struct replica_copy *out)
 {
     uint64_t now = host_now(r->host);
-    for (const struct snapshot_send *s = r->sends; s != NULL; s = s->next) {
+    for (const struct snapshot_send *s = r->copies.sends; s != NULL; s = s->next) {
         if (s->to != to) continue;
         uint64_t passed = now - s->marks[0].ns;
         *out = (struct replica_copy){.bytes = s->bytes,
@@ -237,11 +237,11 @@ bool replica_copying(const struct replica *r, uint64_t to, struct replica_copy *
 static void send_free(struct snapshot_send *s)
 {
     struct replica *r = s->replica;
-    struct snapshot_send **at = &r->sends;
+    struct snapshot_send **at = &r->copies.sends;
     while (*at != s) at = &(*at)->next;
     *at = s->next;
     engine_snapshot_release(r->host->engine, s->snapshot);
-    r->host->snapshots--;
+    r->host->copies.count--;
     if (!snapshot_sends(r)) r->host->stats.copying--;
     share_rate(r->host);
     while (!list_empty(&s->unacked)) chunk_free(first_chunk(&s->unacked));
@@ -334,7 +334,7 @@ static void count_chunk(struct snapshot_send *s)
     s->bytes += s->chunk.n;
     s->keys += s->chunk_keys;
     h->stats.copied_bytes += s->chunk.n;
-    if (s->is_paced) pace_took(&h->copies_out, s->chunk.n);
+    if (s->is_paced) pace_took(&h->copies.out, s->chunk.n);
     if (now < s->marks[1].ns + RATE_NS) return;
     s->marks[0] = s->marks[1];
     s->marks[1].ns = now;
@@ -389,12 +389,12 @@ static void begin_doubt(struct snapshot_send *s)
          (unsigned long long)s->keys_all);
     s->count = COUNT_IGNORED;
     s->doubt_until_ns = now + MIN(MAX(DOUBT_FACTOR * (now - s->begun_ns), IDLE_NS), HELD_NS);
-    r->scrub_wanted = true;
+    r->scrub.is_wanted = true;
 }
 
 void snapshot_end_doubts(struct replica *r, uint64_t index)
 {
-    for (struct snapshot_send *s = r->sends; s != NULL; s = s->next)
+    for (struct snapshot_send *s = r->copies.sends; s != NULL; s = s->next)
         if (s->index <= index) s->doubt_until_ns = 0;
 }
 
@@ -418,7 +418,7 @@ static void send_next(struct snapshot_send *s)
     uint64_t now = host_now(h);
     if (now < s->doubt_until_ns) return; /* likewise */
     raft_view(r->raft, &view);
-    s->is_paced = pace_may(&h->copies_out, now);
+    s->is_paced = pace_may(&h->copies.out, now);
     if (!s->is_paced && !repair_is_too_slow(h, view.config, s->to, s->bytes - s->marks[0].bytes, now - s->marks[0].ns))
         return; /* likewise */
     s->job = (struct env_job){.run = send_run, .done = send_done};
@@ -474,17 +474,17 @@ void snapshot_start(struct replica *r, uint64_t to)
     struct raft_view view;
     raft_view(r->raft, &view);
     const struct raft_member *m = raft_config_find(view.config, to);
-    for (const struct snapshot_send *s = r->sends; s != NULL; s = s->next)
+    for (const struct snapshot_send *s = r->copies.sends; s != NULL; s = s->next)
         if (s->to == to) return;
     bool held = r->copies_held && m != NULL && m->roles == RAFT_LEARNER;
     if (m == NULL || held || has_just_refused(r, to) || r->stopped || r->running_off || r->applied_config.n == 0 ||
-        h->snapshots >= h->limits.snapshots_max || rows_flush(h->rows, &err) != ST_OK) {
+        h->copies.count >= h->limits.snapshots_max || rows_flush(h->rows, &err) != ST_OK) {
         raft_snapshot_ended(r->raft, host_now(h), to, false); /* it asks again after a while */
         return;
     }
     struct snapshot_send *s = mem_zalloc(sizeof *s);
     *s = (struct snapshot_send){.replica = r,
-                                .next = r->sends,
+                                .next = r->copies.sends,
                                 .to = to,
                                 .to_store = m->store,
                                 .id = env_random_u64(h->env),
@@ -503,9 +503,9 @@ void snapshot_start(struct replica *r, uint64_t to)
     row_ranges_init(&s->rows, r->table, &r->lo, &r->hi);
     put_header(r, &s->header);
     if (!snapshot_sends(r)) h->stats.copying++;
-    r->sends = s;
+    r->copies.sends = s;
     share_rate(h);
-    h->snapshots++;
+    h->copies.count++;
     raft_snapshot_begun(r->raft, to, s->index, s->term);
     send_next(s);
 }
@@ -518,7 +518,7 @@ void snapshot_on_ack(struct host *h, const struct mesh_frame *f)
     uint8_t status = reader_u8(&in);
     struct replica *r = host_replica(h, partition);
     if (!reader_done(&in) || r == NULL || r->replica_id != to) return;
-    for (struct snapshot_send *s = r->sends; s != NULL; s = s->next) {
+    for (struct snapshot_send *s = r->copies.sends; s != NULL; s = s->next) {
         if (s->id != id || s->to != from || s->failed) continue;
         s->active_ns = host_now(h);
         if (status == ACK_FAILED) note_refusal(s);
@@ -595,8 +595,8 @@ static void receive_free(struct snapshot_receive *s)
     buf_deinit(&s->applied_row);
     row_ranges_deinit(&s->rows);
     s->replica->installing = false;
-    s->replica->receive = NULL;
-    s->replica->host->snapshots--;
+    s->replica->copies.receive = NULL;
+    s->replica->host->copies.count--;
     mem_free(s);
 }
 
@@ -625,17 +625,17 @@ static bool read_header(struct snapshot_receive *s, struct reader *in, bool hist
     s->windows.forgotten = reader_u64(in);
     struct replica as_of = {.counters = s->counters};
     bool good = replica_decode_slots(in, &as_of);
-    s->mark = kept_point(&as_of.mark);
-    keep_point(&as_of.mark, &(struct point){0});
+    s->mark = kept_point(&as_of.shape.mark);
+    keep_point(&as_of.shape.mark, &(struct point){0});
     if (!good) return false;
     s->counters = as_of.counters;
     s->lo = as_of.lo;
     s->hi = as_of.hi;
-    s->plan_epoch = as_of.plan_epoch;
-    s->mark_index = as_of.mark_index;
-    s->gained = as_of.gained;
-    s->into = as_of.into;
-    s->split_ts = as_of.split_ts;
+    s->plan_epoch = as_of.shape.plan_epoch;
+    s->mark_index = as_of.shape.mark_index;
+    s->gained = as_of.shape.gained;
+    s->into = as_of.shape.into;
+    s->split_ts = as_of.shape.split_ts;
     row_ranges_init(&s->rows, s->replica->table, &s->lo, &s->hi);
     if (history) {
         s->counters.retention_ms = reader_u64(in);
@@ -806,9 +806,9 @@ static void installed(struct snapshot_receive *s)
     r->windows.generation = s->index;
     windows_init(&s->windows, h->limits.window_sessions_max);
     map_deinit(&queues(r)->windows_dirty);
-    r->applied_dirty = false;
+    r->apply.is_dirty = false;
     r->applied = s->index;
-    r->has_sought = false;
+    r->apply.has_sought = false;
     txn_leader_skipped_entries(r);
     recent_writes_end(r);
     r->applied_term = s->term;
@@ -820,13 +820,13 @@ static void installed(struct snapshot_receive *s)
     r->lo = s->lo;
     r->hi = s->hi;
     host_takes_slots(r);
-    r->plan_epoch = s->plan_epoch;
-    keep_point(&r->mark, &s->mark);
-    r->mark_index = s->mark_index;
-    r->gained = s->gained;
-    r->into = s->into;
-    r->split_ts = s->split_ts;
-    r->split_index = 0; /* what was written before is durable since the file was taken in */
+    r->shape.plan_epoch = s->plan_epoch;
+    keep_point(&r->shape.mark, &s->mark);
+    r->shape.mark_index = s->mark_index;
+    r->shape.gained = s->gained;
+    r->shape.into = s->into;
+    r->shape.split_ts = s->split_ts;
+    r->shape.split_index = 0; /* what was written before is durable since the file was taken in */
     r->by_snapshot = false;
     scrub_note_copied_rows(r);
     replica_set_applied_config(r, &s->config);
@@ -840,8 +840,8 @@ static void installed(struct snapshot_receive *s)
     if (raft_term_at(r->raft, s->index) != s->term) {
         loss_log_discarded(r);
         log_reset(h->log, r->replica_id, s->index, s->term);
-        r->log_end = s->index;
-        r->log_end_term = s->term;
+        r->loss.log_end = s->index;
+        r->loss.log_end_term = s->term;
     }
     raft_restored(r->raft, host_now(h), s->index, s->term, &s->config, s->ts);
     if (replica_reshaped(r)) raft_compacted(r->raft, 1); /* as split_apply: the log may be whole */
@@ -908,7 +908,7 @@ static void receive_done(struct env_job *job)
 
 static bool is_writing(const struct replica *r)
 {
-    return r->receive != NULL && (r->receive->job_running || r->receive->taken != 0);
+    return r->copies.receive != NULL && (r->copies.receive->job_running || r->copies.receive->taken != 0);
 }
 
 /* False: s has been freed, or snapshot_tick tries again. */
@@ -939,10 +939,10 @@ static void receive_next(struct snapshot_receive *s)
         }
         /* From before a split, of which the rest is here already: the sender has yet to apply it. From behind a merge: the copy
          * that this one was to take over goes, for all its rows come with the snapshot. */
-        if (r->fetching) return; /* a worker may be reading where it ends; snapshot_tick tries again */
+        if (r->apply.fetching) return; /* a worker may be reading where it ends; snapshot_tick tries again */
         struct replica *other = point_equal(&s->hi, &r->hi) ? NULL : host_in_the_way(r, &s->lo, &s->hi);
         if (other != NULL) {
-            if (other->into == r->partition_id && other->plan_epoch <= s->plan_epoch && !other->dropped)
+            if (other->shape.into == r->partition_id && other->shape.plan_epoch <= s->plan_epoch && !other->dropped)
                 host_drop_now(other);
             receive_abort(s, "another partition has some of its slots here");
             return;
@@ -952,11 +952,12 @@ static void receive_next(struct snapshot_receive *s)
         r->installing = true;
         permit_suspend(r);
         disk_read_forget(r);
-        if (r->fetching || r->reading || rows_flush(h->rows, &err) != ST_OK) return; /* snapshot_tick tries again */
+        if (r->apply.fetching || r->apply.reading || rows_flush(h->rows, &err) != ST_OK)
+            return; /* snapshot_tick tries again */
     }
-    if (c->flags & CHUNK_LAST || pace_may(&h->copies_in, host_now(h))) pace_took(&h->copies_in, c->rows.n);
+    if (c->flags & CHUNK_LAST || pace_may(&h->copies.in, host_now(h))) pace_took(&h->copies.in, c->rows.n);
     else if (!repair_is_too_slow(h, &s->config, r->replica_id, s->received_bytes,
-                                 h->ticked_ns - MIN(h->ticked_ns, s->begun_ns)))
+                                 h->ticks.last_ns - MIN(h->ticks.last_ns, s->begun_ns)))
         return; /* likewise */
     link_remove(&c->link);
     s->current = c;
@@ -976,8 +977,8 @@ static struct snapshot_receive *receive_new(struct replica *r, uint64_t from, st
     list_init(&s->chunks);
     windows_init(&s->windows, r->host->limits.window_sessions_max);
     row_system(&s->applied_key, r->partition_id, SYSTEM_APPLIED, BYTES_LIT(""));
-    r->receive = s;
-    r->host->snapshots++;
+    r->copies.receive = s;
+    r->host->copies.count++;
     s->replaced_bytes = r->bytes;
     return s;
 }
@@ -992,18 +993,18 @@ static void encode_new_applied(struct snapshot_receive *s)
                             .counters = s->counters,
                             .lo = s->lo,
                             .hi = s->hi,
-                            .plan_epoch = s->plan_epoch,
-                            .mark_index = s->mark_index,
-                            .gained = s->gained,
-                            .into = s->into,
-                            .split_ts = s->split_ts,
+                            .shape.plan_epoch = s->plan_epoch,
+                            .shape.mark_index = s->mark_index,
+                            .shape.gained = s->gained,
+                            .shape.into = s->into,
+                            .shape.split_ts = s->split_ts,
                             .is_copy = true,
                             .windows = {.forgotten = s->windows.forgotten, .generation = s->index}};
-    keep_point(&as_of.mark, &s->mark);
+    keep_point(&as_of.shape.mark, &s->mark);
     replica_set_applied_config(&as_of, &s->config);
     replica_encode_applied(&as_of, &s->applied_row);
     buf_deinit(&as_of.applied_config);
-    keep_point(&as_of.mark, &(struct point){0});
+    keep_point(&as_of.shape.mark, &(struct point){0});
 }
 
 void snapshot_on_chunk(struct host *h, const struct mesh_frame *f)
@@ -1015,11 +1016,11 @@ void snapshot_on_chunk(struct host *h, const struct mesh_frame *f)
     struct replica *r = host_replica(h, partition);
     if (in.failed || (flags & ~CHUNK_FLAGS) != 0 || r == NULL || r->replica_id != to || (r->stopped && !r->fenced))
         return;
-    struct snapshot_receive *s = r->receive;
+    struct snapshot_receive *s = r->copies.receive;
     if (flags & CHUNK_FIRST) {
         store_addr_t from_store = replica_leader_store(r);
         if (s != NULL && s->id != id) receive_abort(s, "another one began");
-        if (r->receive != NULL || from_store == 0 || store_addr_node(from_store) != f->from_node) return;
+        if (r->copies.receive != NULL || from_store == 0 || store_addr_node(from_store) != f->from_node) return;
         s = receive_new(r, from, from_store, id);
         if (!read_header(s, &in, (flags & CHUNK_HISTORY) != 0)) {
             receive_abort(s, "its header can't be read");
@@ -1059,32 +1060,58 @@ void snapshot_on_chunk(struct host *h, const struct mesh_frame *f)
 
 void snapshot_tick(struct replica *r, uint64_t now)
 {
-    for (struct snapshot_send *s = r->sends, *next; s != NULL; s = next) {
+    for (struct snapshot_send *s = r->copies.sends, *next; s != NULL; s = next) {
         next = s->next;
         if (s->job_running) continue;
         if (s->unsent) send_chunk(s);
         else send_next(s);
-        bool rests = s->joins && r->copies_held && now > r->held_ns + HELD_NS;
+        bool rests = s->joins && r->copies_held && now > r->copies.held_ns + HELD_NS;
         if (is_silent(s->begun_ns, s->active_ns, now) || rests) send_end(s, false);
         else if (!s->unsent && now > MAX(s->active_ns, s->probed_ns) + PROBE_NS) send_probe(s);
     }
-    if (r->receive == NULL) return;
-    if (is_silent(r->receive->begun_ns, r->receive->active_ns, now))
-        receive_abort(r->receive, "the sender fell silent");
-    else receive_next(r->receive);
+    if (r->copies.receive == NULL) return;
+    if (is_silent(r->copies.receive->begun_ns, r->copies.receive->active_ns, now))
+        receive_abort(r->copies.receive, "the sender fell silent");
+    else receive_next(r->copies.receive);
 }
 
 void snapshot_abort_all(struct replica *r)
 {
-    for (struct snapshot_send *s = r->sends, *next; s != NULL; s = next) {
+    for (struct snapshot_send *s = r->copies.sends, *next; s != NULL; s = next) {
         next = s->next;
         send_end(s, false);
     }
-    if (r->dropped && r->receive != NULL) receive_abort(r->receive, "the replica is dropped");
+    if (r->dropped && r->copies.receive != NULL) receive_abort(r->copies.receive, "the replica is dropped");
 }
 
 void snapshot_free_all(struct replica *r)
 {
-    while (r->sends != NULL) send_free(r->sends);
-    if (r->receive != NULL) receive_free(r->receive);
+    while (r->copies.sends != NULL) send_free(r->copies.sends);
+    if (r->copies.receive != NULL) receive_free(r->copies.receive);
+}
+
+/* ---- checking ---- */
+
+const char *replica_copies_check(const struct replica *r)
+{
+    bool are_own = r->copies.receive == NULL || r->copies.receive->replica == r;
+    for (const struct snapshot_send *s = r->copies.sends; s != NULL; s = s->next) are_own = are_own && s->replica == r;
+    return are_own ? NULL : "copies: it lists another replica's snapshot";
+}
+
+static unsigned count_copies(const struct replica *r)
+{
+    unsigned count = r->copies.receive != NULL;
+    for (const struct snapshot_send *s = r->copies.sends; s != NULL; s = s->next) count++;
+    return count;
+}
+
+const char *host_copies_check(const struct host *h)
+{
+    struct replica *r;
+    unsigned count = 0;
+    for (size_t i = 0; host_each_replica(h, &i, &r);) count += count_copies(r);
+    for (const struct link *k = list_first(&h->drop.waiting); k != NULL; k = list_next(&h->drop.waiting, k))
+        count += count_copies(CONTAINER_OF(k, struct replica, busy));
+    return count != h->copies.count ? "copies: the store miscounts its snapshots" : NULL;
 }

@@ -122,7 +122,7 @@ static bool in_sync_since(const struct catalog_partition *p, const struct catalo
 static bool has_claim(struct replica *r, const struct raft_view *view, const struct catalog_partition *p,
                       const struct catalog_table *t, uint64_t now)
 {
-    if (r->stopped || r->installing || r->receive != NULL || r->host->liveness.disk_stalled) return false;
+    if (r->stopped || r->installing || r->copies.receive != NULL || r->host->liveness.disk_stalled) return false;
     enum raft_claim claim = raft_claim(r->raft, now);
     if (claim != RAFT_CLAIM_IN_SYNC) return claim == RAFT_CLAIM_PAIR;
     return !hears_majority(r, view->config) && in_sync_since(p, t, r->replica_id, view->committed_epoch);

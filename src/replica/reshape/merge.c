@@ -66,14 +66,14 @@ static void log_merge(struct replica *r, const struct replica_merge *m)
     struct raft_view view;
     struct buf data = {0};
     raft_view(r->raft, &view);
-    if (view.role != RAFT_LEADER || view.transferring || r->applied_term != view.term || r->merge_term == view.term)
+    if (view.role != RAFT_LEADER || view.transferring || r->applied_term != view.term || r->merging.term == view.term)
         return;
     buf_put_u64(&data, m->epoch);
     buf_put_u64(&data, m->right_id);
     point_put(&m->lo, &data);
     point_put(&m->hi, &data);
     raft_config_encode(m->right, &data);
-    if (split_propose(r, ENTRY_MERGE, &data)) r->merge_term = view.term;
+    if (split_propose(r, ENTRY_MERGE, &data)) r->merging.term = view.term;
     buf_deinit(&data);
 }
 
@@ -82,18 +82,18 @@ static void propose_merge(struct replica *r)
 {
     struct raft_view view;
     raft_view(r->raft, &view);
-    bool all = r->merge->closed_by.count == view.config->count || MUTATION("merge_before_all_closed");
-    if (all) log_merge(r, &r->merge->is);
+    bool all = r->merging.wanted->closed_by.count == view.config->count || MUTATION("merge_before_all_closed");
+    if (all) log_merge(r, &r->merging.wanted->is);
 }
 
 void merge_free(struct replica *r)
 {
-    if (r->merge == NULL) return;
-    mem_free(r->merge->is.right);
-    map_deinit(&r->merge->closed_by);
-    map_deinit(&r->merge->flushed_by);
-    mem_free(r->merge);
-    r->merge = NULL;
+    if (r->merging.wanted == NULL) return;
+    mem_free(r->merging.wanted->is.right);
+    map_deinit(&r->merging.wanted->closed_by);
+    map_deinit(&r->merging.wanted->flushed_by);
+    mem_free(r->merging.wanted);
+    r->merging.wanted = NULL;
 }
 
 bool replica_want_merge(struct replica *r, const struct replica_merge *wanted)
@@ -102,17 +102,17 @@ bool replica_want_merge(struct replica *r, const struct replica_merge *wanted)
     struct replica *right = host_replica(r->host, wanted->right_id);
     uint64_t now = host_now(r->host);
     raft_view(r->raft, &view);
-    if (view.role != RAFT_LEADER || r->stopped || wanted->epoch < r->plan_epoch) return false;
+    if (view.role != RAFT_LEADER || r->stopped || wanted->epoch < r->shape.plan_epoch) return false;
     if (!point_equal(&r->hi, &wanted->lo)) return false; /* it has happened */
-    if (r->merge == NULL || r->merge->is.epoch != wanted->epoch) {
+    if (r->merging.wanted == NULL || r->merging.wanted->is.epoch != wanted->epoch) {
         merge_free(r);
-        r->merge = mem_zalloc(sizeof *r->merge);
-        r->merge->is = *wanted;
-        r->merge->is.right = raft_config_keep(wanted->right);
+        r->merging.wanted = mem_zalloc(sizeof *r->merging.wanted);
+        r->merging.wanted->is = *wanted;
+        r->merging.wanted->is.right = raft_config_keep(wanted->right);
     }
     if (right == NULL || !can_reach(r, &view) || r->counters.handover.state != HANDOVER_NONE) return true;
-    if (now >= r->merge->said_ns + SAY_NS && right->into == 0) {
-        r->merge->said_ns = now;
+    if (now >= r->merging.wanted->said_ns + SAY_NS && right->shape.into == 0) {
+        r->merging.wanted->said_ns = now;
         say(right, MERGE_READY, wanted->epoch);
     }
     propose_merge(r);
@@ -124,7 +124,7 @@ static struct replica *closed_beside(struct replica *r)
 {
     struct replica *q;
     for (size_t i = 0; host_each_replica(r->host, &i, &q);)
-        if (q->into == r->partition_id && q->table == r->table && point_equal(&q->lo, &r->hi)) return q;
+        if (q->shape.into == r->partition_id && q->table == r->table && point_equal(&q->lo, &r->hi)) return q;
     return NULL;
 }
 
@@ -143,7 +143,7 @@ bool replica_want_end(struct replica *r, uint64_t epoch, const struct point *hi)
     struct raft_config alone = {.count = 1, .members = {{r->replica_id, r->host->self, RAFT_VOTER}}};
     struct replica_merge m = {.epoch = epoch, .lo = r->hi, .hi = *hi, .right = &alone};
     if (right != NULL) {
-        m.epoch = right->plan_epoch;
+        m.epoch = right->shape.plan_epoch;
         m.right_id = right->partition_id;
         m.hi = right->hi;
         alone.members[0].replica_id = right->replica_id; /* of its own store: nobody else is asked */
@@ -156,7 +156,7 @@ static void heard_closed(struct replica *r, uint64_t from, uint64_t epoch)
 {
     struct raft_view view;
     raft_view(r->raft, &view);
-    struct merge_wanted *m = r->merge;
+    struct merge_wanted *m = r->merging.wanted;
     if (m == NULL || m->is.epoch != epoch || view.role != RAFT_LEADER || raft_config_find(view.config, from) == NULL)
         return;
     map_set(&m->closed_by, from, m);
@@ -168,26 +168,28 @@ void merge_heard(struct replica *r, uint64_t from, uint8_t what, uint64_t epoch)
     if (what == MERGE_CLOSED) {
         heard_closed(r, from, epoch);
     } else if (what == MERGE_FLUSHED) {
-        if (r->merge == NULL || r->merge->is.epoch != epoch || r->merge->flushed_by.count == RAFT_MEMBERS_MAX) return;
-        map_set(&r->merge->flushed_by, from, r);
+        if (r->merging.wanted == NULL || r->merging.wanted->is.epoch != epoch ||
+            r->merging.wanted->flushed_by.count == RAFT_MEMBERS_MAX)
+            return;
+        map_set(&r->merging.wanted->flushed_by, from, r);
         r->host->options.changed(r->host->options.ctx, r);
     } else if (replica_leads(r)) {
-        r->ready_epoch = epoch;
-        r->ready_ns = host_now(r->host);
+        r->merging.ready_epoch = epoch;
+        r->merging.ready_ns = host_now(r->host);
         r->host->options.changed(r->host->options.ctx, r); /* whoever wants it closed asks again */
     }
 }
 
 /* ---- the right one ---- */
 
-void merge_say_flushed(struct replica *r) { say(r, MERGE_FLUSHED, r->plan_epoch); }
+void merge_say_flushed(struct replica *r) { say(r, MERGE_FLUSHED, r->shape.plan_epoch); }
 
 static bool begin_rehearsal(struct replica *r, uint64_t epoch)
 {
-    if (r->merge == NULL || r->merge->is.epoch != epoch) {
+    if (r->merging.wanted == NULL || r->merging.wanted->is.epoch != epoch) {
         merge_free(r);
-        r->merge = mem_zalloc(sizeof *r->merge);
-        *r->merge = (struct merge_wanted){.is.epoch = epoch, .marked_ns = host_now(r->host)};
+        r->merging.wanted = mem_zalloc(sizeof *r->merging.wanted);
+        *r->merging.wanted = (struct merge_wanted){.is.epoch = epoch, .marked_ns = host_now(r->host)};
     }
     return replica_want_split(r, &(struct replica_split){.epoch = epoch});
 }
@@ -195,7 +197,7 @@ static bool begin_rehearsal(struct replica *r, uint64_t epoch)
 /* A lost word, or a new leader, costs only this attempt. */
 static bool all_have_flushed(const struct replica *r, const struct raft_view *view, uint64_t epoch)
 {
-    const struct merge_wanted *m = r->merge;
+    const struct merge_wanted *m = r->merging.wanted;
     return m != NULL && m->is.epoch == epoch && m->flushed_by.count >= view->config->count &&
            host_now(r->host) < m->marked_ns + REHEARSAL_NS;
 }
@@ -205,14 +207,14 @@ bool replica_want_closed(struct replica *r, uint64_t epoch, uint64_t left_id)
     struct raft_view view;
     struct buf data = {0};
     raft_view(r->raft, &view);
-    if (view.role != RAFT_LEADER || r->stopped || r->into != 0 || epoch < r->plan_epoch) return false;
+    if (view.role != RAFT_LEADER || r->stopped || r->shape.into != 0 || epoch < r->shape.plan_epoch) return false;
     if (r->counters.handover.state != HANDOVER_NONE) return true; /* one that was given up is being cleared away */
-    if (r->plan_epoch < epoch) return begin_rehearsal(r, epoch);
+    if (r->shape.plan_epoch < epoch) return begin_rehearsal(r, epoch);
     bool flushed = all_have_flushed(r, &view, epoch),
-         ready = r->ready_epoch == epoch && host_now(r->host) < r->ready_ns + READY_FOR_NS;
+         ready = r->merging.ready_epoch == epoch && host_now(r->host) < r->merging.ready_ns + READY_FOR_NS;
     if (!flushed || !ready || r->closing || view.transferring || r->applied_term != view.term) return true;
     if (!txn_leader_drained(r) || !txn_leader_hand_over(r)) return true;
-    ASSERT(r->plan_epoch == epoch && left_id != r->partition_id);
+    ASSERT(r->shape.plan_epoch == epoch && left_id != r->partition_id);
     buf_put_u64(&data, epoch);
     buf_put_u64(&data, left_id);
     r->closing = split_propose(r, ENTRY_CLOSE, &data);
@@ -226,12 +228,12 @@ bool merge_apply_close(struct replica *r, const struct entry *e)
     uint64_t epoch = reader_u64(&in), left_id = reader_u64(&in);
     if (!reader_done(&in) || left_id == 0) return false;
     r->closing = false;
-    if (epoch < r->plan_epoch) return true; /* it was withdrawn */
-    r->plan_epoch = epoch;
-    r->into = left_id;
-    r->split_index = MUTATION("merge_before_durable") ? 0 : e->index;
+    if (epoch < r->shape.plan_epoch) return true; /* it was withdrawn */
+    r->shape.plan_epoch = epoch;
+    r->shape.into = left_id;
+    r->shape.split_index = MUTATION("merge_before_durable") ? 0 : e->index;
     r->only_marked = false;
-    r->closed_said_ns = 0;
+    r->merging.closed_said_ns = 0;
     diag(DIAG_INFO, "partition.closed partition=%llu replica=%llu index=%llu for=%llu",
          (unsigned long long)r->partition_id, (unsigned long long)r->replica_id, (unsigned long long)e->index,
          (unsigned long long)left_id);
@@ -242,17 +244,18 @@ bool merge_apply_close(struct replica *r, const struct entry *e)
 
 void merge_tick(struct replica *r, uint64_t now)
 {
-    struct replica *left = r->into != 0 ? host_replica(r->host, r->into) : NULL;
-    if (left == NULL || r->split_index != 0 || r->stopped || left->stopped || left->applied == 0 ||
-        now < r->closed_said_ns + SAY_NS)
+    struct replica *left = r->shape.into != 0 ? host_replica(r->host, r->shape.into) : NULL;
+    if (left == NULL || r->shape.split_index != 0 || r->stopped || left->stopped || left->applied == 0 ||
+        now < r->merging.closed_said_ns + SAY_NS)
         return;
-    r->closed_said_ns = now;
-    say(left, MERGE_CLOSED, r->plan_epoch);
+    r->merging.closed_said_ns = now;
+    say(left, MERGE_CLOSED, r->shape.plan_epoch);
 }
 
 uint64_t merge_due(const struct replica *r)
 {
-    return r->into != 0 && r->split_index == 0 && !r->stopped ? r->closed_said_ns + SAY_NS : UINT64_MAX;
+    return r->shape.into != 0 && r->shape.split_index == 0 && !r->stopped ? r->merging.closed_said_ns + SAY_NS
+                                                                          : UINT64_MAX;
 }
 
 /* ---- applying ---- */
@@ -281,15 +284,15 @@ static bool look_for_right(struct replica *r, const struct entry *e, const struc
     struct error err = {0};
     struct replica_spec spec = {
         .partition_id = m->right_id, .table = r->table, .by = r->by, .lo = m->lo, .hi = m->hi, .closed = true};
-    if (map_get(&h->openings, m->right_id) != NULL) return false;
-    if (r->has_sought) return true;
+    if (map_get(&h->opening.by_partition, m->right_id) != NULL) return false;
+    if (r->apply.has_sought) return true;
     /* The child of a later split may have found the slots free meanwhile. They are its own then, and the closed copy stays shut. */
     if (host_opening(h) != 0) return false;
     if (host_in_the_way(r, &m->lo, &m->hi) != NULL && !MUTATION("merge_over_later_child")) return true;
     for (size_t i = 0; i < m->right.count; i++)
         if (m->right.members[i].store == h->self) spec.replica_id = m->right.members[i].replica_id;
     if (spec.replica_id == 0) return true;
-    r->has_sought = true;
+    r->apply.has_sought = true;
     host_open_replica(h, &spec, &err);
     return false;
 }
@@ -321,7 +324,8 @@ static void unite(struct replica *r, const struct entry *e, struct replica *righ
     if (!MUTATION("merge_without_windows")) windows_unite(&r->windows, &right->windows, e->ts);
     for (size_t i = 0; windows_each(&r->windows, &i, &session);) map_set(&queues(r)->windows_dirty, session, r);
     windows_evict(&r->windows, replica_forgot_session, r);
-    if (r->split_ts == 0 || (right->split_ts != 0 && right->split_ts < r->split_ts)) r->split_ts = right->split_ts;
+    if (r->shape.split_ts == 0 || (right->shape.split_ts != 0 && right->shape.split_ts < r->shape.split_ts))
+        r->shape.split_ts = right->shape.split_ts;
     if (right->is_copy) scrub_note_copied_rows(r);
 }
 
@@ -329,18 +333,18 @@ static void unite(struct replica *r, const struct entry *e, struct replica *righ
 static void take_over(struct replica *r, const struct entry *e, const struct merge_entry *m, struct replica *right)
 {
     struct host *h = r->host;
-    ASSERT(point_equal(&r->hi, &m->lo) && m->epoch >= r->plan_epoch);
-    ASSERT(right == NULL || (right->table == r->table && right->into == r->partition_id));
+    ASSERT(point_equal(&r->hi, &m->lo) && m->epoch >= r->shape.plan_epoch);
+    ASSERT(right == NULL || (right->table == r->table && right->shape.into == r->partition_id));
     ASSERT(right == NULL || point_equal(&right->lo, &m->lo));
     if (right != NULL) unite(r, e, right);
     else host_delete_rows(r, &m->lo, &m->hi);
     r->hi = m->hi;
-    keep_point(&r->mark, &(struct point){0});
-    r->plan_epoch = r->gained = m->epoch;
-    r->mark_index = 0;
-    r->split_index = e->index;
+    keep_point(&r->shape.mark, &(struct point){0});
+    r->shape.plan_epoch = r->shape.gained = m->epoch;
+    r->shape.mark_index = 0;
+    r->shape.split_index = e->index;
     r->only_marked = false;
-    r->history_none_applied = 0;
+    r->sweep.history_none_applied = 0;
     buf_clear(&queues(r)->history_at);
     host_takes_slots(r);
     raft_compacted(r->raft, 1); /* who has nothing gets a snapshot from now on: host_open_replica, by_snapshot */
@@ -358,8 +362,9 @@ bool merge_apply(struct replica *r, const struct entry *e, enum status *out_st)
     struct merge_entry m;
     *out_st = decode_merge(e, &m) ? ST_OK : ST_CORRUPT;
     if (*out_st != ST_OK) return true;
-    r->merge_term = 0;
-    if (m.epoch < r->plan_epoch || !point_equal(&r->hi, &m.lo)) return true; /* it was withdrawn, or has happened */
+    r->merging.term = 0;
+    if (m.epoch < r->shape.plan_epoch || !point_equal(&r->hi, &m.lo))
+        return true; /* it was withdrawn, or has happened */
     if (m.right_id == 0) {
         take_over(r, e, &m, NULL);
         return true;
@@ -367,12 +372,19 @@ bool merge_apply(struct replica *r, const struct entry *e, enum status *out_st)
     struct replica *right = host_replica(r->host, m.right_id);
     if (right == NULL && !look_for_right(r, e, &m)) return false;
     if (right != NULL && right->installing) host_hurry(r->host);
-    if (right != NULL && (right->installing || right->fetching)) return false;
-    if (right == NULL || right->into != r->partition_id || right->plan_epoch != m.epoch || right->stopped) {
+    if (right != NULL && (right->installing || right->apply.fetching)) return false;
+    if (right == NULL || right->shape.into != r->partition_id || right->shape.plan_epoch != m.epoch || right->stopped) {
         replica_fence(r, "partition %llu, whose rows it is to take over, is not here as it was closed",
                       (unsigned long long)m.right_id);
         return true;
     }
     take_over(r, e, &m, right);
     return true;
+}
+
+const char *merging_check(const struct replica *r)
+{
+    struct raft_view view;
+    raft_view(r->raft, &view);
+    return r->merging.term > view.term ? "merging: a MERGE was proposed in a term to come" : NULL;
 }

@@ -73,11 +73,11 @@
 void replica_encode_slots(const struct replica *r, struct buf *out)
 {
     const struct op_counters *c = &r->counters;
-    struct point mark = kept_point(&r->mark);
+    struct point mark = kept_point(&r->shape.mark);
     point_put(&r->lo, out);
     point_put(&r->hi, out);
-    buf_put_u64(out, r->split_ts);
-    buf_put_u64(out, r->plan_epoch);
+    buf_put_u64(out, r->shape.split_ts);
+    buf_put_u64(out, r->shape.plan_epoch);
     if (c->transactions != 0 || c->guarded_ts != 0) {
         buf_put_u8(out, TRANSACTION_COUNTERS);
         buf_put_varint(out, c->transactions);
@@ -91,11 +91,11 @@ void replica_encode_slots(const struct replica *r, struct buf *out)
     handover_put(&c->handover, out);
     buf_put_varint(out, c->sealed);
     buf_put_varint(out, c->seal_floor);
-    buf_put_u64(out, r->gained);
-    buf_put_u64(out, r->into);
+    buf_put_u64(out, r->shape.gained);
+    buf_put_u64(out, r->shape.into);
     point_put(&mark, out);
     if (mark.slot == 0) return;
-    buf_put_u64(out, r->mark_index);
+    buf_put_u64(out, r->shape.mark_index);
     buf_put_u64(out, (uint64_t)c->behind_keys);
     buf_put_u64(out, (uint64_t)c->behind_expires);
     buf_put_u64(out, (uint64_t)c->behind_garbage);
@@ -106,8 +106,8 @@ bool replica_decode_slots(struct reader *in, struct replica *r)
     struct op_counters *c = &r->counters;
     r->lo = point_get(in);
     r->hi = point_get(in);
-    r->split_ts = reader_u64(in);
-    r->plan_epoch = reader_u64(in);
+    r->shape.split_ts = reader_u64(in);
+    r->shape.plan_epoch = reader_u64(in);
     bool counted = reader_left(in) != 0 && *in->p == TRANSACTION_COUNTERS;
     if (counted) reader_u8(in);
     c->transactions = counted ? reader_varint(in) : 0;
@@ -119,14 +119,14 @@ bool replica_decode_slots(struct reader *in, struct replica *r)
     bool known = handover_get(in, &c->handover);
     c->sealed = reader_varint(in);
     c->seal_floor = reader_varint(in);
-    r->gained = reader_u64(in);
-    r->into = reader_u64(in);
+    r->shape.gained = reader_u64(in);
+    r->shape.into = reader_u64(in);
     struct point mark = point_get(in);
-    keep_point(&r->mark, &mark);
-    r->mark_index = 0;
+    keep_point(&r->shape.mark, &mark);
+    r->shape.mark_index = 0;
     c->behind_keys = c->behind_expires = c->behind_garbage = 0;
     if (mark.slot != 0) {
-        r->mark_index = reader_u64(in);
+        r->shape.mark_index = reader_u64(in);
         c->behind_keys = (int64_t)reader_u64(in);
         c->behind_expires = (int64_t)reader_u64(in);
         c->behind_garbage = (int64_t)reader_u64(in);
@@ -138,9 +138,9 @@ bool replica_decode_slots(struct reader *in, struct replica *r)
 
 const struct point *replica_serves_to(const struct replica *r)
 {
-    bool barred = r->barrier != NULL && !MUTATION("split_without_barrier");
-    if (r->into != 0 || r->closing) return &r->lo;
-    return barred && point_compare(r->barrier, &r->hi) < 0 ? r->barrier : &r->hi;
+    bool barred = r->splitting.barrier != NULL && !MUTATION("split_without_barrier");
+    if (r->shape.into != 0 || r->closing) return &r->lo;
+    return barred && point_compare(&r->splitting.barrier->at, &r->hi) < 0 ? &r->splitting.barrier->at : &r->hi;
 }
 
 static bool has_point(const struct replica *r, uint32_t table, const struct point *at)
@@ -148,12 +148,12 @@ static bool has_point(const struct replica *r, uint32_t table, const struct poin
     return r->table == table && point_in(at, &r->lo, &r->hi);
 }
 
-uint64_t replica_gained(const struct replica *r) { return r->gained; }
+uint64_t replica_gained(const struct replica *r) { return r->shape.gained; }
 bool replica_begins_before(const struct replica *r, const struct point *at) { return point_compare(&r->lo, at) < 0; }
 bool replica_reshaped(const struct replica *r)
 {
     struct point first_hi = kept_point(&r->first_hi);
-    return r->gained != 0 || !point_equal(&r->hi, &first_hi);
+    return r->shape.gained != 0 || !point_equal(&r->hi, &first_hi);
 }
 
 /* ---- counting what is behind the point ---- */
@@ -279,20 +279,20 @@ static void count_done(struct env_job *job)
 static void count_begin(struct replica *r)
 {
     struct split_count *c = mem_zalloc(sizeof *c);
-    struct point mark = kept_point(&r->mark);
+    struct point mark = kept_point(&r->shape.mark);
     c->replica = r;
     c->snapshot = engine_snapshot_take_of(r->host->engine, r->table);
-    c->mark_index = r->mark_index;
+    c->mark_index = r->shape.mark_index;
     c->mark = mark;
     row_ranges_init(&c->rows, r->table, &mark, &r->hi);
-    r->counting = c;
+    r->splitting.counting = c;
     count_go(c);
 }
 
 static void count_abandon(struct replica *r)
 {
-    struct split_count *c = r->counting;
-    r->counting = NULL;
+    struct split_count *c = r->splitting.counting;
+    r->splitting.counting = NULL;
     if (c == NULL) return;
     c->abandoned = true;
     if (!c->running) count_free(c);
@@ -300,14 +300,14 @@ static void count_abandon(struct replica *r)
 
 static void lift_barrier(struct replica *r)
 {
-    mem_free(r->barrier);
-    r->barrier = NULL;
+    mem_free(r->splitting.barrier);
+    r->splitting.barrier = NULL;
 }
 
 void split_lost_leadership(struct replica *r)
 {
     count_abandon(r);
-    r->marked_term = 0;
+    r->splitting.marked_term = 0;
     lift_barrier(r);
     r->closing = false;
 }
@@ -340,7 +340,7 @@ static bool propose_mark(struct replica *r, const struct replica_split *wanted)
 
 static void propose_split(struct replica *r, const struct replica_split *wanted)
 {
-    const struct split_count *c = r->counting;
+    const struct split_count *c = r->splitting.counting;
     struct buf data = {0};
     buf_put_u64(&data, wanted->epoch);
     buf_put_u64(&data, c->mark_index);
@@ -352,8 +352,7 @@ static void propose_split(struct replica *r, const struct replica_split *wanted)
     raft_config_encode(&wanted->child, &data);
     if (split_propose(r, ENTRY_SPLIT, &data)) {
         lift_barrier(r);
-        r->barrier = mem_copy(&wanted->at, sizeof wanted->at);
-        r->barrier_keys = c->keys;
+        r->splitting.barrier = mem_copy(&(struct barrier){wanted->at, c->keys}, sizeof(struct barrier));
         count_abandon(r);
     }
     buf_deinit(&data);
@@ -377,20 +376,21 @@ bool replica_want_split(struct replica *r, const struct replica_split *wanted)
 {
     struct raft_view view;
     raft_view(r->raft, &view);
-    if (view.role != RAFT_LEADER || r->stopped || wanted->epoch < r->plan_epoch) return false;
+    if (view.role != RAFT_LEADER || r->stopped || wanted->epoch < r->shape.plan_epoch) return false;
     if (view.transferring || r->applied_term != view.term) return true;
     if (wanted->at.slot == 0) { /* withdrawn: what was logged for it so far comes to nothing */
-        if (r->plan_epoch >= wanted->epoch) return false;
+        if (r->shape.plan_epoch >= wanted->epoch) return false;
         propose_mark(r, wanted);
         return true;
     }
     if (point_compare(&r->hi, &wanted->at) <= 0) return false; /* it has happened */
-    if (r->barrier != NULL || !members_fit(&view, &wanted->child)) return true;
-    if (r->counting != NULL) {
-        if (!r->counting->running && r->counting->done && txn_leader_drained(r) && txn_leader_hand_over(r))
+    if (r->splitting.barrier != NULL || !members_fit(&view, &wanted->child)) return true;
+    if (r->splitting.counting != NULL) {
+        if (!r->splitting.counting->running && r->splitting.counting->done && txn_leader_drained(r) &&
+            txn_leader_hand_over(r))
             propose_split(r, wanted);
-    } else if (r->marked_term != view.term && propose_mark(r, wanted)) {
-        r->marked_term = view.term;
+    } else if (r->splitting.marked_term != view.term && propose_mark(r, wanted)) {
+        r->splitting.marked_term = view.term;
     }
     return true;
 }
@@ -408,24 +408,24 @@ bool split_apply_mark(struct replica *r, const struct entry *e, enum status *out
     if (*out_st != ST_OK) return true;
     if (point_compare(&at, &r->lo) <= 0 || point_compare(&at, &r->hi) >= 0) at = (struct point){0};
     raft_view(r->raft, &view);
-    bool own = view.role == RAFT_LEADER && e->term == view.term && r->marked_term == e->term;
-    bool begins = own && at.slot != 0 && epoch >= r->plan_epoch;
+    bool own = view.role == RAFT_LEADER && e->term == view.term && r->splitting.marked_term == e->term;
+    bool begins = own && at.slot != 0 && epoch >= r->shape.plan_epoch;
     if (begins && rows_flush(r->host->rows, &err) != ST_OK) return false; /* the engine is busy: applied later */
     if (own) count_abandon(r);
-    if (own && !begins) r->marked_term = 0;
-    if (epoch < r->plan_epoch) return true;
-    r->plan_epoch = epoch;
-    r->mark_index = at.slot != 0 ? e->index : 0;
-    keep_point(&r->mark, &at);
+    if (own && !begins) r->splitting.marked_term = 0;
+    if (epoch < r->shape.plan_epoch) return true;
+    r->shape.plan_epoch = epoch;
+    r->shape.mark_index = at.slot != 0 ? e->index : 0;
+    keep_point(&r->shape.mark, &at);
     r->counters.behind_keys = r->counters.behind_expires = r->counters.behind_garbage = 0;
-    if (r->into != 0)
+    if (r->shape.into != 0)
         diag(DIAG_INFO, "partition.reopened partition=%llu replica=%llu index=%llu",
              (unsigned long long)r->partition_id, (unsigned long long)r->replica_id, (unsigned long long)e->index);
-    r->into = 0;
+    r->shape.into = 0;
     r->closing = false;
     if (at.slot == 0) { /* a merge waits until it is durable */
-        r->only_marked = r->only_marked || r->split_index == 0;
-        r->split_index = e->index;
+        r->only_marked = r->only_marked || r->shape.split_index == 0;
+        r->shape.split_index = e->index;
         host_flush_soon(r->host);
     }
     if (begins) count_begin(r);
@@ -462,7 +462,7 @@ static struct op_counters divide_counters(struct replica *r, const struct split_
     left->keys -= right.keys;
     left->expires -= right.expires;
     left->garbage -= right.garbage;
-    keep_point(&r->mark, &(struct point){0});
+    keep_point(&r->shape.mark, &(struct point){0});
     left->behind_keys = left->behind_expires = left->behind_garbage = 0;
     right.behind_keys = right.behind_expires = right.behind_garbage = 0;
     return right;
@@ -472,9 +472,9 @@ void split_take_early_votes(struct replica *child)
 {
     struct host *h = child->host;
     struct link *next;
-    for (struct link *k = list_first(&h->early); k != NULL; k = next) {
+    for (struct link *k = list_first(&h->split_waits.early); k != NULL; k = next) {
         struct early_vote *v = CONTAINER_OF(k, struct early_vote, link);
-        next = list_next(&h->early, k);
+        next = list_next(&h->split_waits.early, k);
         if (v->partition_id != child->partition_id) continue;
         link_remove(k);
         if (v->message.to == child->replica_id) raft_step(child->raft, host_now(h), &v->message);
@@ -507,11 +507,11 @@ static enum status make_child(struct replica *r, const struct entry *e, const st
     /* Timestamps of the two partitions mean nothing to one another from here on: so what a gate was told by the one (op.since)
      * counts for the other only up to here. */
     struct replica begins = {.applied_ts = MAX(r->applied_ts, e->ts),
-                             .split_ts = r->split_ts != 0 ? r->split_ts : e->ts,
+                             .shape.split_ts = r->shape.split_ts != 0 ? r->shape.split_ts : e->ts,
                              .counters = *counters,
                              .is_copy = r->is_copy,
-                             .plan_epoch = s->epoch,
-                             .gained = s->epoch};
+                             .shape.plan_epoch = s->epoch,
+                             .shape.gained = s->epoch};
     if (MUTATION("split_without_windows")) windows_init(&begins.windows, r->windows.sessions_max);
     else windows_copy(&begins.windows, &r->windows);
     struct replica *child = host_add_child(h, &spec, &begins, &err);
@@ -521,8 +521,8 @@ static enum status make_child(struct replica *r, const struct entry *e, const st
     txn_leader_split(r, child);
     recent_writes_split(r, child);
     if (replica_leads(r)) {
-        child->born_ns = host_now(h);
-        raft_campaign(child->raft, child->born_ns);
+        child->splitting.born_ns = host_now(h);
+        raft_campaign(child->raft, child->splitting.born_ns);
     }
     split_take_early_votes(child);
     return ST_OK;
@@ -532,13 +532,14 @@ enum status split_apply(struct replica *r, const struct entry *e)
 {
     struct split_entry s;
     if (!decode_split(e, &s)) return ST_CORRUPT;
-    struct point mark = kept_point(&r->mark);
+    struct point mark = kept_point(&r->shape.mark);
     lift_barrier(r);
-    r->marked_term = 0;
+    r->splitting.marked_term = 0;
     /* Another plan was applied since, or another leader has marked anew: the leader begins again, if it is still wanted. */
-    if (s.epoch != r->plan_epoch || s.mark_index != r->mark_index || !point_equal(&s.at, &mark)) return ST_OK;
+    if (s.epoch != r->shape.plan_epoch || s.mark_index != r->shape.mark_index || !point_equal(&s.at, &mark))
+        return ST_OK;
     ASSERT(point_compare(&r->lo, &s.at) < 0 && point_compare(&s.at, &r->hi) < 0);
-    ASSERT(r->into == 0 && s.child_id != r->partition_id);
+    ASSERT(r->shape.into == 0 && s.child_id != r->partition_id);
     struct point hi = r->hi;
     char text[POINT_TEXT_MAX];
     struct op_counters counters = divide_counters(r, &s);
@@ -546,8 +547,8 @@ enum status split_apply(struct replica *r, const struct entry *e)
     /* Else the load of both parts would have it split again. */
     r->load = (struct load){.time.began_ns = host_now(r->host)};
     host_takes_slots(r);
-    r->mark_index = 0;
-    r->split_index = e->index;
+    r->shape.mark_index = 0;
+    r->shape.split_index = e->index;
     r->only_marked = false;
     buf_clear(&queues(r)->history_at);
     raft_compacted(r->raft, 1); /* who has nothing gets a snapshot from now on: host_open_replica, by_snapshot */
@@ -572,7 +573,7 @@ enum status split_apply(struct replica *r, const struct entry *e)
 /* Is it here that a closed partition's requests will be served, or that its clients ask? */
 static bool merge_here(const struct replica *r)
 {
-    const struct replica *left = host_replica(r->host, r->into);
+    const struct replica *left = host_replica(r->host, r->shape.into);
     return replica_leads(r) || (left != NULL && replica_leads(left));
 }
 
@@ -580,22 +581,22 @@ static bool merge_here(const struct replica *r)
 static bool unsettled(struct replica *r, const struct point *at)
 {
     struct raft_view view;
-    if (point_in(at, replica_serves_to(r), &r->hi) && (r->into == 0 || merge_here(r))) return true;
-    if (r->born_ns == 0) return false;
+    if (point_in(at, replica_serves_to(r), &r->hi) && (r->shape.into == 0 || merge_here(r))) return true;
+    if (r->splitting.born_ns == 0) return false;
     raft_view(r->raft, &view);
-    if (view.leader == 0 && host_now(r->host) < r->born_ns + PARKED_FOR_NS) return true;
-    r->born_ns = 0;
+    if (view.leader == 0 && host_now(r->host) < r->splitting.born_ns + PARKED_FOR_NS) return true;
+    r->splitting.born_ns = 0;
     return false;
 }
 
 bool split_park(struct replica *r, struct replica_request *q)
 {
     struct host *h = r->host;
-    if (q->own || h->parked_count >= PARKED_MAX || !unsettled(r, &q->at)) return false;
+    if (q->own || h->split_waits.parked_count >= PARKED_MAX || !unsettled(r, &q->at)) return false;
     q->replica = r;
     q->deadline_ns = host_now(h) + PARKED_FOR_NS;
-    list_push_back(&h->parked, &q->link);
-    h->parked_count++;
+    list_push_back(&h->split_waits.parked, &q->link);
+    h->split_waits.parked_count++;
     return true;
 }
 
@@ -603,16 +604,16 @@ void split_unpark(struct host *h)
 {
     struct list now;
     list_init(&now);
-    for (struct link *k; (k = list_pop_front(&h->parked)) != NULL;) list_push_back(&now, k);
+    for (struct link *k; (k = list_pop_front(&h->split_waits.parked)) != NULL;) list_push_back(&now, k);
     for (struct link *k; (k = list_pop_front(&now)) != NULL;) {
         struct replica_request *q = CONTAINER_OF(k, struct replica_request, link);
         struct replica *r = q->replica, *to = has_point(r, r->table, &q->at) ? r : replica_heir(r, &q->at);
         bool late = host_now(h) >= q->deadline_ns;
         if (to != NULL && !late && unsettled(to, &q->at)) {
-            list_push_back(&h->parked, k);
+            list_push_back(&h->split_waits.parked, k);
             continue;
         }
-        h->parked_count--;
+        h->split_waits.parked_count--;
         q->deadline_ns = 0;
         q->elsewhere = q->elsewhere || to != r;
         if (to != r) consistency_elsewhere(&q->consistency);
@@ -626,15 +627,15 @@ void split_unpark_all(struct host *h, const struct replica *r, enum status st)
     struct list gone;
     struct link *next;
     list_init(&gone);
-    for (struct link *k = list_first(&h->parked); k != NULL; k = next) {
-        next = list_next(&h->parked, k);
+    for (struct link *k = list_first(&h->split_waits.parked); k != NULL; k = next) {
+        next = list_next(&h->split_waits.parked, k);
         if (r != NULL && CONTAINER_OF(k, struct replica_request, link)->replica != r) continue;
         link_remove(k);
         list_push_back(&gone, k);
     }
     for (struct link *k; (k = list_pop_front(&gone)) != NULL;) {
         struct replica_request *q = CONTAINER_OF(k, struct replica_request, link);
-        h->parked_count--;
+        h->split_waits.parked_count--;
         q->done(q, st, false, (struct bytes){0});
     }
 }
@@ -646,9 +647,9 @@ void split_early_vote(struct host *h, uint64_t partition_id, const struct raft_m
     uint64_t now = host_now(h), count = 0;
     struct link *next;
     if (m->type != RAFT_PRE_VOTE && m->type != RAFT_VOTE) return;
-    for (struct link *k = list_first(&h->early); k != NULL; k = next) {
+    for (struct link *k = list_first(&h->split_waits.early); k != NULL; k = next) {
         struct early_vote *v = CONTAINER_OF(k, struct early_vote, link);
-        next = list_next(&h->early, k);
+        next = list_next(&h->split_waits.early, k);
         count++;
         if (now < v->at_ns + EARLY_FOR_NS && !(v->partition_id == partition_id && v->message.from == m->from)) continue;
         link_remove(k);
@@ -658,10 +659,40 @@ void split_early_vote(struct host *h, uint64_t partition_id, const struct raft_m
     if (count >= EARLY_MAX) return;
     struct early_vote *v = mem_zalloc(sizeof *v);
     *v = (struct early_vote){.partition_id = partition_id, .at_ns = now, .message = *m};
-    list_push_back(&h->early, &v->link);
+    list_push_back(&h->split_waits.early, &v->link);
 }
 
 void split_free_early(struct host *h)
 {
-    for (struct link *k; (k = list_pop_front(&h->early)) != NULL;) mem_free(CONTAINER_OF(k, struct early_vote, link));
+    for (struct link *k; (k = list_pop_front(&h->split_waits.early)) != NULL;)
+        mem_free(CONTAINER_OF(k, struct early_vote, link));
+}
+
+/* ---- checking ---- */
+
+const char *shape_check(const struct replica *r)
+{
+    struct point mark = kept_point(&r->shape.mark);
+    if (point_compare(&r->lo, &r->hi) >= 0) return "shape 1: the partition is empty";
+    if (mark.slot != 0 && (point_compare(&mark, &r->lo) <= 0 || point_compare(&mark, &r->hi) >= 0))
+        return "shape 1: the mark is outside the partition";
+    if (r->shape.into == r->partition_id) return "shape 2: the partition is closed for itself";
+    return r->shape.split_index > r->applied && !r->stopped ? "shape 3: it waits for an entry that it has not applied"
+                                                            : NULL;
+}
+
+const char *splitting_check(const struct replica *r)
+{
+    bool is_splitting = r->splitting.counting != NULL || r->splitting.barrier != NULL;
+    return is_splitting && r->led_term == 0 ? "splitting: a follower leads a split" : NULL;
+}
+
+const char *split_waits_check(const struct host *h)
+{
+    size_t count = 0;
+    for (const struct link *k = list_first(&h->split_waits.parked); k != NULL;
+         k = list_next(&h->split_waits.parked, k), count++)
+        if (CONTAINER_OF(k, struct replica_request, link)->replica->dropped)
+            return "split waits: a request waits at a dropped replica";
+    return count != h->split_waits.parked_count ? "split waits: the parked requests are miscounted" : NULL;
 }

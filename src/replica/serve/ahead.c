@@ -161,9 +161,9 @@ static bool step(struct replica *r, const struct entry *e)
 static bool possible(const struct replica *r, const struct raft_view *view)
 {
     return view->role == RAFT_LEADER && view->config->acks == RAFT_ACKS_LEADER && view->config_committed &&
-           !view->transferring && !r->stopped && r->applied_term == view->term && r->mark.slot == 0 &&
-           r->barrier == NULL && r->into == 0 && !r->closing && r->counters.handover.state == HANDOVER_NONE &&
-           r->long_run == NULL && !r->installing;
+           !view->transferring && !r->stopped && r->applied_term == view->term && r->shape.mark.slot == 0 &&
+           r->splitting.barrier == NULL && r->shape.into == 0 && !r->closing &&
+           r->counters.handover.state == HANDOVER_NONE && r->apply.long_run == NULL && !r->installing;
 }
 
 void ahead_run(struct replica *r)
@@ -194,9 +194,9 @@ void ahead_run(struct replica *r)
             return;
         }
         a->index++;
-        r->promised = a->index;
-        r->promised_ts = a->ts;
-        r->promised_term = view.term;
+        r->loss.promised = a->index;
+        r->loss.promised_ts = a->ts;
+        r->loss.promised_term = view.term;
         r->promised_at_most = false;
     }
 }

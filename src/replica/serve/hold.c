@@ -104,7 +104,7 @@ bool hold_looks(const struct replica *r)
 {
     struct raft_view view;
     raft_view(r->raft, &view);
-    return r->counters.expires > 0 && (r->sweep_at == NULL || r->sweep_at->holds_term != view.term);
+    return r->counters.expires > 0 && (r->sweep.at == NULL || r->sweep.at->holds_term != view.term);
 }
 
 void hold_look(struct replica *r)
@@ -127,7 +127,7 @@ void hold_look(struct replica *r)
         buf_clear(&qs->holds_at);
         buf_put_bytes(&qs->holds_at, next.bytes);
         raft_view(r->raft, &view);
-        if (next.bytes.n == 0) r->sweep_at->holds_term = view.term;
+        if (next.bytes.n == 0) r->sweep.at->holds_term = view.term;
     }
     buf_deinit(&body);
     buf_deinit(&result);
@@ -139,7 +139,7 @@ void hold_forget_all(struct replica *r, bool leads_on)
     struct map kept = {0};
     uint64_t token;
     void *value;
-    if (r->sweep_at != NULL) r->sweep_at->holds_term = 0;
+    if (r->sweep.at != NULL) r->sweep.at->holds_term = 0;
     if (qs == NULL) return;
     for (size_t i = 0; map_each(&qs->holds, &i, &token, &value);) {
         struct hold *o = value;

@@ -40,10 +40,10 @@ enum reason { FOR_READ, FOR_STRONG_READ, FOR_UPKEEP }; /* of a question; the val
 /* Of replicas that were asked for such reads, or had a log to replay. */
 struct near {
     struct replica *replica;
-    struct link link;   /* in host.nears: a question is to be sent (sent_ns is 0), or is under way */
+    struct link link;   /* in host.near.asking: a question is to be sent (sent_ns is 0), or is under way */
     bool strong;        /* … for a strong read */
     bool unasked;       /* … for no read */
-    struct link kept;   /* in host.kept_proofs */
+    struct link kept;   /* in host.near.kept_proofs */
     uint64_t sent_ns;   /* our clock */
     struct near_proof { /* of the answers: the newest whose index is applied, and the next */
         uint64_t sent_ns, index;
@@ -83,7 +83,7 @@ void replica_want_proof(struct replica *r, enum proof_upkeep upkeep)
 {
     if (r->near != NULL && link_linked(&r->near->kept)) link_remove(&r->near->kept);
     if (upkeep == PROOF_ON_DEMAND) return;
-    list_push_back(&r->host->kept_proofs[upkeep - 1], &near_of(r)->kept);
+    list_push_back(&r->host->near.kept_proofs[upkeep - 1], &near_of(r)->kept);
     host_tick_soon(r->host);
 }
 
@@ -121,8 +121,8 @@ static void ask(struct replica *r, bool strong)
     n->strong = n->strong || strong;
     n->unasked = false;
     if (link_linked(&n->link)) return;
-    list_push_back(&h->nears, &n->link);
-    env_defer(h->loop, &h->turn);
+    list_push_back(&h->near.asking, &n->link);
+    env_defer(h->loop, &h->turns.task);
     host_tick_soon(h);
 }
 
@@ -153,7 +153,8 @@ static void send_asks(struct host *h, store_addr_t to, uint64_t now)
     buf_clear_keep(b, HOST_BUFFER_KEEP);
     buf_put_u64(b, now);
     buf_put_u16(b, store_addr_store(h->self));
-    for (struct link *k = list_first(&h->nears); k != NULL && count < ASKS_MAX; k = list_next(&h->nears, k)) {
+    for (struct link *k = list_first(&h->near.asking); k != NULL && count < ASKS_MAX;
+         k = list_next(&h->near.asking, k)) {
         struct near *n = CONTAINER_OF(k, struct near, link);
         if (n->sent_ns != 0 || replica_leader_store(n->replica) != to) continue;
         buf_put_u64(b, n->replica->partition_id);
@@ -169,10 +170,10 @@ void near_turn(struct host *h)
 {
     struct link *next;
     uint64_t now = host_now(h);
-    for (struct link *k = list_first(&h->nears); k != NULL; k = next) {
+    for (struct link *k = list_first(&h->near.asking); k != NULL; k = next) {
         struct near *n = CONTAINER_OF(k, struct near, link);
         store_addr_t leader = replica_leader_store(n->replica);
-        next = list_next(&h->nears, k);
+        next = list_next(&h->near.asking, k);
         if (n->sent_ns != 0) continue;
         if (leader == 0 || leader == h->self) unanswered(n, now);
         else send_asks(h, leader, now);
@@ -190,8 +191,8 @@ static bool is_lost(const struct near *n, uint64_t now)
 
 static uint64_t renew_kept_proofs(struct host *h, enum proof_upkeep upkeep, uint64_t now)
 {
-    const struct list *kept = &h->kept_proofs[upkeep - 1];
-    uint64_t *due_ns = &h->kept_proofs_due_ns[upkeep - 1];
+    const struct list *kept = &h->near.kept_proofs[upkeep - 1];
+    uint64_t *due_ns = &h->near.kept_proofs_due_ns[upkeep - 1];
     if (list_empty(kept)) return UINT64_MAX;
     if (now < *due_ns) return *due_ns;
     for (struct link *k = list_first(kept); k != NULL; k = list_next(kept, k)) {
@@ -206,9 +207,9 @@ static uint64_t renew_kept_proofs(struct host *h, enum proof_upkeep upkeep, uint
 uint64_t near_tick(struct host *h, uint64_t now)
 {
     struct link *next;
-    for (struct link *k = list_first(&h->nears); k != NULL; k = next) {
+    for (struct link *k = list_first(&h->near.asking); k != NULL; k = next) {
         struct near *n = CONTAINER_OF(k, struct near, link);
-        next = list_next(&h->nears, k);
+        next = list_next(&h->near.asking, k);
         if (is_lost(n, now)) unanswered(n, now);
     }
     uint64_t bounded_ns = renew_kept_proofs(h, PROOF_FOR_BOUNDED, now);
@@ -351,7 +352,7 @@ bool proof_fits_rows(const struct op *op, struct applied_rows rows)
     return brings_proof(op, &read) && fits_rows(&read, rows);
 }
 
-void proof_note_use(struct replica *r) { near_of(r)->brought_ns = r->host->ticked_ns; }
+void proof_note_use(struct replica *r) { near_of(r)->brought_ns = r->host->ticks.last_ns; }
 
 bool proof_admits_read(struct replica *r, const struct op *op, const struct consistency *c)
 {
@@ -367,7 +368,7 @@ bool proof_admits_read(struct replica *r, const struct op *op, const struct cons
 
 bool proof_was_used_lately(const struct replica *r)
 {
-    return r->near != NULL && r->near->brought_ts != 0 && r->host->ticked_ns < r->near->brought_ns + LATELY_NS;
+    return r->near != NULL && r->near->brought_ts != 0 && r->host->ticks.last_ns < r->near->brought_ns + LATELY_NS;
 }
 
 /* ---- reads ---- */
@@ -460,4 +461,18 @@ enum status near_submit(struct replica *r, struct replica_request *q)
     if (waits) ask(r, q->consistency.level.kind == LEVEL_NEAR);
     host_wake(r);
     return ST_OK;
+}
+
+static bool is_current(const struct near *n) { return n->replica->near == n && !n->replica->dropped; }
+
+const char *nears_check(const struct host *h)
+{
+    bool all_current = true;
+    for (const struct link *k = list_first(&h->near.asking); k != NULL; k = list_next(&h->near.asking, k))
+        all_current = all_current && is_current(CONTAINER_OF(k, struct near, link));
+    for (size_t i = 0; i < ARRAY_COUNT(h->near.kept_proofs); i++)
+        for (const struct link *k = list_first(&h->near.kept_proofs[i]); k != NULL;
+             k = list_next(&h->near.kept_proofs[i], k))
+            all_current = all_current && is_current(CONTAINER_OF(k, struct near, kept));
+    return all_current ? NULL : "nears: a dropped replica asks its leader";
 }

@@ -154,11 +154,11 @@ bool reply_decode(struct bytes in, struct reply_head *out)
 /* A request of a gate on another shard or node, while it is under way here. */
 struct remote {
     struct replica_request request;
-    struct link link; /* in host.remotes */
+    struct link link; /* in host.remote.all */
     struct host *host;
     uint64_t request_id, partition_id, node;
     uint16_t endpoint;
-    uint64_t await_key; /* in host.remote_awaits; 0: it is not there */
+    uint64_t await_key; /* in host.remote.awaits; 0: it is not there */
     bool withdrawn;
     struct buf op; /* what request.op lies in */
 };
@@ -207,7 +207,7 @@ static void note(struct remote *m, uint64_t bytes)
 
 static bool may_have_lost_answers(const struct host *h, uint64_t node)
 {
-    return mesh_mended_ns(h->mesh, node) > h->notes_ns && !MUTATION("answer_lost_with_connection");
+    return mesh_mended_ns(h->mesh, node) > h->remote.notes_ns && !MUTATION("answer_lost_with_connection");
 }
 
 static struct buf *list_for(struct map *lists, uint64_t node, uint16_t endpoint)
@@ -223,9 +223,10 @@ static void list_awaits(struct host *h, bool long_ones_are_due)
     struct map lists = {0};
     uint64_t key;
     void *value;
-    for (size_t i = 0; map_each(&h->replays, &i, &key, &value);) /* it has every router that has asked this store */
+    for (size_t i = 0;
+         map_each(&h->remote.replays, &i, &key, &value);) /* it has every router that has asked this store */
         if (may_have_lost_answers(h, key >> 17)) list_for(&lists, key >> 17, MESH_SHARD + (uint16_t)(key >> 1));
-    for (struct link *k = list_first(&h->remotes); k != NULL; k = list_next(&h->remotes, k)) {
+    for (struct link *k = list_first(&h->remote.all); k != NULL; k = list_next(&h->remote.all, k)) {
         const struct remote *m = CONTAINER_OF(k, struct remote, link);
         if (m->request.kind != REPLICA_AWAIT) continue;
         if ((long_ones_are_due && m->request.wait_ms > AWAIT_MS) || may_have_lost_answers(h, m->node))
@@ -244,12 +245,12 @@ static void list_awaits(struct host *h, bool long_ones_are_due)
 
 void request_tick(struct host *h, uint64_t now)
 {
-    bool has_mended = mesh_any_mended_ns(h->mesh) > h->notes_ns;
-    if (!has_mended && (list_empty(&h->remotes) || now < h->notes_ns + NOTE_NS)) return;
-    bool long_ones_are_due = now / NS_PER_MS / AWAIT_LIST_MS != h->notes_ns / NS_PER_MS / AWAIT_LIST_MS;
+    bool has_mended = mesh_any_mended_ns(h->mesh) > h->remote.notes_ns;
+    if (!has_mended && (list_empty(&h->remote.all) || now < h->remote.notes_ns + NOTE_NS)) return;
+    bool long_ones_are_due = now / NS_PER_MS / AWAIT_LIST_MS != h->remote.notes_ns / NS_PER_MS / AWAIT_LIST_MS;
     if (has_mended || long_ones_are_due) list_awaits(h, long_ones_are_due);
-    h->notes_ns = now;
-    for (struct link *k = list_first(&h->remotes); k != NULL; k = list_next(&h->remotes, k)) {
+    h->remote.notes_ns = now;
+    for (struct link *k = list_first(&h->remote.all); k != NULL; k = list_next(&h->remote.all, k)) {
         struct remote *m = CONTAINER_OF(k, struct remote, link);
         if (m->request.working) note(m, 0);
     }
@@ -263,7 +264,7 @@ static void remote_done(struct replica_request *q, enum status st, bool maybe, s
     if (heir != NULL) r = heir; /* the gate goes on there */
     struct reply_head p = {.request_id = m->request_id,
                            .partition_id = r != NULL ? r->partition_id : m->partition_id,
-                           .gained = r != NULL ? r->gained : 0,
+                           .gained = r != NULL ? r->shape.gained : 0,
                            .seen_hi = q->seen_hi,
                            .seen_before = q->seen_before,
                            .status = (uint8_t)st,
@@ -278,7 +279,7 @@ static void remote_done(struct replica_request *q, enum status st, bool maybe, s
     bool is_proof = st == ST_OK && q->kind == REPLICA_READ && op_decode(q->op, &op) && txn_asks_for_proof(&op);
     bool is_held = is_proof && r != NULL && proof_holds_answer(r, m->node, m->endpoint, &p);
     if (!m->withdrawn && !is_held) answer(m->host, m->node, m->endpoint, &p, q->result_whole);
-    if (m->await_key != 0) map_remove(&m->host->remote_awaits, m->await_key);
+    if (m->await_key != 0) map_remove(&m->host->remote.awaits, m->await_key);
     link_remove(&m->link);
     buf_deinit(&m->op);
     mem_free(m);
@@ -289,8 +290,8 @@ static void remote_done(struct replica_request *q, enum status st, bool maybe, s
 static bool first_time(struct host *h, const struct mesh_frame *f, const struct request_head *q)
 {
     uint64_t gate = (f->from_node << 16 | f->from_shard) << 1 | q->bulk;
-    struct replay *r = map_get(&h->replays, gate);
-    if (r == NULL) map_set(&h->replays, gate, r = mem_zalloc(sizeof *r));
+    struct replay *r = map_get(&h->remote.replays, gate);
+    if (r == NULL) map_set(&h->remote.replays, gate, r = mem_zalloc(sizeof *r));
     return replay_first(r, q->life, q->attempt) || MUTATION("copies_are_attempts");
 }
 
@@ -320,7 +321,7 @@ static uint64_t await_key(const struct mesh_frame *f, const struct request_head 
 /* An await that is not here any more was answered, and the answer has crossed this frame. r may be NULL. */
 static void withdraw(struct host *h, struct replica *r, const struct mesh_frame *f, const struct request_head *q)
 {
-    struct remote *m = map_get(&h->remote_awaits, await_key(f, q));
+    struct remote *m = map_get(&h->remote.awaits, await_key(f, q));
     if (m != NULL) {
         m->withdrawn = true;
         await_cancel(&m->request);
@@ -360,7 +361,7 @@ void request_on_frame(struct host *h, const struct mesh_frame *f)
         h->stats.handed_over++;
         consistency_elsewhere(&q.consistency);
     }
-    if (r != NULL) p.gained = r->gained;
+    if (r != NULL) p.gained = r->shape.gained;
     if (r != NULL && q.kind != REPLICA_WAIT && !op_decode(q.op, &op)) {
         p.status = ST_INVALID;
     } else if (r != NULL) {
@@ -407,8 +408,8 @@ void request_on_frame(struct host *h, const struct mesh_frame *f)
             enum status st = replica_submit(r, &m->request);
             if (st == ST_OK) {
                 if (counts) note_sender(r, f);
-                list_push_back(&h->remotes, &m->link);
-                if (q.kind == REPLICA_AWAIT) map_set(&h->remote_awaits, m->await_key = await_key(f, &q), m);
+                list_push_back(&h->remote.all, &m->link);
+                if (q.kind == REPLICA_AWAIT) map_set(&h->remote.awaits, m->await_key = await_key(f, &q), m);
                 return;
             }
             buf_deinit(&m->op);
@@ -426,4 +427,14 @@ void request_on_frame(struct host *h, const struct mesh_frame *f)
         if (p.status == ST_OK && txn_asks_for_proof(&op) && proof_holds_answer(r, f->from_node, endpoint, &p)) return;
     }
     answer(h, f->from_node, endpoint, &p, NULL);
+}
+
+const char *remotes_check(const struct host *h)
+{
+    size_t listed = 0;
+    for (const struct link *k = list_first(&h->remote.all); k != NULL; k = list_next(&h->remote.all, k)) {
+        const struct remote *m = CONTAINER_OF(k, struct remote, link);
+        listed += m->await_key != 0 && map_get(&h->remote.awaits, m->await_key) == m;
+    }
+    return listed != h->remote.awaits.count ? "remotes: an await that has ended is still listed" : NULL;
 }

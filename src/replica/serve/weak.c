@@ -21,9 +21,10 @@ static bool is_certain(struct replica *r, const struct op *op)
     struct raft_view view;
     struct buf outcome = {0};
     raft_view(r->raft, &view);
-    bool open = r->applied_term == view.term && raft_lease_until(r->raft) > host_now(r->host) && r->barrier == NULL &&
-                r->mark.slot == 0 && r->into == 0 && !r->closing && r->counters.handover.state == HANDOVER_NONE &&
-                !replica_may_meet_seal(r, op) && !txn_leader_may_block(r);
+    bool open = r->applied_term == view.term && raft_lease_until(r->raft) > host_now(r->host) &&
+                r->splitting.barrier == NULL && r->shape.mark.slot == 0 && r->shape.into == 0 && !r->closing &&
+                r->counters.handover.state == HANDOVER_NONE && !replica_may_meet_seal(r, op) &&
+                !txn_leader_may_block(r);
     bool is_new = open && replica_outcome(r, op, &outcome) == WINDOW_NEW;
     buf_deinit(&outcome);
     return is_new;

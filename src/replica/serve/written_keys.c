@@ -102,10 +102,10 @@ void written_keys_note(struct replica *r, const struct stage *stage, const struc
 static struct written_keys *list_of(struct replica *r)
 {
     struct written_keys *list = queues(r)->written;
-    if (list != NULL && list->gained == r->gained) return list;
+    if (list != NULL && list->gained == r->shape.gained) return list;
     written_keys_end(r);
     list = r->queues->written = mem_alloc(sizeof *list);
-    *list = (struct written_keys){.replica = r, .number = env_random_u64(r->host->env) | 1, .gained = r->gained};
+    *list = (struct written_keys){.replica = r, .number = env_random_u64(r->host->env) | 1, .gained = r->shape.gained};
     env_timer_init(r->host->loop, &list->timer, on_timer);
     env_timer_start(&list->timer, HALF_NS);
     return list;

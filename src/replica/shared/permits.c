@@ -192,7 +192,7 @@ static void on_retry(struct env_timer *timer)
         if (r != NULL) host_wake(r);
     }
     buf_clear(&p->waiting);
-    env_defer(p->host->loop, &p->host->turn);
+    env_defer(p->host->loop, &p->host->turns.task);
 }
 
 bool permits_try_close(struct host *h) { return latch_try_close(latch_of(h)); }

@@ -57,9 +57,9 @@ struct applied_roster {
 static struct applied_roster *applied_roster(struct replica *r)
 {
     ASSERT(place_ordered(r->by));
-    struct applied_roster *known = map_get(&r->host->rosters, (uintptr_t)r);
+    struct applied_roster *known = map_get(&r->host->locks.rosters, (uintptr_t)r);
     if (known != NULL && known->index >= r->applied) return known;
-    if (known == NULL) map_set(&r->host->rosters, (uintptr_t)r, known = mem_zalloc(sizeof *known));
+    if (known == NULL) map_set(&r->host->locks.rosters, (uintptr_t)r, known = mem_zalloc(sizeof *known));
     roster_set(&known->roster, MUTATION("missed_roster_ignored") ? 0 : r->applied_ts, BYTES_LIT(""));
     known->index = r->applied;
     known->open_term = 0;
@@ -73,9 +73,9 @@ void txn_leader_note_applying(struct replica *r, uint64_t index)
 
 void txn_leader_forget_roster(struct replica *r)
 {
-    struct applied_roster *known = map_remove(&r->host->rosters, (uintptr_t)r);
+    struct applied_roster *known = map_remove(&r->host->locks.rosters, (uintptr_t)r);
     if (known != NULL) roster_deinit(&known->roster);
-    if (r->host->rosters.count == 0) map_deinit(&r->host->rosters);
+    if (r->host->locks.rosters.count == 0) map_deinit(&r->host->locks.rosters);
     mem_free(known);
 }
 
@@ -134,7 +134,7 @@ static bool may_log_roster(const struct txn_leader *l)
 {
     const struct replica *r = l->replica;
     return l->grace.phase > GRACE_WAITING && r->applied >= l->grace.roster_index && !locks_are_in_transit(r) &&
-           r->merge_term != r->led_term && !r->closing && r->into == 0;
+           r->merging.term != r->led_term && !r->closing && r->shape.into == 0;
 }
 
 static void log_roster_if_wanted(struct txn_leader *l)

@@ -191,7 +191,7 @@ bool txn_leader_hand_over(struct replica *r)
     struct txn_leader *l = leader_of(r);
     uint64_t now_ns = host_now(r->host);
     /* Until a new leader has applied an entry of its own term, its predecessor's locks may still wait in the log. */
-    bool locks_are_to_come = r->merge_term == r->led_term ||
+    bool locks_are_to_come = r->merging.term == r->led_term ||
                              (r->applied_term != r->led_term &&
                               (handed_locks(r).n != 0 || !MUTATION("unapplied_locks_not_awaited")));
     if (locks_are_to_come && r->led_term != 0) return false;
@@ -231,7 +231,7 @@ void txn_leader_apply_locks(struct replica *r, const struct entry *e)
 
 void txn_leader_term_begins(struct replica *r, uint64_t term)
 {
-    if (r->into != 0) return; /* they are for the neighbour */
+    if (r->shape.into != 0) return; /* they are for the neighbour */
     if (r->queues != NULL) r->queues->advisory_after_ns = r->queues->advisory_after_index = 0;
     if (r->led_term == term) take_locks(r, &r->lo, handed_locks(r));
     bool is_first = term == 1 && r->lo.n == 0; /* nobody has served these keys before */

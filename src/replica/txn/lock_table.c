@@ -23,6 +23,7 @@ struct lock_claim {
     uint64_t granted_under[LOCK_MODES]; /* for each mode up to `held`: the savepoint under which it got that strong */
     uint64_t last_savepoint;            /* none of those is later. The owner's claims are in this order */
     bool temporary;
+    bool is_restored;    /* an earlier leader has granted it */
     bool is_also_packed; /* the owner has a weaker lock on the key, or a span around it */
 };
 
@@ -108,7 +109,8 @@ static bool find_in_queue(const struct lock_table *t, const struct lock_claim *c
             earlier = false;
             continue;
         }
-        bool in_the_way = lock_modes_conflict(other->held, claim->wanted) ||
+        bool is_ignored = claim->held != LOCK_NONE && MUTATION("lock_upgrade_ignores_holders");
+        bool in_the_way = (lock_modes_conflict(other->held, claim->wanted) && !is_ignored) ||
                           (earlier && lock_modes_conflict(other->wanted, claim->wanted) &&
                            !find_in_ranges(t, other, &(struct blockers){0}));
         if (in_the_way && add_blocker(b, other->owner)) return true;
@@ -440,6 +442,7 @@ void lock_restore(struct lock_table *t, struct lock_owner *owner, const struct p
     struct lock_claim *claim = find_claim(t, owner, &(struct lock_request){lock->key, lock->last, is_range});
     claim->held_since = claim->held != LOCK_NONE ? MIN(claim->held_since, lock->since) : lock->since;
     claim->temporary = false;
+    claim->is_restored = true;
     for (enum lock_mode mode = LOCK_KEY_SHARE; mode <= lock->mode; mode++)
         strengthen(claim, mode, lock->granted_under[mode]);
     pack_if_due(t, owner);
@@ -670,4 +673,46 @@ bool lock_owner_each_grant(const struct lock_owner *owner, size_t packed_max,
         list_grants(&listing, describe(claim, true), claim->granted_under);
     }
     return is_whole;
+}
+
+/* ---- checking ---- */
+
+static bool conflicts_with_later_claim(const struct lock_claim *claim)
+{
+    const struct list *claims = &claim->lock->claims;
+    for (const struct link *k = list_next(claims, &claim->in_lock); k != NULL; k = list_next(claims, k)) {
+        const struct lock_claim *other = CONTAINER_OF(k, struct lock_claim, in_lock);
+        if (!other->is_restored && lock_modes_conflict(claim->held, other->held)) return true;
+    }
+    return false;
+}
+
+/* Adds the locks on which this owner has the first claim to *locks. */
+static const char *owner_check(const struct lock_owner *owner, size_t *locks)
+{
+    size_t count = 0;
+    uint64_t savepoint = 0;
+    for (const struct link *k = list_first(&owner->claims); k != NULL; k = list_next(&owner->claims, k), count++) {
+        const struct lock_claim *claim = CONTAINER_OF(k, struct lock_claim, in_owner);
+        bool is_awaited = owner->waiting == claim;
+        if (is_awaited != (claim->wanted != LOCK_NONE) || (claim->held == LOCK_NONE && !is_awaited))
+            return "lock table 1: a claim is neither held nor awaited, or its wait is not its owner's";
+        if (claim->last_savepoint < savepoint) return "lock table 2: an owner's claims are out of order";
+        if (claim->held != LOCK_NONE && !claim->is_restored && conflicts_with_later_claim(claim))
+            return "lock table 4: conflicting locks are granted";
+        savepoint = claim->last_savepoint;
+        *locks += first_claim(claim->lock) == claim;
+    }
+    return count != owner->claim_count ? "lock table 2: an owner's claims are miscounted" : NULL;
+}
+
+const char *lock_table_check(const struct lock_table *t)
+{
+    size_t claimed = 0, listed = t->keys.count;
+    for (const struct link *k = list_first(&t->owners); k != NULL; k = list_next(&t->owners, k)) {
+        const char *broken = owner_check(CONTAINER_OF(k, struct lock_owner, in_table), &claimed);
+        if (broken != NULL) return broken;
+    }
+    for (const struct link *k = list_first(&t->ranges); k != NULL; k = list_next(&t->ranges, k)) listed++;
+    return claimed != listed ? "lock table 3: a lock has no owner" : NULL;
 }

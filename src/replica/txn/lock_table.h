@@ -6,6 +6,10 @@
  * Waiting:    an owner waits for at most one lock. When it may have become free, the owner is put on `woken`, and asks again.
  * Size:       an owner's newest locks are *claims*, which can be queued for. Its older ones are packed (packed_locks.h).
  * Ownership:  the caller owns the table and the owners; the table owns the locks.
+ * Invariants: 1. A claim is held, or its owner waits for it, and an owner waits for no other.
+ *             2. An owner's claims are counted, and in the order of their savepoints.
+ *             3. Every lock in the table has a claim of an owner that has joined.
+ *             4. Two claims on a key conflict only if one of them was granted by an earlier leader (lock_restore).
  * Threading:  the replica's shard. */
 #ifndef CAIRN_REPLICA_LOCK_TABLE_H
 #define CAIRN_REPLICA_LOCK_TABLE_H
@@ -73,6 +77,7 @@ struct lock_request {
 
 void lock_table_init(struct lock_table *t, uint64_t seed);
 void lock_table_deinit(struct lock_table *t);                           /* every owner must have left */
+const char *lock_table_check(const struct lock_table *t);               /* the invariant that is broken, or NULL */
 bool lock_key_is_claimed(const struct lock_table *t, struct bytes key); /* held or waited for; ranges do not count */
 
 void lock_owner_join(struct lock_table *t, struct lock_owner *owner, uint64_t id);

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "base/mutation.h"
 #include "replica/txn/lock_table.h"
 
 #define OWNERS     3
@@ -27,6 +28,7 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
+    assert_null(lock_table_check(&table));
     for (size_t i = 0; i < OWNERS; i++) lock_owner_leave(&table, &owners[i]);
     lock_table_deinit(&table);
     return 0;
@@ -41,7 +43,9 @@ static void release_all(size_t owner)
 static bool lock(size_t owner, const char *key, enum lock_mode mode, bool wait)
 {
     struct lock_request request = {.key = bytes_str(key), .mode = mode, .wait = wait};
-    return lock_acquire(&table, &owners[owner], &request, NULL);
+    bool granted = lock_acquire(&table, &owners[owner], &request, NULL);
+    assert_null(lock_table_check(&table));
+    return granted;
 }
 
 static void test_modes_conflict_as_in_postgresql(void **state)
@@ -214,6 +218,22 @@ static void test_a_rollback_takes_back_what_its_savepoints_were_granted(void **s
     assert_false(is_free_for("k", LOCK_EXCLUSIVE));
 }
 
+static void test_only_a_restored_lock_may_conflict(void **state)
+{
+    struct packed_lock earlier = packed_lock_of(BYTES_LIT("restored"), LOCK_EXCLUSIVE, 1, 0);
+    assert_true(lock(0, "restored", LOCK_EXCLUSIVE, false));
+    lock_restore(&table, &owners[1], &earlier, false);
+    assert_null(lock_table_check(&table));
+#ifdef CAIRN_MUTATIONS
+    assert_true(lock(0, "k", LOCK_SHARE, false) && lock(1, "k", LOCK_SHARE, false));
+    mutation_set("lock_upgrade_ignores_holders");
+    assert_true(lock_acquire(&table, &owners[0], &(struct lock_request){BYTES_LIT("k"), .mode = LOCK_EXCLUSIVE}, NULL));
+    mutation_set(NULL);
+    assert_string_equal(lock_table_check(&table), "lock table 4: conflicting locks are granted");
+    release_all(0);
+#endif
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -229,6 +249,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_locks_that_went_with_a_split_do_not_count_after_a_merge, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_a_rollback_takes_back_what_its_savepoints_were_granted, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_only_a_restored_lock_may_conflict, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_waiter_leaves_the_queue_with_its_key, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -28,7 +28,7 @@ struct listed_key {
 };
 
 struct watch {
-    struct link by_use; /* in host.watches */
+    struct link by_use; /* in host.watch.by_use */
     struct replica *replica;
     struct buf lo, hi;
     hlc_t floor;
@@ -36,7 +36,7 @@ struct watch {
     hlc_t logged_ts;          /* of its last ENTRY_WATCH; 0: it has had none */
     hlc_t down_from, down_to; /* the last time in which its node did not run; or 0 */
     struct buf keys, text;    /* struct listed_key, in the order of applying; their bytes */
-    size_t bytes;             /* as counted in host.watch_bytes */
+    size_t bytes;             /* as counted in host.watch.bytes */
 };
 typedef struct watch *watch_pointer;
 
@@ -45,7 +45,10 @@ struct recent_writes {
     struct buf watches; /* watch_pointer, by their ranges, which do not overlap */
 };
 
-static struct recent_writes *writes_of(const struct replica *r) { return map_get(&r->host->watched, (uintptr_t)r); }
+static struct recent_writes *writes_of(const struct replica *r)
+{
+    return map_get(&r->host->watch.by_replica, (uintptr_t)r);
+}
 static watch_pointer *watches_of(const struct recent_writes *all) { return BUF_ITEMS(all->watches, watch_pointer); }
 static size_t watch_count(const struct recent_writes *all) { return BUF_COUNT(all->watches, watch_pointer); }
 static bool is_below(struct bytes key, struct bytes hi) { return hi.n == 0 || bytes_compare(key, hi) < 0; }
@@ -70,7 +73,7 @@ static void end_watch(struct watch *w)
     ASSERT(at < watch_count(all) && watches_of(all)[at] == w);
     all->watches.n -= sizeof(watch_pointer);
     for (; at < watch_count(all); at++) watches_of(all)[at] = watches_of(all)[at + 1];
-    r->host->watch_bytes -= w->bytes;
+    r->host->watch.bytes -= w->bytes;
     link_remove(&w->by_use);
     buf_deinit(&w->lo);
     buf_deinit(&w->hi);
@@ -85,7 +88,7 @@ void recent_writes_end(struct replica *r)
     struct recent_writes *all = writes_of(r);
     while (watch_count(all) != 0) end_watch(watches_of(all)[watch_count(all) - 1]);
     buf_deinit(&all->watches);
-    mem_free(map_remove(&r->host->watched, (uintptr_t)r));
+    mem_free(map_remove(&r->host->watch.by_replica, (uintptr_t)r));
     r->is_watched = false;
 }
 
@@ -107,9 +110,9 @@ static void forget_older_half(struct watch *w)
 static void count_bytes(struct watch *w)
 {
     struct host *h = w->replica->host;
-    h->watch_bytes -= w->bytes;
+    h->watch.bytes -= w->bytes;
     w->bytes = sizeof *w + w->lo.cap + w->hi.cap + w->keys.cap + w->text.cap;
-    h->watch_bytes += w->bytes;
+    h->watch.bytes += w->bytes;
 }
 
 /* It may end any watch, also this one. */
@@ -120,7 +123,8 @@ static void keep_within_limits(struct watch *w)
     if (is_full) forget_older_half(w);
     count_bytes(w);
     if (is_full && w->floor > w->asked_ts) end_watch(w);
-    while (h->watch_bytes > store_bytes_max(h)) end_watch(CONTAINER_OF(list_first(&h->watches), struct watch, by_use));
+    while (h->watch.bytes > store_bytes_max(h))
+        end_watch(CONTAINER_OF(list_first(&h->watch.by_use), struct watch, by_use));
 }
 
 /* ---- writes ---- */
@@ -175,10 +179,10 @@ void recent_writes_note(struct replica *r, const struct stage *stage, hlc_t ts)
 static struct watch *watch_range(struct replica *r, struct bytes lo, struct bytes hi)
 {
     struct recent_writes *all = writes_of(r);
-    if (all == NULL || all->gained != r->gained) {
+    if (all == NULL || all->gained != r->shape.gained) {
         recent_writes_end(r);
-        all = mem_copy(&(struct recent_writes){r->gained}, sizeof *all);
-        map_set(&r->host->watched, (uintptr_t)r, all);
+        all = mem_copy(&(struct recent_writes){r->shape.gained}, sizeof *all);
+        map_set(&r->host->watch.by_replica, (uintptr_t)r, all);
         r->is_watched = true;
     }
     size_t at = find_watch(all, lo);
@@ -194,7 +198,7 @@ static struct watch *watch_range(struct replica *r, struct bytes lo, struct byte
     buf_extend(&all->watches, sizeof(watch_pointer));
     for (size_t i = watch_count(all) - 1; i > at; i--) watches_of(all)[i] = watches_of(all)[i - 1];
     watches_of(all)[at] = w;
-    list_push_back(&r->host->watches, &w->by_use);
+    list_push_back(&r->host->watch.by_use, &w->by_use);
     return w;
 }
 
@@ -202,14 +206,14 @@ static void note_use(struct watch *w, hlc_t ts)
 {
     w->asked_ts = MAX(w->asked_ts, ts);
     link_remove(&w->by_use);
-    list_push_back(&w->replica->host->watches, &w->by_use);
+    list_push_back(&w->replica->host->watch.by_use, &w->by_use);
 }
 
 static void tell_followers(struct watch *w)
 {
     struct replica *r = w->replica;
     const struct host *h = r->host;
-    if (hlc_ms(w->asked_ts) < hlc_ms(w->logged_ts) + LOG_AGAIN_MS || r->into != 0) return;
+    if (hlc_ms(w->asked_ts) < hlc_ms(w->logged_ts) + LOG_AGAIN_MS || r->shape.into != 0) return;
     struct buf data = {0};
     buf_put_lp(&data, buf_view(&w->lo));
     buf_put_lp(&data, buf_view(&w->hi));
@@ -232,10 +236,10 @@ void recent_writes_apply(struct replica *r, struct bytes data, hlc_t ts)
 void recent_writes_split(const struct replica *parent, struct replica *child)
 {
     const struct recent_writes *all = writes_of(parent);
-    if (all == NULL || all->gained != parent->gained) return;
+    if (all == NULL || all->gained != parent->shape.gained) return;
     for (size_t i = find_watch(all, point_unit(&child->lo)); i < watch_count(all); i++) {
         const struct watch *old = watches_of(all)[i];
-        if (child->host->watch_bytes + old->bytes > store_bytes_max(child->host)) return;
+        if (child->host->watch.bytes + old->bytes > store_bytes_max(child->host)) return;
         struct watch *w = watch_range(child, buf_view(&old->lo), buf_view(&old->hi));
         ASSERT(w->keys.n == 0 && old->floor <= w->floor);
         w->floor = old->floor;
@@ -269,7 +273,7 @@ static hlc_t time_now(const struct host *h) { return MAX(h->clock.last, hlc_from
 
 static void put_state(const struct replica *r, struct buf *out)
 {
-    const uint64_t numbers[] = {r->partition_id, r->applied, r->applied_term, r->gained};
+    const uint64_t numbers[] = {r->partition_id, r->applied, r->applied_term, r->shape.gained};
     for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) buf_put_u64(out, numbers[i]);
     buf_put_bytes(out, buf_view(&r->applied_config));
 }
@@ -300,7 +304,7 @@ void recent_writes_save(struct host *h)
     char path[PATH_BYTES];
     for (size_t at = 0; host_each_replica(h, &at, &r);) {
         const struct recent_writes *all = writes_of(r);
-        if (all == NULL || all->gained != r->gained || r->stopped || r->installing) continue;
+        if (all == NULL || all->gained != r->shape.gained || r->stopped || r->installing) continue;
         buf_clear(&state);
         buf_clear(&watches);
         put_state(r, &state);
@@ -335,7 +339,7 @@ void recent_writes_load(struct host *h)
         struct saved_watches *saved = mem_zalloc(sizeof *saved);
         buf_put_bytes(&saved->state, replica.state);
         buf_put_bytes(&saved->watches, replica.watches);
-        free_saved(map_set(&h->saved_watches, replica.replica_id, saved));
+        free_saved(map_set(&h->watch.saved, replica.replica_id, saved));
     }
     buf_deinit(&file);
 }
@@ -360,7 +364,7 @@ static void resume_watch(struct replica *r, const struct saved_watch *saved, str
 
 void recent_writes_resume(struct replica *r)
 {
-    struct saved_watches *saved = map_remove(&r->host->saved_watches, r->replica_id);
+    struct saved_watches *saved = map_remove(&r->host->watch.saved, r->replica_id);
     struct buf state = {0};
     if (saved == NULL) return;
     put_state(r, &state);
@@ -377,8 +381,8 @@ void recent_writes_drop_saved(struct host *h)
 {
     uint64_t id;
     void *saved;
-    for (size_t at = 0; map_each(&h->saved_watches, &at, &id, &saved);) free_saved(saved);
-    map_deinit(&h->saved_watches);
+    for (size_t at = 0; map_each(&h->watch.saved, &at, &id, &saved);) free_saved(saved);
+    map_deinit(&h->watch.saved);
 }
 
 /* ---- questions ---- */
@@ -420,4 +424,15 @@ void recent_writes_answer(struct replica *r, const struct op *op, struct buf *re
     }
     buf_deinit(&rest);
     keep_within_limits(w);
+}
+
+const char *recent_writes_check(const struct host *h)
+{
+    size_t bytes = 0;
+    for (const struct link *k = list_first(&h->watch.by_use); k != NULL; k = list_next(&h->watch.by_use, k)) {
+        const struct watch *w = CONTAINER_OF(k, struct watch, by_use);
+        if (!w->replica->is_watched || writes_of(w->replica) == NULL) return "watches: one misses its replica's writes";
+        bytes += w->bytes;
+    }
+    return bytes != h->watch.bytes ? "watches: their memory is miscounted" : NULL;
 }

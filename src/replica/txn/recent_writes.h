@@ -11,6 +11,8 @@
 #ifndef CAIRN_REPLICA_RECENT_WRITES_H
 #define CAIRN_REPLICA_RECENT_WRITES_H
 
+#include "base/list.h"
+#include "base/map.h"
 #include "replica/apply/stage.h"
 
 struct host;
@@ -32,5 +34,14 @@ void recent_writes_save(struct host *h);       /* once it applies no more */
 void recent_writes_load(struct host *h);       /* before it opens a replica */
 void recent_writes_resume(struct replica *r);  /* its applied state has been read, and it has applied nothing since */
 void recent_writes_drop_saved(struct host *h); /* those that no replica has resumed */
+
+/* Of a store. Invariant: `bytes` is the memory of the listed watches, and the replica of each is marked and in `by_replica`. */
+struct host_watches {
+    struct list by_use; /* the least recently asked first */
+    size_t bytes;
+    struct map by_replica; /* its address → its watches */
+    struct map saved;      /* a replica id → its watches from before the restart, until it is open */
+};
+const char *recent_writes_check(const struct host *h);
 
 #endif

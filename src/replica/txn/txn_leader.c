@@ -60,8 +60,8 @@ struct txn_leader *leader_needed(struct replica *r)
     l->replica = r;
     lock_table_init(&l->locks, env_random_u64(r->host->env));
     l->locks.claims_max = r->host->env->simulated ? CLAIMS_FEW : CLAIMS_MAX;
-    l->locks.packed_budget = &r->host->packed_lock_bytes;
-    l->locks.history_budget = &r->host->grant_history_bytes;
+    l->locks.packed_budget = &r->host->locks.packed_bytes;
+    l->locks.history_budget = &r->host->locks.history_bytes;
     counters_init(&l->counters, r);
     list_init(&l->waiting);
     list_init(&l->answered);
@@ -663,8 +663,8 @@ bool txn_leader_is_busy(const struct replica *r, uint16_t opcode)
     /* What a transaction wrote before the table keeps history, no snapshot could look behind. And a hold needs every write. */
     if (c->retention_ms != 0 || opcode == TXN_OP_HOLD) return false;
     bool never_written = c->keys == 0 && c->last_delete == 0;
-    if (!txn_is_op(opcode)) return never_written && r->wanted_hold == HOLD_NEEDS_VERSIONS;
-    return never_written && (!r->retention_known || r->wanted_retention_ms != 0);
+    if (!txn_is_op(opcode)) return never_written && r->sweep.wanted_hold == HOLD_NEEDS_VERSIONS;
+    return never_written && (!r->sweep.retention_known || r->sweep.wanted_retention_ms != 0);
 }
 
 static bool needs_ticket(struct replica *r, const struct replica_request *q)
@@ -890,7 +890,7 @@ static hlc_t last_timestamp(const struct replica *r, const struct entry *e)
 {
     struct reader ops = reader_of(entry_data(e));
     struct op op;
-    bool matters = r->counters.retention_ms != 0 || r->wanted_retention_ms != 0 || !r->retention_known;
+    bool matters = r->counters.retention_ms != 0 || r->sweep.wanted_retention_ms != 0 || !r->sweep.retention_known;
     uint64_t count = 0;
     reader_varint(&ops);
     for (struct reader in = ops; !matters && !in.failed && reader_left(&in) != 0;) {
@@ -904,4 +904,22 @@ static hlc_t last_timestamp(const struct replica *r, const struct entry *e)
 void txn_leader_note_logged(const struct replica *r, const struct entry *e)
 {
     node_time_note_logged(r->host->options.time, e->kind == ENTRY_OPS ? last_timestamp(r, e) : e->ts);
+}
+
+const char *txn_leader_check(const struct replica *r)
+{
+    const struct txn_leader *l = leader_of(r);
+    size_t holders = 0, records = 0;
+    if (l == NULL) return NULL;
+    for (const struct link *k = list_first(&l->locks.owners); k != NULL; k = list_next(&l->locks.owners, k)) {
+        const struct lock_owner *owner = CONTAINER_OF(k, struct lock_owner, in_table);
+        if (owner->id != 0 && map_get(&l->holders, owner->id) != CONTAINER_OF(owner, struct holder, locks))
+            return "leader 1: an owner of locks has no lease";
+        holders += owner->id != 0;
+    }
+    if (holders != l->holders.count) return "leader 1: a holder is not in the lock table";
+    for (const struct link *k = list_first(&l->logging); k != NULL; k = list_next(&l->logging, k))
+        records += CONTAINER_OF(k, struct txn_ticket, link)->makes_record;
+    if (records != l->records_logging) return "leader 2: the records under way are miscounted";
+    return lock_table_check(&l->locks);
 }

@@ -67,4 +67,7 @@ void txn_leader_note_applying(struct replica *r, uint64_t index);
 void txn_leader_forget_roster(struct replica *r);
 void txn_leader_on_roll_call_reply(struct host *h, const struct mesh_frame *f);
 
+/* The invariant of the leader's locks or tickets that is broken, or NULL (host/host_check.h). */
+const char *txn_leader_check(const struct replica *r);
+
 #endif

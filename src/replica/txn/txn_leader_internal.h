@@ -53,6 +53,9 @@ struct txn_ticket {
     struct buf result;
 };
 
+/* Invariants:
+ * 1. The holders are exactly the owners in the lock table that are transactions.
+ * 2. records_logging counts the tickets in `logging` that may make a record. */
 struct txn_leader {
     struct replica *replica;
     struct lock_table locks;

@@ -1,6 +1,12 @@
 /* held_locks.c - the list of a transaction's locks on relations.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Invariants, which a simulated transaction checks whenever the list changes:
+ * 1. The steps are in the order of their savepoints, so a rollback takes them off the end.
+ * 2. The steps of one relation form a chain, and `newest` has the last step of each chain and nothing else.
+ * 3. A step on the same key as the one before it is at least as strong. */
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "sql/catalog/locks/locks_internal.h"
 
 struct shard_locks *shard_locks_of(struct sql_database *database)
@@ -27,6 +33,26 @@ void shard_locks_free(struct sql_database *database)
     database->locks = NULL;
 }
 
+static void held_check(const struct relation_locks *locks)
+{
+    const struct held_lock *held = BUF_ITEMS(locks->held, struct held_lock);
+    size_t count = BUF_COUNT(locks->held, struct held_lock), chains = 0;
+    if (count == 0 || !locks->txn->engine->env->simulated) return;
+    for (size_t i = 0; i < count; i++) {
+        size_t newest = (uintptr_t)map_get(&locks->newest, held[i].oid);
+        ASSERT(i == 0 || held[i - 1].savepoint <= held[i].savepoint);
+        ASSERT(newest > i && newest <= count && held[newest - 1].oid == held[i].oid);
+        chains += held[i].previous == 0;
+        if (held[i].previous == 0) continue;
+        const struct held_lock *before = &held[held[i].previous - 1];
+        ASSERT(held[i].previous <= i && before->oid == held[i].oid);
+        bool has_same_key = before->place == held[i].place && before->where != HELD_ON_ROWS &&
+                            held[i].where != HELD_ON_ROWS;
+        ASSERT(!has_same_key || before->mode <= held[i].mode);
+    }
+    ASSERT(chains == locks->newest.count);
+}
+
 static void keep_first(struct relation_locks *locks, size_t count)
 {
     const struct held_lock *held = BUF_ITEMS(locks->held, struct held_lock);
@@ -36,6 +62,7 @@ static void keep_first(struct relation_locks *locks, size_t count)
     }
     locks->held.n = count * sizeof *held;
     ASSERT(locks->newest.count <= count);
+    held_check(locks);
 }
 
 /* A struct sql_txn may change its database between two transactions. */
@@ -83,7 +110,9 @@ void held_add(struct sql_txn *txn, struct held_lock step)
     ASSERT(step.where != HELD_BY_SHARD || mode_is_weak(step.mode)); /* invariant 1 */
     step.savepoint = txn_newest_lock_mark(txn->data);
     step.previous = (uintptr_t)map_set(&locks->newest, step.oid, (void *)(uintptr_t)(held_count(txn) + 1));
+    if (MUTATION("held_lock_forgets_earlier_step")) step.previous = 0;
     buf_put(&locks->held, &step, sizeof step);
+    held_check(locks);
 }
 
 bool relation_is_locked(const struct sql_txn *txn, const struct relation *relation)
