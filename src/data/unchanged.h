@@ -21,7 +21,7 @@ struct unchanged_question {
     void (*done)(struct unchanged_question *question, size_t unchanged);
 };
 
-/* done runs once, later. The table must have transactions, and the cluster version 3. */
+/* done runs once, later. The table must have transactions. */
 void data_ask_unchanged(struct data *d, struct unchanged_question *question);
 
 #endif

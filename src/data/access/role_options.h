@@ -9,7 +9,7 @@
 
 #include "data/access/policy.h"
 
-/* These names are stored, from CLUSTER_VERSION_3. */
+/* These names are stored. */
 #define ROLE_OPTION_CREATEDB   "createdb"
 #define ROLE_OPTION_CREATEROLE "createrole"
 

@@ -13,7 +13,7 @@
 
 /* The caller sets name, note, table, need and window_ms. The position becomes a time that divides the commits: those that were
  * acknowledged before the call are at or below it, and those that begin afterwards are above.
- * ST_EXISTS. ST_OVERLOADED: the cluster has HOLDS_MAX. ST_UNSUPPORTED until all nodes are upgraded. */
+ * ST_EXISTS. ST_OVERLOADED: the cluster has HOLDS_MAX. */
 enum status data_hold_create(struct data_session *s, struct catalog_hold *hold, struct error *err);
 /* The same for a hold that readers share. If it exists, *hold becomes that one. */
 enum status data_hold_ensure(struct data_session *s, struct catalog_hold *hold, struct error *err);

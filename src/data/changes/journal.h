@@ -33,7 +33,7 @@ void journal_insist(struct data_session *s); /* the entries so far are stored, e
 
 /* Neither of these two can be found in the writes later, so they are called whether or not the journal is kept. */
 
-/* An entry that goes with no write. ST_UNSUPPORTED until all nodes are upgraded. */
+/* An entry that goes with no write. */
 enum status journal_add_message(struct data_session *s, uint32_t scope, struct bytes key, struct bytes detail,
                                 struct error *err);
 /* Puts an ORIGIN_REMARK ahead of the entry for the transaction's last write of a key of the scope's own table. */

@@ -51,7 +51,7 @@ static bool is_resting(const struct standing_task *task, const struct job *job, 
 
 struct standing_progress standing_progress_of(const struct standing_task *task, const struct job *job, uint64_t now_ms)
 {
-    /* A node of an earlier release stores only the lag, when it renews its lease. */
+    /* A row that an earlier release has stored may have only the lag. */
     uint64_t lag_ms = counter_or(&job->counters, LAG, UINT64_MAX), pause_ms = counter_or(&job->counters, PAUSE, 0);
     uint64_t estimate_ms = lag_ms < task->ready_ms ? task->ready_ms - lag_ms : job->submitted_ms;
     uint64_t complete_ms = is_resting(task, job, now_ms) ? now_ms
