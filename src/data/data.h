@@ -103,7 +103,7 @@ enum status data_authorize_any(struct data_session *s, struct access_object obje
 enum status data_table(struct data_session *s, struct bytes name, uint32_t *out_table, struct error *err);
 /* Finds an internal table, creating it at first use: ordered by key, replicated by Raft, with history for snapshots, and
  * hidden from users. The name (such as "sql.1" or "files") has up to 63 of a-z 0-9 _ . -, a letter first, and is apart from users' names.
- * Keys that agree in their first 93 bytes stay in one partition. ST_UNSUPPORTED until all nodes are upgraded. */
+ * Keys that agree in their first 93 bytes stay in one partition. */
 enum status data_internal_table(struct data_session *s, const char *name, uint32_t *out_table, struct error *err);
 /* The same without creating it. ST_NOT_FOUND. Does not block: it answers from this node's catalog, which may lag. */
 enum status data_internal_table_find(struct data *d, const char *name, uint32_t *out_table);
@@ -153,7 +153,7 @@ bool txn_active(const struct data_session *s);
  * the statement's reads notice the guarded keys that have changed before it. Does not block. */
 void txn_statement(struct data_session *s);
 /* Takes the snapshot now, so that it holds every commit acknowledged so far in all these tables. Otherwise that is promised
- * only for the first table read: in users' tables and below cluster version 3, others may miss their most recent commits. */
+ * only for the first table read: in users' tables, others may miss their most recent commits. */
 enum status txn_snapshot(struct data_session *s, const uint32_t *tables, size_t count, struct error *err);
 hlc_t txn_snapshot_time(const struct data_session *s); /* 0: none has been taken */
 /* Asks whether other sessions may read a range at this transaction's snapshot in its place: they may unless it has written
@@ -223,7 +223,7 @@ enum data_read_flags {
     /* Leaves out the transaction's writes since txn_mark. A locking read cannot do that: it returns such a write, with
      * `skipped` set. */
     DATA_BEFORE_MARK = 1 << 14,
-    DATA_BACKGROUND = 1 << 15, /* scans: large pages yield to clients, and are not cached. From cluster version 3 */
+    DATA_BACKGROUND = 1 << 15, /* scans: large pages yield to clients, and are not cached */
 };
 
 struct data_value {

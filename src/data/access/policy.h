@@ -49,7 +49,7 @@ enum object_type {
     ON_FILES,
     ON_CHANNELS,
     ON_ROLE,
-    ON_TOPIC, /* from CLUSTER_VERSION_3, as is the next */
+    ON_TOPIC,
     ON_CONSUMER_GROUP,
     OBJECT_TYPE_COUNT
 };

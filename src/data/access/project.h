@@ -22,7 +22,7 @@ enum project_state {
     PROJECT_PURGING, /* its data is being removed, and then its record */
 };
 
-/* What a project's share limits beyond that of a role (data/account.h). 0 is no limit. From FEATURE_PROJECT_LIMITS. */
+/* What a project's share limits beyond that of a role (data/account.h). 0 is no limit. */
 struct project_limits {
     uint32_t connections;         /* on each node */
     uint64_t spill_bytes;         /* likewise */

@@ -26,7 +26,7 @@ struct scram_verifier {
     uint8_t salt_size, salt[SCRAM_SALT_BYTES_MAX];
     uint8_t stored_key[SCRAM_KEY_BYTES], server_key[SCRAM_KEY_BYTES];
     struct {
-        bool exists; /* not if the password came as a verifier, or was set before FEATURE_SCRAM_SHA512 */
+        bool exists; /* not if the password came as a verifier, or was set before release 0.4.0 */
         uint8_t stored_key[SCRAM_SHA512_KEY_BYTES], server_key[SCRAM_SHA512_KEY_BYTES];
     } sha512;
 };

@@ -112,13 +112,6 @@ const char *key_record_type(const struct key_record *record)
     return kv_type_name(kv_head_decode(record->head, &head) ? head.type : KV_NONE);
 }
 
-bool key_record_is_ordered_hash(const struct key_record *record)
-{
-    struct kv_head head;
-    return record->head.n != 0 && record->head.p[0] == KV_HASH && kv_head_decode(record->head, &head) &&
-           head.last_position != 0;
-}
-
 uint64_t key_record_expiry_ms(const struct key_record *record)
 {
     struct kv_head head;

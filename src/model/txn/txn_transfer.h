@@ -39,7 +39,6 @@ bool key_record_plain_string(const struct key_record *record, struct buf *out);
 void key_record_put_head_item(const struct key_record *record, struct buf *out);
 void key_record_put_string(struct bytes key, struct bytes value, struct buf *out);
 const char *key_record_type(const struct key_record *record); /* as Redis's TYPE says it */
-bool key_record_is_ordered_hash(const struct key_record *record);
 
 enum import_values {
     IMPORT_KEYS,
