@@ -4,7 +4,6 @@
 
 #include <strings.h>
 
-
 /* Common words for which MongoDB makes no term. It may ignore further ones in Romanian, Russian and Turkish. */
 static const char danish[] =
     " ad af alle alt anden at blev blive bliver da de dem den denne der deres det dette dig din disse dog du efter"
