@@ -20,14 +20,14 @@ from statements import connect, fails, run  # noqa: E402
 CAIRN, NAME = sys.argv[1:]
 
 
-def xmin_ordered_as_stored_text():
+def xmin_ordered_as_stored_number():
     with Cluster(CAIRN) as cluster:
         sql = connect(cluster.port)
         run(sql, "CREATE TABLE t (id int)")
         for number in range(40):
             run(sql, f"INSERT INTO t VALUES ({number})")
-        run(sql, "CREATE TABLE seen AS SELECT xmin::text AS version FROM t")
-        query = "SELECT count(*) FROM seen WHERE version::xid8 < pg_snapshot_xmin(pg_current_snapshot())"
+        run(sql, "CREATE TABLE seen AS SELECT xmin::text::bigint AS version FROM t")
+        query = "SELECT count(*) FROM seen WHERE version < txid_current()"
         assert fails(sql, query) == "0A000" or run(sql, query) == [(40,)], "committed rows are missing"
 
 

@@ -45,8 +45,16 @@ static bool is_computed_xid(const struct expr *expr)
     return expr->type == TYPE_XID && expr->kind != EXPR_CONSTANT;
 }
 
+bool expr_is_number_of_text(const struct expr *expr)
+{
+    if (expr->kind != EXPR_CAST || (expr->type != TYPE_XID8 && type_category(expr->type) != 'N')) return false;
+    while (expr->kind == EXPR_CAST) expr = expr->args[0];
+    return expr->kind != EXPR_CONSTANT && type_category(expr->type) == 'S';
+}
+
 bool expr_may_be_xmin(const struct expr *expr)
 {
+    if (expr->type == TYPE_XID8 && expr_is_number_of_text(expr)) return true;
     bool is_routine = expr->kind == EXPR_CALL && (expr->function->flags & FUNCTION_ROUTINE) != 0;
     if ((!is_routine && expr->kind != EXPR_CAST) || (expr->type != TYPE_XID8 && type_category(expr->type) != 'N'))
         return false;
@@ -58,7 +66,7 @@ bool expr_may_be_xmin(const struct expr *expr)
 
 struct expr *bind_id_check(struct binder *binder, struct expr *expr)
 {
-    if (expr == NULL || !expr_may_be_xmin(expr)) return expr;
+    if (expr == NULL || !(expr_may_be_xmin(expr) || expr_is_number_of_text(expr))) return expr;
     binder->statement->may_hold_xmin = true;
     if (!binder->statement->checks_ids) return expr;
     struct resolved_call call = {.function = hidden_function(ID_CHECK),

@@ -6,7 +6,8 @@
  * Order:   neither has one. But the time of a row's commit tells on which side of a transaction's id it lies, which answers
  *          `xmin::text::bigint < id`. Other orderings are refused.
  * Checks:  an xid from a table, a variable or a routine may be a stamp or a transaction's id, and only its value tells. So a
- *          statement that orders such a number is bound again too, with a check that refuses the values of stamps. */
+ *          statement that orders such a number is bound again too, with a check that refuses the values of stamps.
+ *          A number that is made of text may be anything, so it is checked only as an xid8, or beside a transaction's id. */
 #ifndef CAIRN_SQL_BIND_BIND_XMIN_H
 #define CAIRN_SQL_BIND_BIND_XMIN_H
 
@@ -24,7 +25,8 @@ struct from_item;
 struct expr *bind_new_stamp(struct binder *binder, const struct from_item *item); /* a column; NULL if it gets none */
 struct expr *bind_xmin(struct binder *binder, const struct from_item *item, struct expr *row, int location);
 bool expr_is_xmin(const struct expr *expr);     /* perhaps under casts */
-bool expr_may_be_xmin(const struct expr *expr); /* it makes a number of an xid, or is a routine that gives an xid8 */
+bool expr_may_be_xmin(const struct expr *expr); /* it makes a number of an xid, or an xid8 of text or by a routine */
+bool expr_is_number_of_text(const struct expr *expr);                 /* which may be an xmin that was stored as text */
 struct expr *bind_id_check(struct binder *binder, struct expr *expr); /* `expr`, with the check if it needs one */
 
 /* False if it is no such comparison. Otherwise *out is NULL after an error. */

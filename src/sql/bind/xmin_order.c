@@ -7,7 +7,7 @@
 #include "sql/bind/bind.h"
 #include "sql/bind/bind_xmin.h"
 
-enum origin { FROM_XMIN = 1, FROM_ID = 2, PERHAPS_XMIN = 4 };
+enum origin { FROM_XMIN = 1, FROM_ID = 2, PERHAPS_XMIN = 4, FROM_TEXT = 8 };
 
 struct tracing {
     struct builder *builder;
@@ -61,7 +61,7 @@ static unsigned trace_call(struct tracing *t, const struct function *function, u
     if (is_one_of(function->name, need_order)) note_ordering(t, origins, type);
     if (function->comparison != COMPARE_NONE && (origins & FROM_ID) != 0) {
         t->is_misused |= (origins & FROM_XMIN) != 0;
-        t->needs_checks |= (origins & PERHAPS_XMIN) != 0;
+        t->needs_checks |= (origins & (PERHAPS_XMIN | FROM_TEXT)) != 0;
     }
     return is_one_of(function->name, give_ids) ? FROM_ID : is_one_of(function->name, pass_on) ? origins : 0;
 }
@@ -104,6 +104,7 @@ static unsigned trace_expr(struct tracing *t, const struct expr *expr)
     if (expr->function != NULL)
         origins = trace_call(t, expr->function, origins, expr->arg_count != 0 ? expr->args[0]->type : TYPE_NONE);
     if (expr_may_be_xmin(expr)) origins |= PERHAPS_XMIN;
+    if (expr_is_number_of_text(expr)) origins |= FROM_TEXT;
     return expr->type == TYPE_BOOL || expr->kind == EXPR_ROW ? 0 : origins;
 }
 

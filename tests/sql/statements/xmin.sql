@@ -94,7 +94,12 @@ END LOOP; END $$;
 CREATE TABLE spread (id int PRIMARY KEY) WITH (partitioning = 'hash', partitions = 3);
 INSERT INTO spread SELECT id FROM points;
 DO $$ BEGIN ASSERT (SELECT count(DISTINCT xmin::text) FROM spread) = 1; END $$;
+CREATE TABLE texts AS SELECT xmin::text AS version FROM plain;
+SELECT FROM texts WHERE version::bigint < 0;
 -- refused
+SELECT FROM texts WHERE version::xid8 < pg_snapshot_xmin(pg_current_snapshot());
+SELECT FROM texts WHERE version::bigint < txid_current();
+SELECT max(version::xid8) FROM texts;
 SELECT id FROM plain WHERE xmin::text::xid8 < pg_snapshot_xmin(pg_current_snapshot());
 SELECT id FROM (SELECT id, xmin AS x FROM plain) s WHERE x::text::xid8 < pg_snapshot_xmin(pg_current_snapshot());
 WITH s AS MATERIALIZED (SELECT xmin::text AS x FROM plain UNION SELECT '1') SELECT FROM s WHERE x::bigint + 1 BETWEEN 5 AND 9;
