@@ -54,6 +54,7 @@ struct column_rename {
 struct resolve_options {
     struct column_rename rename;
     bool no_files; /* fail rather than look into files */
+    bool is_policy;
 };
 
 /* The text to store for a query or an expression. It means in every session what the syntax means in this one

@@ -404,15 +404,23 @@ static struct expr *call_on_row(struct binder *binder, const PgQuery__Node *node
 }
 
 /* The tree does not say whether the name had quotes. So PostgreSQL 17's "system_user" = SYSTEM_USER compares a column with itself,
- * which in a policy lets everyone in. */
-static void warn_of_system_user(struct binder *binder, const PgQuery__ColumnRef *ref)
+ * which in a policy would let everyone in. */
+static bool check_system_user(struct binder *binder, const PgQuery__ColumnRef *ref)
 {
-    if (binder->notes != NULL && !binder->is_stored && binder->view_depth == 0 && binder->builder->txn != NULL &&
-        ref->n_fields == 1 && NODE_IS(ref->fields[0], STRING) &&
-        strcmp(node_string(ref->fields[0]), "system_user") == 0)
-        sql_txn_notice(binder->builder->txn, "WARNING", "01000",
-                       "system_user means the column or parameter of that name here; for the login, write "
-                       "pg_catalog.system_user()");
+    if (binder->notes == NULL || binder->is_stored || binder->view_depth != 0 || binder->builder->txn == NULL ||
+        ref->n_fields != 1 || !NODE_IS(ref->fields[0], STRING) ||
+        strcmp(node_string(ref->fields[0]), "system_user") != 0)
+        return true;
+    if (binder->notes->are_of_policy) {
+        bind_error(binder, ref->location, "42702",
+                   "system_user is ambiguous in this policy, because a column has that name");
+        return sql_hint(binder->builder->error,
+                        "Put the table's name before the column, and write pg_catalog.system_user() for the login.");
+    }
+    sql_txn_notice(binder->builder->txn, "WARNING", "01000",
+                   "system_user means the column or parameter of that name here; for the login, write "
+                   "pg_catalog.system_user()");
+    return true;
 }
 
 static struct named_column resolve(struct binder *binder, const PgQuery__Node *node)
@@ -421,7 +429,7 @@ static struct named_column resolve(struct binder *binder, const PgQuery__Node *n
     struct expr *variable;
     bool is_variable = find_variable(binder, node, &variable);
     struct named_column column = is_variable ? (struct named_column){.value = variable} : find_reference(binder, ref);
-    if (column.value != NULL) warn_of_system_user(binder, ref);
+    if (column.value != NULL && !check_system_user(binder, ref)) return (struct named_column){0};
     if (is_variable) return column;
     if (column.value == NULL && ref->n_fields > 1) return (struct named_column){.value = call_on_row(binder, node)};
     if (column.value == NULL) return (struct named_column){.value = bind_column_as_system_user(binder, node)};

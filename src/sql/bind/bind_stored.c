@@ -82,7 +82,7 @@ bool print_resolved(struct builder *builder, struct notes *notes, bool bound, st
 static bool resolve_query(struct builder *builder, const PgQuery__Node *select, const struct resolve_options *options,
                           bool is_stored, const char **out)
 {
-    struct notes notes = {0};
+    struct notes notes = {.are_of_policy = options->is_policy};
     struct bound_statement statement = {0};
     struct binder binder = {builder, builder->arena, .statement = &statement, .no_parameters = true, .notes = &notes};
     struct bound_query query;

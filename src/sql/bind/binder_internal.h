@@ -146,6 +146,7 @@ struct note {
 
 struct notes {
     struct map of_syntax, of_expr;
+    bool are_of_policy;
 };
 
 /* The bits of WindowDef.frame_options. */

@@ -139,7 +139,9 @@ static bool set_conditions(struct ddl *ddl, struct relation *object, PgQuery__No
         policy->has_part[i] = true;
     }
     query->select_stmt->where_clause = NULL;
-    if (!view_resolve(ddl, query, (struct resolve_options){0}, &text) || !parse_query(ddl, text, &query)) return false;
+    if (!view_resolve(ddl, query, (struct resolve_options){.is_policy = true}, &text) ||
+        !parse_query(ddl, text, &query))
+        return false;
     for (size_t i = 0; i < 2; i++)
         if (parts[i] == NULL) *part_of(query, i) = *part_of(old, i);
     struct builder builder;

@@ -10,13 +10,15 @@
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/txn.h"
 
-/* PostgreSQL shows a policy's columns without the table's name, except in subqueries. The parser has bounded the depth. */
+/* PostgreSQL shows a policy's columns without the table's name, except in subqueries. CREATE POLICY would refuse
+ * system_user that way. The parser has bounded the depth. */
 static void unqualify_columns(ProtobufCMessage *message)
 {
     if (message == NULL || message->descriptor == &pg_query__select_stmt__descriptor) return;
     PgQuery__ColumnRef *ref = (PgQuery__ColumnRef *)message;
     if (message->descriptor == &pg_query__column_ref__descriptor && ref->n_fields == 2 &&
-        ref->fields[1]->node_case == PG_QUERY__NODE__NODE_STRING) {
+        ref->fields[1]->node_case == PG_QUERY__NODE__NODE_STRING &&
+        strcmp(ref->fields[1]->string->sval, "system_user") != 0) {
         ref->fields++;
         ref->n_fields--;
     }

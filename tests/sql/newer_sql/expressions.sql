@@ -129,8 +129,15 @@ CREATE INDEX by_name ON named ((json(json)::text), lower(system_user)) INCLUDE (
 --> system_user means the column or parameter of that name here; for the login, write pg_catalog.system_user()
 CREATE FUNCTION takes(json text, system_user text) RETURNS int RETURN 1;
 CREATE POLICY own ON named USING ("system_user" = SYSTEM_USER);
---> system_user means the column or parameter of that name here; for the login, write pg_catalog.system_user()
---> system_user means the column or parameter of that name here; for the login, write pg_catalog.system_user()
+--> error 42702
+CREATE POLICY own ON moments USING (EXISTS (SELECT FROM named n WHERE n.system_user = SYSTEM_USER));
+--> error 42702
+CREATE POLICY own ON named USING (named.system_user = pg_catalog.system_user());
+ALTER POLICY own ON named WITH CHECK (json = system_user);
+--> error 42702
+ALTER POLICY own ON named WITH CHECK (json IS NULL);
+SELECT qual FROM pg_policies WHERE tablename = 'named';
+--> (named."system_user" = pg_catalog."system_user"())
 SELECT pg_get_indexdef('by_name'::regclass), pg_get_function_arguments('takes'::regproc);
 --> CREATE INDEX by_name ON expressions.named USING btree (((json(json))::text), lower("system_user")) INCLUDE ("system_user")|json text, "system_user" text
 SET cairn.postgresql_version = 17;
