@@ -2,6 +2,7 @@
 """Changes to a running continuous view: pauses, new options, new queries, and sources that are repartitioned."""
 # SPDX-License-Identifier: Apache-2.0
 import json
+import re
 import subprocess
 import sys
 
@@ -191,6 +192,35 @@ def test_dump_keeps_the_options(client: Client) -> None:
     assert Client(client.node, "restored").sql(options) == original.sql(options)
     assert original.sql(options)[1][0][3:] == ["idle_timeout=60000 ms", "start_at=2020-01-01 11:00:00+00",
                                                "on_error=skip", "on_lost_input=warn", "paused=true"]
+
+
+def test_dump_after_a_trim_is_refused(client: Client) -> None:
+    def restore(database: str, edit: bool = False) -> subprocess.CompletedProcess[str]:
+        client.sql(f"CREATE DATABASE {database}")
+        dump = subprocess.check_output(["pg_dump", *address, "dumped"], text=True)
+        return subprocess.run(["psql", *address, "-v", "ON_ERROR_STOP=1", database], capture_output=True, text=True,
+                              input=re.sub(", lost_input='.*?'", "", dump) if edit else dump)
+
+    def check_total(database: str, total: int) -> None:
+        reader = Client(client.node, database)
+        wait_until(lambda: reader.sql("TABLE total") == [(total,)], f"the view of {database} sums {total}")
+
+    address = ["-h", "127.0.0.1", "-p", str(client.node.port), "-U", "cairn"]
+    keys = redis.Redis(port=client.node.port)
+    client.sql("CREATE DATABASE dumped")
+    keys.xadd("dumped", {"n": 100})
+    Client(client.node, "dumped").sql("""CREATE MATERIALIZED VIEW total WITH (continuous, start_at = 'latest') AS
+                                         SELECT sum(n) FROM read_stream('dumped') AS s (n int)""")
+    for n in 1, 2, 4:
+        keys.xadd("dumped", {"n": n})
+    check_total("dumped", 7)
+    assert restore("whole").returncode == 0
+    check_total("whole", 7)
+    keys.xtrim("dumped", 1, approximate=False)
+    refused = restore("refused")
+    assert refused.returncode != 0 and 'its input is lost: stream "dumped"' in refused.stderr, refused.stderr
+    assert restore("accepted", edit=True).returncode == 0
+    check_total("accepted", 4)
 
 
 def test_refusals(client: Client) -> None:

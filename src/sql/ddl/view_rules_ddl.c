@@ -44,7 +44,18 @@ static bool read_choice(struct ddl *ddl, const char *option, const char *text, c
 bool view_rules_has_option(const char *name)
 {
     return strcmp(name, "lookup") == 0 || strcmp(name, "emit") == 0 || strcmp(name, "store_rows") == 0 ||
-           strcmp(name, "topic_format") == 0;
+           strcmp(name, "topic_format") == 0 || strcmp(name, "lost_input") == 0;
+}
+
+/* pg_class shows this option, and so a dump has it. */
+static bool refuse_lost_input(struct ddl *ddl, const char *source)
+{
+    sql_error_set(ddl->err, "55000",
+                  "the view would get other rows than it had when it was dumped, because its input is lost: %.200s",
+                  source);
+    return sql_hint(
+        ddl->err,
+        "Restore it from a backup. To build it from what its sources still hold, remove the option lost_input.");
 }
 
 bool view_rules_read_option(struct ddl *ddl, const PgQuery__DefElem *option, struct view_request *request)
@@ -58,6 +69,7 @@ bool view_rules_read_option(struct ddl *ddl, const PgQuery__DefElem *option, str
         return ok;
     }
     if (text == NULL) return sql_fail(ddl->err, "42601", "%s requires a value", name);
+    if (strcmp(name, "lost_input") == 0) return refuse_lost_input(ddl, text);
     if (strcmp(name, "lookup") == 0) return read_lookups(ddl, text, rules);
     if (strcmp(name, "emit") == 0) return read_choice(ddl, name, text, "updates", "final", &rules->emits_final);
     return read_choice(ddl, name, text, "changes", "upsert", &request->has_upserts);

@@ -14,6 +14,7 @@
 #include "sql/catalog/publication.h"
 #include "sql/catalog/statistics_objects.h"
 #include "sql/catalog/txn.h"
+#include "sql/continuous/view_change.h"
 #include "sql/continuous/view_defaults.h"
 #include "sql/system/addresses.h"
 #include "sql/system/built_in_catalogs.h"
@@ -87,16 +88,30 @@ static bool is_in_foreign_key(struct system_scan *scan, const struct relation *t
     return false;
 }
 
-enum { READING_OPTIONS = 5 };
+enum { READING_OPTIONS = 6 };
 
-static size_t list_reading_options(struct arena *arena, const struct relation *view, struct value *texts)
+/* A dump has no rows of a continuous view, which is built again from what its sources still hold. If that can't give the same rows, the
+ * dump gets an option that CREATE refuses. A failure to find out must not fail every query of pg_class. */
+static const char *lost_input_of(struct system_scan *scan, const struct relation *view)
 {
+    const char *source = NULL;
+    struct sql_error unknown = {0};
+    if (view_warns_of_loss(view) || !row_wants(scan, "reloptions")) return NULL;
+    return view_change_find_loss(scan->txn, view, view, scan->context.arena, &source, &unknown) ? source : "unknown";
+}
+
+static size_t list_reading_options(struct system_scan *scan, const struct relation *view, struct value *texts)
+{
+    struct arena *arena = scan->context.arena;
     const struct view_reading *reading = &view->continuous.reading;
+    const char *start = reading->start_ends != NULL ? reading->start_ends : reading->start_at;
+    const char *lost = lost_input_of(scan, view);
     size_t count = 0;
     if (reading->idle_timeout_us != 0)
         texts[count++] = value_string(
             arena_printf(arena, "idle_timeout=%.15g ms", (double)reading->idle_timeout_us / 1000));
-    if (reading->start_at != NULL) texts[count++] = value_string(arena_printf(arena, "start_at=%s", reading->start_at));
+    if (start != NULL) texts[count++] = value_string(arena_printf(arena, "start_at=%s", start));
+    if (lost != NULL) texts[count++] = value_string(arena_printf(arena, "lost_input=%s", lost));
     if (reading->skips_errors) texts[count++] = value_string("on_error=skip");
     if (reading->refuses_loss) texts[count++] = value_string("on_lost_input=fail");
     if (view_warns_of_loss(view)) texts[count++] = value_string("on_lost_input=warn");
@@ -149,7 +164,7 @@ static void set_continuous_options(struct system_scan *scan, const struct relati
     size_t count = 2;
     if (options->watermark_us >= 0)
         texts[count++] = value_string(arena_printf(arena, "watermark=%.15g ms", (double)options->watermark_us / 1000));
-    count += list_reading_options(arena, view, texts + count);
+    count += list_reading_options(scan, view, texts + count);
     if (options->spread_rows != 0)
         texts[count++] = value_string(arena_printf(arena, "spread_rows=%lld", (long long)options->spread_rows));
     if (options->stop_fails_readers) texts[count++] = value_string("when_stopped=fail");
