@@ -9,6 +9,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import psycopg2.errors
 import pymongo
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
@@ -57,6 +58,11 @@ WRITES = [
     "DROP TABLE spread",
     "UPDATE parted SET v = 'last' WHERE id = 1; DELETE FROM low; DROP TABLE low",
     "INSERT INTO fresh VALUES (7); DROP TABLE fresh",
+    f"CREATE TABLE brief (id int PRIMARY KEY){HASHED}; INSERT INTO brief VALUES (2), (1); INSERT INTO t VALUES (70);"
+    "TRUNCATE brief; INSERT INTO brief VALUES (3); UPDATE brief SET id = 4; DROP TABLE brief",
+    "CREATE TABLE copied AS SELECT 1 AS id; DROP TABLE copied",
+    "BEGIN; ALTER TABLE outbox ADD n int; INSERT INTO outbox VALUES ('wider', 1); SAVEPOINT s; DROP TABLE outbox;"
+    "ROLLBACK TO s; DELETE FROM outbox; DROP TABLE outbox; COMMIT",
 ]
 
 
@@ -166,6 +172,21 @@ def check_resuming(cluster):
         assert again == whole[0 if stop < 6 else 7:], stop
 
 
+def check_unreadable_rows(cluster):
+    sql = new_database(cluster.port, "unreadable", "CREATE TABLE t (id int); CREATE PUBLICATION p FOR ALL TABLES")
+    create_slot(sql, "unreadable")
+    run(sql, "CREATE TABLE u (id int); INSERT INTO u VALUES (1); ALTER TABLE u ALTER id TYPE text; DROP TABLE u")
+    run(sql, "CREATE TYPE e AS ENUM ('new'); CREATE TABLE v (e e); INSERT INTO v VALUES ('new'); DROP TABLE v")
+    cursor = follow(cluster.port, "unreadable", "p", "unreadable")
+    try:
+        raise AssertionError(numbered(cursor, 1))
+    except psycopg2.errors.FeatureNotSupported as error:
+        lsn = error.diag.message_hint.split()[-1].rstrip(".")
+    cursor.connection.close()
+    run(sql, f"SELECT pg_replication_slot_advance('unreadable', '{lsn}')")
+    assert brief(each for _, each in numbered(follow(cluster.port, "unreadable", "p", "unreadable"), 1)) == ["Inew"]
+
+
 def check_concurrent_transactions(cluster):
     """Those of different partitions often share a timestamp. Their writes stay apart, and all LSNs rise."""
     sql = new_database(cluster.port, "busy", f"CREATE TABLE t (id int PRIMARY KEY){HASHED};"
@@ -236,6 +257,7 @@ def main():
                 differences = [str(pair)[:1000] for pair in pairs if pair[0] != pair[1]]
                 assert not differences, "\n".join(differences[:10])
         check_resuming(cluster)
+        check_unreadable_rows(cluster)
         check_concurrent_transactions(cluster)
         check_watch(cluster)
 

@@ -446,7 +446,8 @@ bool drop_object(struct ddl *ddl, uint32_t oid)
     if (!ddl_check_nothing_pending(ddl, object, "DROP TABLE")) return false;
     if (object->kind == OBJECT_SEQUENCE) sequence_settle(ddl->txn, object);
     buf_put(&ddl->dropping, &oid, sizeof oid);
-    return lock_for_drop(ddl, object) && policies_before_drop(ddl, object) && partitions_before_drop(ddl, object) &&
+    return lock_for_drop(ddl, object) && journaling_note_drop(ddl->txn, object, ddl->err) &&
+           policies_before_drop(ddl, object) && partitions_before_drop(ddl, object) &&
            inheritance_before_drop(ddl, object) && drop_dependents(ddl, object) &&
            search_configuration_before_drop(ddl, object) &&
            (object->kind != OBJECT_EXTENSION || drop_members(ddl, object)) &&

@@ -16,12 +16,17 @@
  * A journal has the truncations and all rows in their places, so it needs none of that. The exception is a table whose columns the
  * transaction has changed so that neither schema can read some of those rows. That table is treated as if it was truncated.
  *
+ * A table that the transaction has created or altered and then dropped is in neither schema as it was written. The journal begins with
+ * its last definition. If a row fits none of the definitions, there is no table left to send in its place, and the stream fails.
+ *
  * Tables with partitions of their own come and go with such transactions, so the reader is opened anew around them. */
 #include "sql/replication/row_changes.h"
 
 #include "base/mem.h"
+#include "sql/catalog/object.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/schema_log.h"
+#include "sql/catalog/slots.h"
 #include "sql/catalog/table_group.h"
 
 enum { VERSIONS_PER_STEP = 1024, STORAGE_ID_BYTES = 4 };
@@ -38,7 +43,9 @@ struct row_changes {
     struct buf homes;             /* uint32_t: the Cairn tables that the reader reads */
     struct map rotated;           /* those of them whose keys end with the storage id */
     struct map journaled,
-        unreadable; /* by oid, in a change of the schema: tables that its journal has given, or fails to */
+        unreadable;          /* by oid, in a change of the schema: tables that its journal has given, or fails to */
+    struct map dropped;      /* oid → a table's last definition, from the journal at hand */
+    struct buf dropped_list; /* table_pointer: the same, to release them */
     struct version_reader *reader;
     struct data_session *past; /* for reads as of a time */
     hlc_t done, open_ts;       /* open_ts: of the transaction at hand; 0: none */
@@ -92,10 +99,11 @@ static bool is_dropped(const struct row_changes *c, uint32_t oid)
     return c->before != NULL && schema_view_object(c->view, oid) == NULL;
 }
 
-/* Only the schema before the transaction has a dropped table's publications, types and policies. Undo it by see_present. */
+/* Only the schema before the transaction has the publications, types and policies of a table that it drops from there.
+ * Undo it by see_present. */
 static void see_schema_of(struct row_changes *c, const struct relation *table)
 {
-    if (is_dropped(c, table->oid)) c->txn->names.view = c->before;
+    if (is_dropped(c, table->oid) && schema_view_object(c->before, table->oid) != NULL) c->txn->names.view = c->before;
 }
 
 static void see_present(struct row_changes *c) { c->txn->names.view = c->view; }
@@ -108,10 +116,19 @@ static bool is_wanted(struct row_changes *c, const struct relation *table)
     return wants;
 }
 
-/* Its last definition that a stream can know; NULL if the transaction has both created and dropped it. */
+/* Its last definition that a stream can know, or NULL. */
 static const struct relation *find_table(const struct row_changes *c, uint32_t oid)
 {
-    return schema_view_object(is_dropped(c, oid) ? c->before : c->view, oid);
+    const struct relation *last = map_get(&c->dropped, oid);
+    return last != NULL ? last : schema_view_object(is_dropped(c, oid) ? c->before : c->view, oid);
+}
+
+static void forget_dropped(struct row_changes *c)
+{
+    for (size_t i = 0; i < BUF_COUNT(c->dropped_list, table_pointer); i++)
+        object_unref(BUF_ITEMS(c->dropped_list, table_pointer)[i]);
+    buf_deinit(&c->dropped_list);
+    map_deinit(&c->dropped);
 }
 
 static bool add_home(struct row_changes *c, const struct relation *table, struct buf *homes, struct sql_error *err)
@@ -243,6 +260,27 @@ static const struct relation *definition_for(const struct row_changes *c, const 
     return was_only_rewritten && storage_id == old->storage_id ? old : NULL;
 }
 
+static bool refuse_unreadable(const struct row_changes *c, const char *table, struct sql_error *err)
+{
+    uint64_t end = lsn_after(c->open_ts);
+    sql_error_set(
+        err, "0A000",
+        "a transaction has written rows to table \"%s\", changed its columns and dropped it, so they can't be sent",
+        table);
+    sql_error_hint(err, "To leave that whole transaction out, call pg_replication_slot_advance with the LSN %X/%X.",
+                   (unsigned)(end >> 32), (unsigned)end);
+    return false;
+}
+
+static bool take_dropped(struct row_changes *c, struct reader in, struct sql_error *err)
+{
+    struct relation *table = object_decode(reader_bytes(&in, reader_left(&in)));
+    if (table == NULL) return malformed(err);
+    buf_put(&c->dropped_list, &table, sizeof(table_pointer));
+    if (is_dropped(c, table->oid)) map_set(&c->dropped, table->oid, table); /* an undo may have brought it back */
+    return true;
+}
+
 static bool take_row_entry(struct row_changes *c, const struct data_version *v, struct reader in, struct sql_error *err)
 {
     unsigned flags = reader_u8(&in);
@@ -252,7 +290,9 @@ static bool take_row_entry(struct row_changes *c, const struct data_version *v, 
     if (!reader_done(&in)) return malformed(err);
     if (!has_rows(table) || !is_wanted(c, table) || map_get(&c->unreadable, oid) != NULL) return true;
     if (c->before != NULL) {
+        const char *name = table->name;
         table = definition_for(c, table, storage_id, layout);
+        if (table == NULL && is_dropped(c, oid)) return refuse_unreadable(c, name, err);
         map_set(table != NULL ? &c->journaled : &c->unreadable, oid, c);
     }
     return table == NULL || give_row(c, table, v, flags, err);
@@ -302,6 +342,7 @@ static bool pass_on(struct row_changes *c, const struct data_version *v, struct 
     case JOURNALED_ROW: return take_row_entry(c, v, in, err);
     case JOURNALED_TRUNCATION: return take_truncation(c, in, err);
     case JOURNALED_MESSAGE: return take_message(c, in, err);
+    case JOURNALED_DROPPED: return take_dropped(c, in, err);
     default: return malformed(err);
     }
 }
@@ -333,6 +374,7 @@ static bool end_transaction(struct row_changes *c, bool *out_reopened, struct sq
     c->before = NULL;
     map_deinit(&c->journaled);
     map_deinit(&c->unreadable);
+    forget_dropped(c);
     bool ok = before == NULL || adopt_schema(c, out_reopened, err);
     schema_view_unref(before);
     return ok;
@@ -402,6 +444,7 @@ void row_changes_close(struct row_changes *c)
     data_session_close(c->past);
     schema_view_unref(c->view);
     schema_view_unref(c->before);
+    forget_dropped(c);
     map_deinit(&c->rotated);
     map_deinit(&c->journaled);
     map_deinit(&c->unreadable);

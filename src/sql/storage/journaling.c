@@ -4,6 +4,8 @@
 
 #include "base/hash.h"
 #include "data/changes/journal.h"
+#include "router/gate/gate.h"
+#include "sql/catalog/object.h"
 #include "sql/catalog/publication.h"
 #include "sql/storage/writer_internal.h"
 
@@ -126,6 +128,24 @@ bool journaling_note_truncation(struct sql_txn *txn, const uint32_t *oids, size_
     buf_put_u8(&detail, (uint8_t)options);
     for (size_t i = 0; i < count; i++) buf_put_be32(&detail, oids[i]);
     struct journal_entry entry = {scope, catalog_key(&key, PREFIX_VERSION, 0), .detail = buf_view(&detail)};
+    enum status st = journal_add(txn->data, scope, &entry, &txn->data_error);
+    buf_deinit(&detail);
+    return sql_txn_ok(txn, st, err);
+}
+
+bool journaling_note_drop(struct sql_txn *txn, const struct relation *object, struct sql_error *err)
+{
+    enum { FIRST_POSITION = 1 };
+    uint32_t scope = txn->database->table;
+    struct catalog_key key;
+    struct buf detail = {0};
+    if (object->version != DATA_OWN_VERSION || !table_is_publishable(object) || !journal_is_kept(txn->data, scope) ||
+        !gate_has_feature(data_gate(data_of(txn->data)), (enum cluster_feature)FEATURE_JOURNALED_DROPS))
+        return true;
+    buf_put_u8(&detail, JOURNALED_DROPPED);
+    object_encode(object, &detail);
+    struct journal_entry entry = {scope, catalog_key(&key, PREFIX_VERSION, 0), .detail = buf_view(&detail),
+                                  .position = FIRST_POSITION};
     enum status st = journal_add(txn->data, scope, &entry, &txn->data_error);
     buf_deinit(&detail);
     return sql_txn_ok(txn, st, err);

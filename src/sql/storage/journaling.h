@@ -5,13 +5,16 @@
  *              ROW         enum row_flags (u8), the table's oid and storage id (u32 each), its layout (u64)
  *              TRUNCATION  enum truncation_options (u8), and the tables' oids (u32 each)
  *              MESSAGE     whether it is transactional (u8), its prefix (lp), and its content
+ *              DROPPED     a table's last definition (object_encode). It precedes all other entries
  * Threading: the transaction's fiber. */
 #ifndef CAIRN_SQL_STORAGE_JOURNALING_H
 #define CAIRN_SQL_STORAGE_JOURNALING_H
 
+#include "base/cluster_version.h"
 #include "sql/storage/row.h"
 
-enum journaled_kind { JOURNALED_ROW, JOURNALED_TRUNCATION, JOURNALED_MESSAGE };
+enum journaled_kind { JOURNALED_ROW, JOURNALED_TRUNCATION, JOURNALED_MESSAGE, JOURNALED_DROPPED };
+enum { FEATURE_JOURNALED_DROPS = CLUSTER_VERSION_7 }; /* JOURNALED_DROPPED */
 
 /* Cairn checks uniqueness when a statement ends, so a row may take a value that a later row gives up. A reader that checks each
  * change needs that later row out of the way first. The later row therefore has two entries. */
@@ -40,6 +43,8 @@ bool journaling_note_row(struct table_writer *writer, const struct row_change *c
                          struct sql_error *err);
 bool journaling_note_truncation(struct sql_txn *txn, const uint32_t *oids, size_t count, unsigned options,
                                 struct sql_error *err);
+/* Before an object is dropped. No commit will store what this transaction has made of a table, but a stream needs it for the rows. */
+bool journaling_note_drop(struct sql_txn *txn, const struct relation *object, struct sql_error *err);
 /* One that is not transactional commits at once, and only then *out_time is set. */
 bool journaling_emit(struct sql_txn *txn, const struct logical_message *message, hlc_t *out_time,
                      struct sql_error *err);
