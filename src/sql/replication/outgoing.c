@@ -1,24 +1,12 @@
-/* outgoing.c - gives the messages of one commit their LSNs.
- * SPDX-License-Identifier: Apache-2.0
- *
- * A commit's LSN is its timestamp, and its changes count up to just below that. So a client that resumes at the LSN of a change gets
- * that commit again, with the same LSNs, and can skip what it has seen.
- *
- * The partition that decides a commit leaves those timestamps free. Another partition may commit among them, but only at a multiple
- * of STREAMED_COMMIT_STEP. Changes pass over such a number and the next. A client that has stopped after one commit therefore never
- * takes a change of a later one for the place where it stopped. */
+/* outgoing.c - see outgoing.h.
+ * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/replication/outgoing.h"
 
-#include "sql/catalog/slots.h"
+#include "sql/catalog/txn.h"
 
-enum { BLOCK_BYTES = 1 << 20, LSNS_PER_STEP = STREAMED_COMMIT_STEP - 2, LOGICAL_MESSAGE_LSN_AT = 2, BEGIN_ID_AT = 17 };
+enum { BLOCK_BYTES = 1 << 20, LOGICAL_MESSAGE_LSN_AT = 2, BEGIN_ID_AT = 17 };
 
 static bool gets_lsn(struct bytes message) { return message.p[0] != 'R' && message.p[0] != 'Y'; }
-
-static uint64_t lsn_of(hlc_t ts, uint64_t following)
-{
-    return following == 0 ? lsn_after(ts) : ts - following - 2 * ((following - 1) / LSNS_PER_STEP);
-}
 
 /* A slot that advances frees space, so it may use a full disk's reserve. */
 static struct spill_place place_of_file(const struct outgoing *o)
@@ -43,11 +31,12 @@ bool outgoing_add(struct outgoing *o, struct bytes message, struct sql_error *er
 }
 
 /* Sends what is unread, which lies in the run's text. */
-static bool send_block(struct outgoing *o, hlc_t ts, uint64_t following, struct sql_error *err)
+static bool send_block(struct outgoing *o, struct lsn_space *lsns, struct sql_error *err)
 {
     while (reader_left(&o->run.unread) != 0) {
         struct bytes message = reader_lp(&o->run.unread);
-        uint64_t lsn = gets_lsn(message) ? lsn_of(ts, --o->count + following) : 0;
+        uint64_t lsn = gets_lsn(message) ? lsn_space_next(lsns) : 0;
+        o->count -= gets_lsn(message);
         if (message.p[0] == 'M') put_be64((uint8_t *)message.p + LOGICAL_MESSAGE_LSN_AT, lsn);
         if (message.p[0] == 'B') put_be32((uint8_t *)message.p + BEGIN_ID_AT, o->transaction_id);
         if (!o->client.send(o->client.ctx, lsn, message, err) || !sql_txn_poll(o->txn, err)) return false;
@@ -55,7 +44,7 @@ static bool send_block(struct outgoing *o, hlc_t ts, uint64_t following, struct 
     return true;
 }
 
-bool outgoing_send(struct outgoing *o, hlc_t ts, uint64_t following, struct sql_error *err)
+bool outgoing_send(struct outgoing *o, struct lsn_space *lsns, struct sql_error *err)
 {
     bool has_spilled = spill_run_block_count(&o->run) != 0, ok = !has_spilled || write_block(o, err);
     if (!has_spilled) o->run.unread = reader_of(buf_view(&o->run.text));
@@ -63,7 +52,7 @@ bool outgoing_send(struct outgoing *o, hlc_t ts, uint64_t following, struct sql_
         ok = !has_spilled ||
              sql_txn_ok(o->txn, spill_run_read(place_of_file(o), &o->file, &o->run, &o->txn->data_error), err);
         ASSERT(!ok || reader_left(&o->run.unread) != 0);
-        ok = ok && send_block(o, ts, following, err);
+        ok = ok && send_block(o, lsns, err);
     }
     outgoing_clear(o);
     return ok;

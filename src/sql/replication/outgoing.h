@@ -7,6 +7,7 @@
 #define CAIRN_SQL_REPLICATION_OUTGOING_H
 
 #include "data/spill_file.h"
+#include "sql/replication/lsn_space.h"
 #include "sql/replication/pgoutput.h"
 
 struct outgoing {
@@ -19,8 +20,8 @@ struct outgoing {
 };
 
 bool outgoing_add(struct outgoing *o, struct bytes message, struct sql_error *err);
-/* Sends them, and leaves it empty. `following` more messages of the commit will get LSNs; the very last gets lsn_after(ts). */
-bool outgoing_send(struct outgoing *o, hlc_t ts, uint64_t following, struct sql_error *err);
+/* Sends them with the next LSNs of the commit, and leaves it empty. */
+bool outgoing_send(struct outgoing *o, struct lsn_space *lsns, struct sql_error *err);
 void outgoing_clear(struct outgoing *o);
 
 #endif

@@ -30,7 +30,9 @@ struct pgoutput {
     struct arena schema_arena, row_arena;
     struct buf message;
     struct unique_updates held;
-    bool began, sends_if_empty;
+    struct lsn_space lsns;
+    hlc_t began_ts; /* of the transaction that has a BEGIN and no COMMIT yet; or 0 */
+    bool sends_if_empty;
 };
 
 /* ---- options ---- */
@@ -138,8 +140,8 @@ static bool send_message(struct pgoutput *p, struct sql_error *err) { return que
 
 static bool begin(struct pgoutput *p, hlc_t ts, struct sql_error *err)
 {
-    if (p->began) return true;
-    p->began = true;
+    if (p->began_ts != 0) return true;
+    p->began_ts = ts;
     buf_put_u8(&p->message, 'B');
     buf_put_be64(&p->message, ts);
     put_time(&p->message, ts);
@@ -149,8 +151,8 @@ static bool begin(struct pgoutput *p, hlc_t ts, struct sql_error *err)
 
 static bool commit(struct pgoutput *p, hlc_t ts, struct sql_error *err)
 {
-    if (!p->began) return true;
-    p->began = false;
+    if (p->began_ts == 0) return true;
+    p->began_ts = 0;
     buf_put_u8(&p->message, 'C');
     buf_put_u8(&p->message, 0);
     buf_put_be64(&p->message, ts);
@@ -330,12 +332,24 @@ static void identified(void *ctx, struct stream_id id)
     p->sends_if_empty = id.begins_watch;
 }
 
+static void withhold(struct pgoutput *p)
+{
+    for (uint64_t left = p->loose.count + p->transaction.count; left != 0; left--) lsn_space_next(&p->lsns);
+    outgoing_clear(&p->loose);
+    outgoing_clear(&p->transaction);
+    map_deinit(&p->described);
+}
+
 static bool committed(void *ctx, hlc_t ts, struct sql_error *err)
 {
     struct pgoutput *p = ctx;
     if (p->sends_if_empty && !begin(p, ts, err)) return false;
-    return send_held(p, ts, err) && commit(p, ts, err) && outgoing_send(&p->loose, ts, p->transaction.count, err) &&
-           outgoing_send(&p->transaction, ts, 0, err);
+    if (!send_held(p, ts, err) || !commit(p, ts, err)) return false;
+    lsn_space_take(&p->lsns, ts, p->loose.count + p->transaction.count);
+    if (ts > p->transaction.client.after)
+        return outgoing_send(&p->loose, &p->lsns, err) && outgoing_send(&p->transaction, &p->lsns, err);
+    withhold(p);
+    return true;
 }
 
 static bool logical_message(void *ctx, hlc_t ts, const struct logical_message *message, struct sql_error *err)
@@ -382,6 +396,19 @@ struct row_change_sink pgoutput_sink(struct pgoutput *p)
     return (struct row_change_sink){p, wants, row, truncated, committed, schema_changed, logical_message, identified};
 }
 
+hlc_t pgoutput_start(const struct pgoutput *p, hlc_t position)
+{
+    hlc_t after = p->transaction.client.after;
+    return MAX(position, after - MIN(after, LSN_REACH));
+}
+
+hlc_t pgoutput_next_position(struct pgoutput *p, hlc_t position, hlc_t confirmed, bool goes_on)
+{
+    if (goes_on && p->began_ts != 0) confirmed = MIN(confirmed, p->began_ts - MIN(p->began_ts, LSN_REACH));
+    lsn_space_forget(&p->lsns, position);
+    return lsn_space_restart_point(&p->lsns, confirmed);
+}
+
 bool pgoutput_new(struct sql_txn *txn, const struct pgoutput_option *options, size_t count,
                   struct pgoutput_client client, struct pgoutput **out, struct sql_error *err)
 {
@@ -399,6 +426,7 @@ void pgoutput_free(struct pgoutput *p)
 {
     if (p == NULL) return;
     unique_updates_clear(&p->held);
+    lsn_space_deinit(&p->lsns);
     outgoing_clear(&p->transaction);
     outgoing_clear(&p->loose);
     map_deinit(&p->tables);

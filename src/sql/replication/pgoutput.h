@@ -16,6 +16,7 @@ struct pgoutput_client {
     void *ctx;
     bool (*send)(void *ctx, uint64_t lsn, struct bytes message, struct sql_error *err); /* may block */
     bool (*keep_alive)(void *ctx, struct sql_error *err); /* now and then, while a large transaction is gathered */
+    hlc_t after; /* it has the commits up to this time. They only take their LSNs */
 };
 
 struct pgoutput;
@@ -25,5 +26,11 @@ bool pgoutput_new(struct sql_txn *txn, const struct pgoutput_option *options, si
                   struct pgoutput_client client, struct pgoutput **out, struct sql_error *err);
 void pgoutput_free(struct pgoutput *p); /* NULL is fine */
 struct row_change_sink pgoutput_sink(struct pgoutput *p);
+
+/* Where to open the row changes, for a slot at this position. */
+hlc_t pgoutput_start(const struct pgoutput *p, hlc_t position);
+/* How far the slot may advance, when the client has confirmed this much: a stream from there gives the same LSNs to all that this one
+ * has sent. If this one `goes_on`, that includes the transaction that it is gathering. */
+hlc_t pgoutput_next_position(struct pgoutput *p, hlc_t position, hlc_t confirmed, bool goes_on);
 
 #endif

@@ -149,6 +149,8 @@ struct stream {
     struct sql_txn *txn;
     struct slot *slot;
     struct row_changes *changes;
+    struct pgoutput *output;
+    hlc_t after; /* the client has asked for the commits after this time; the changes are read from a little earlier */
     hlc_t confirmed;
     uint64_t last_sent_lsn;
     uint64_t heard_ns, told_ns, saved_ns;
@@ -157,6 +159,8 @@ struct stream {
 };
 
 static uint64_t now_ns(const struct stream *s) { return env_now_ns(s->txn->engine->env); }
+
+static hlc_t sent_up_to(const struct stream *s) { return MAX(s->after, row_changes_done(s->changes)); }
 
 static bool send_change(void *ctx, uint64_t lsn, struct bytes message, struct sql_error *err)
 {
@@ -182,7 +186,7 @@ static void send_keepalive(struct stream *s)
     s->told_ns = now_ns(s);
     s->reply_is_due = false;
     buf_put_u8(out, 'k');
-    buf_put_be64(out, lsn_after(row_changes_done(s->changes)));
+    buf_put_be64(out, lsn_after(sent_up_to(s)));
     buf_put_be64(out, (uint64_t)sql_txn_clock_us(s->txn));
     buf_put_u8(out, s->told_ns - s->heard_ns > SILENCE_NS / 2);
     pg_message_end(out, begun);
@@ -208,7 +212,7 @@ static bool take_feedback(struct stream *s, struct bytes body, struct sql_error 
     reader_be64(&in);
     s->reply_is_due |= reader_u8(&in) != 0;
     if (kind != 'r' || in.failed) return sql_fail(err, "08P01", "invalid message in a replication stream");
-    s->confirmed = MAX(s->confirmed, MIN(flushed, row_changes_done(s->changes)));
+    s->confirmed = MAX(s->confirmed, MIN(flushed, sent_up_to(s)));
     return true;
 }
 
@@ -230,13 +234,20 @@ static bool read_client(struct stream *s, struct sql_error *err)
     return false;
 }
 
+static void advance_slot(struct stream *s, bool goes_on)
+{
+    struct sql_error ignored;
+    hlc_t confirmed = MIN(s->confirmed, row_changes_done(s->changes));
+    slot_advance(s->txn, s->slot, pgoutput_next_position(s->output, s->slot->hold.position, confirmed, goes_on),
+                 &ignored);
+}
+
 /* A position that can't be written now is written later. */
 static void save_position(struct stream *s)
 {
     bool has_news = s->last_sent_lsn > lsn_after(s->slot->hold.position);
-    struct sql_error ignored;
     if (s->confirmed <= s->slot->hold.position || now_ns(s) - s->saved_ns < (has_news ? SAVE_NS : IDLE_SAVE_NS)) return;
-    slot_advance(s->txn, s->slot, s->confirmed, &ignored);
+    advance_slot(s, true);
     s->saved_ns = now_ns(s);
 }
 
@@ -291,23 +302,22 @@ static bool start(struct pg_connection *connection, const struct replication_com
     static const uint8_t as_text[3] = {0};
     struct slot space = {0};
     struct stream s = {connection, txn_of(connection), use_slot(connection, command, &space, err)};
-    struct pgoutput *output = NULL;
+    if (s.slot != NULL) s.after = MAX(s.slot->hold.position, ts_before_lsn(command->start_lsn));
     bool ok = s.slot != NULL && slot_check(s.txn, s.slot, err) && catalog_refresh(s.txn, err) &&
               pgoutput_new(s.txn, command->options, command->option_count,
-                           (struct pgoutput_client){&s, send_change, keep_alive}, &output, err) &&
-              row_changes_open(s.txn, MAX(s.slot->hold.position, ts_before_lsn(command->start_lsn)),
-                               pgoutput_sink(output), &s.changes, err);
+                           (struct pgoutput_client){&s, send_change, keep_alive, s.after}, &s.output, err) &&
+              row_changes_open(s.txn, pgoutput_start(s.output, s.slot->hold.position), pgoutput_sink(s.output),
+                               &s.changes, err);
     if (ok) {
-        struct sql_error ignored;
         pg_message_put(&connection->base.output, 'W', bytes_of(as_text, sizeof as_text));
         connection_flush(&connection->base);
         connection->has_streamed = true;
         ok = run_stream(&s, err);
         take_last_feedback(&s);
-        slot_advance(s.txn, s.slot, s.confirmed, &ignored);
+        advance_slot(&s, false);
     }
     row_changes_close(s.changes);
-    pgoutput_free(output);
+    pgoutput_free(s.output);
     slot_release(&space);
     if (!ok) return false;
     pg_frontend.copy_end(connection);
