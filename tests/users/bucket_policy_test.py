@@ -2,8 +2,10 @@
 """What a bucket's policy denies is denied through S3, WebHDFS, `cairn fs`, SQL and jobs alike."""
 # SPDX-License-Identifier: Apache-2.0
 import json
+from contextlib import suppress
 
 from cluster import Cluster, wait_until
+from pymongo.errors import OperationFailure
 from secure_cluster import CAIRN, Client, password_of
 from statements import connect, fails, run
 
@@ -117,6 +119,26 @@ def jobs_are_denied():
                "the view's sink is denied")
 
 
+def no_namesake_gets_a_statement():
+    def put(**statement):
+        whole = {"Action": "s3:GetObject", "Resource": "arn:aws:s3:::vault/*"} | statement
+        assert root.http("PUT", "/vault?policy", json.dumps({"Statement": [whole]}))[0] == 204
+
+    administrator = connect(node.port, user="root", password=root.password)
+    run(administrator, "CREATE USER bob")
+    bob = {"AWS": "arn:aws:iam:::user/bob"}
+    for statement in ({"Effect": "Allow", "Principal": bob}, {"Effect": "Deny", "NotPrincipal": bob},
+                      {"Effect": "Allow", "Principal": "*", "Condition": {"StringEquals": {"aws:username": "bob"}}}):
+        put(**statement)
+        assert fails(administrator, "DROP USER bob") == "55000", statement
+    with suppress(OperationFailure):
+        root.mongo().admin.command("dropUser", "bob")
+    refusal = root.http("POST", "/api/users/drop", {"name": "bob"})[1]
+    assert b"the policy of bucket 'vault' names it" in refusal, refusal
+    put(Effect="Deny", Principal=bob)
+    run(administrator, "DROP USER bob")
+
+
 with Cluster(CAIRN, 1, ["--shards", "1", "--job-programs"]) as cluster:
     node = cluster.nodes[0]
     Client(node, None).cairn("user", "create", "root", "--role", "admin", "--password-stdin", stdin=password_of("root"))
@@ -134,3 +156,4 @@ with Cluster(CAIRN, 1, ["--shards", "1", "--job-programs"]) as cluster:
     listings_are_denied()
     conditions_see_the_request()
     jobs_are_denied()
+    no_namesake_gets_a_statement()

@@ -33,6 +33,7 @@ struct access {
 
     void (*await_nodes)(void *ctx); /* project_life.h; may be NULL */
     void *await_ctx;
+    enum status (*check_mentions)(struct data *, const char *role, struct error *); /* role_mentions.h; may be NULL */
 
     struct external_logins external;
     struct token_keys token_keys; /* this shard's copy */

@@ -8,6 +8,7 @@
 #include "data/access/follow.h"
 #include "data/access/prefix_grants.h"
 #include "data/access/project_visit.h"
+#include "data/access/role_mentions.h"
 #include "data/access/role_options.h"
 #include "data/clock.h"
 #include "data/data.h"
@@ -336,6 +337,7 @@ enum status access_change(struct access *access, struct principal principal, con
             st = gate_require_version(data_gate(access->data), FEATURE_DATABASE_GRANTS,
                                       "grants on collections, and owners of databases", err);
     if (st == ST_OK) st = access_catch_up(access, err);
+    if (st == ST_OK) st = access_check_mentions(access, changes, count, err);
     if (st == ST_OK)
         st = access_edit(access, apply_user_changes, &(struct user_changes){access, principal, changes, count}, err);
     access_log_changes(is_known ? (const char *)by.p : NULL, st, changes, count);

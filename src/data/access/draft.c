@@ -6,6 +6,7 @@
 #include "base/buf_array.h"
 #include "base/mem.h"
 #include "data/access/access_internal.h"
+#include "data/access/role_mentions.h"
 #include "data/access/role_options.h"
 #include "data/access/stored_draft.h"
 #include "data/data_internal.h"
@@ -134,6 +135,7 @@ enum status access_draft_add(struct data_session *s, enum draft_kind kind, const
     if (st == ST_OK && kind == DRAFT_CHANGE) st = access_authorize(s->draft->view, s->principal, changes, count, err);
     for (size_t i = 0; st == ST_OK && i < count; i++) append(s, kind, changes[i]);
     if (st == ST_OK && kind != DRAFT_AUDIT) st = policy_apply(&s->draft->view->policy, changes, count, err);
+    if (st == ST_OK) st = access_check_mentions(shared, changes, count, err);
     if (st == ST_OK) st = reserve_ids(s, mark, err);
     if (st != ST_OK) {
         if (kind == DRAFT_CHANGE) access_log_changes(access_audited_name(shared, s->principal), st, changes, count);

@@ -27,7 +27,7 @@ enum draft_kind {
     DRAFT_AUDIT   /* it was made in SQL's catalog, and is only audited */
 };
 
-/* Adds all or none of these changes. Errors are those of access_change. It blocks only if one creates a role. */
+/* Adds all or none of these changes. Errors are those of access_change. It blocks only if one creates or drops a role. */
 enum status access_draft_add(struct data_session *s, enum draft_kind kind, const struct policy_change *changes,
                              size_t count, struct error *err);
 size_t access_draft_mark(const struct data_session *s);

@@ -1,4 +1,4 @@
-/* schedules.h - starts the standing job that runs a database's schedules.
+/* schedules.h - starts the standing job that runs a database's schedules, and finds those of a user.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Threading: the session's fiber. */
@@ -8,5 +8,7 @@
 #include "sql/catalog/txn.h"
 
 bool schedules_start(struct sql_txn *txn, struct sql_error *err); /* job_hooks.start_schedules */
+/* ST_CONFLICT if some database has a job or a recorded run of this user. ST_UNAVAILABLE if one can't be read. */
+enum status schedules_check_none_of(struct sql_engine *engine, const char *user, struct error *err);
 
 #endif

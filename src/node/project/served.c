@@ -7,6 +7,7 @@
 #include "data/access/project_life.h"
 #include "data/txn/deferred.h"
 #include "node/admin/node_users.h"
+#include "node/project/mentions.h"
 #include "sql/session/session.h"
 #include "wire/http/http_project.h"
 
@@ -45,6 +46,7 @@ void shard_open_default_project(struct shard *s, size_t value_bytes_max)
     s->sql = data_servers(s->data)->sql;
     data_set_project_host(s->data, (struct project_host){open_project, s});
     access_set_node_wait(s->access, shard_await_nodes, s);
+    access_set_mention_check(s->access, project_check_mentions);
 }
 
 static void stop(struct served_project *p)

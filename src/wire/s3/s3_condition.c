@@ -303,6 +303,14 @@ bool s3_conditions_use_key(const struct s3_condition *list, const char *key)
     return list != NULL;
 }
 
+bool s3_conditions_name_user(const struct s3_condition *list, const char *user)
+{
+    for (; list != NULL; list = list->next)
+        for (size_t i = 0; strcmp(list->key->name, "aws:username") == 0 && i < list->values.count; i++)
+            if (strcmp(list->values.items[i], user) == 0) return true;
+    return false;
+}
+
 static bool confines(const struct s3_condition *c)
 {
     struct ip_range network;

@@ -33,6 +33,7 @@ enum status s3_conditions_parse(const struct s3_json *block, bool has_variables,
                                 struct s3_condition **out, struct error *err);
 bool s3_conditions_hold(struct s3_matcher *m, const struct s3_condition *list);
 bool s3_conditions_use_key(const struct s3_condition *list, const char *key);
+bool s3_conditions_name_user(const struct s3_condition *list, const char *user); /* as a value of aws:username */
 /* Does one of them admit only a network, or only named users? */
 bool s3_conditions_confine(const struct s3_condition *list);
 

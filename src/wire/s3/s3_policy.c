@@ -215,6 +215,17 @@ bool s3_policy_uses_key(const struct s3_policy *policy, const char *key)
     return false;
 }
 
+bool s3_policy_names_user(const struct s3_policy *policy, const char *user)
+{
+    for (const struct statement *s = policy->statements; s != NULL; s = s->next) {
+        bool favours = s->denies == s->principals.negated;
+        for (size_t i = 0; favours && i < s->principals.values.count; i++)
+            if (strcmp(s->principals.values.items[i], user) == 0) return true;
+        if (s3_conditions_name_user(s->conditions, user)) return true;
+    }
+    return false;
+}
+
 enum s3_verdict s3_policy_judge(const struct s3_policy *policy, const struct s3_facts *facts)
 {
     struct s3_matcher m = {.facts = facts, .has_variables = policy->has_variables};

@@ -19,6 +19,8 @@ enum status s3_policy_parse(struct bytes document, const char *bucket, struct ar
 /* Does it allow something to everybody, without confining that to a network or to named users? */
 bool s3_policy_is_public(const struct s3_policy *policy);
 bool s3_policy_uses_key(const struct s3_policy *policy, const char *key); /* in any condition */
+bool s3_policy_names_user(const struct s3_policy *policy,
+                          const char *user); /* other than as the principal of a denial */
 
 /* What is known about a request. A text that is NULL is absent. */
 struct s3_facts {
