@@ -4,6 +4,7 @@
 
 #include "sql/bind/stored_query.h"
 #include "sql/branch/branch.h"
+#include "sql/catalog/connect_grants.h"
 #include "sql/catalog/database_comment.h"
 #include "sql/catalog/database_owner.h"
 #include "sql/catalog/privileges.h"
@@ -311,9 +312,11 @@ static bool make_database(struct ddl *ddl, const PgQuery__CreatedbStmt *node)
                sql_txn_check_alone(ddl->txn, "CREATE DATABASE", ddl->err) &&
                database_check_owner(ddl->txn, template, ddl->err) &&
                database_check_new_name(ddl->txn, template, node->dbname, ddl->err) &&
+               connect_grants_release(ddl->txn, node->dbname, NULL, ddl->err) &&
                database_create_like(ddl->txn, node->dbname, template, ddl->err);
     struct collation_definition locale;
     return sql_txn_check_alone(ddl->txn, "CREATE DATABASE", ddl->err) && read_database_locale(ddl, node, &locale) &&
+           connect_grants_release(ddl->txn, node->dbname, NULL, ddl->err) &&
            database_create(ddl->txn, node->dbname, &locale, ddl->err);
 }
 

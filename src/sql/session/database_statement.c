@@ -4,6 +4,7 @@
 #include "document/collection.h"
 #include "document/lost_collections.h"
 #include "router/gate/gate.h"
+#include "sql/catalog/connect_grants.h"
 #include "sql/catalog/database_owner.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/dropped_databases.h"
@@ -35,6 +36,14 @@ static bool store_on_database(struct role_statement *statement, const char *name
     return defaults_write(txn, DEFAULT_DATABASE_GRANTS, list, statement->err);
 }
 
+static bool change_public_connect(struct role_statement *statement, const char *name, bool is_grant)
+{
+    if (is_grant) return store_on_database(statement, name, "", 0, CONNECT_ONLY_BY_GRANT);
+    return !gate_has_feature(data_gate(data_of(statement->session->txn->data)),
+                             (enum cluster_feature)FEATURE_CLOSED_DATABASES) ||
+           store_on_database(statement, name, "", CONNECT_ONLY_BY_GRANT, 0);
+}
+
 bool database_statement_grant(struct role_statement *statement, const PgQuery__GrantStmt *node, const char *name,
                               const PgQuery__RoleSpec *grantee, unsigned privileges)
 {
@@ -51,7 +60,11 @@ bool database_statement_grant(struct role_statement *statement, const PgQuery__G
         return sql_unsupported(statement->err, "a grant of CONNECT or ALL on a database to PUBLIC");
     if (listed.privileges != 0 && grantee_is_predefined(statement->session->txn, role))
         return sql_unsupported(statement->err, "CONNECT or ALL on a database for a predefined role");
+    if (node->is_grant && !database_open(statement->session->txn, name, &(struct sql_database *){0}, statement->err))
+        return false;
     if (*role != 0 && listed.privileges != 0 && !role_statement_add(statement, listed)) return false;
+    if (*role == 0 && (privileges & MAY_CONNECT) != 0 && !change_public_connect(statement, name, node->is_grant))
+        return false;
     if (!node->is_grant && (privileges & MAY_CONNECT) != 0 &&
         !listed_end_connect(statement->session->txn, role, name, statement->err))
         return false;
@@ -252,7 +265,7 @@ bool database_statement_rename(struct role_statement *statement, const char *fro
     if (is_shared)
         return sql_fail(err, "55006", "database \"%s\" shares its name and its grants with MongoDB's collections",
                         from);
-    return database_rename(txn, from, to, takes_name, err);
+    return connect_grants_release(txn, to, NULL, err) && database_rename(txn, from, to, takes_name, err);
 }
 
 /* Tools drop a database before they create it. The statement keeps its refusal if the database exists. */

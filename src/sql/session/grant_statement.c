@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/access/draft.h"
 #include "sql/catalog/announced_version.h"
+#include "sql/catalog/connect_grants.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/past_grants.h"
 #include "sql/catalog/predefined_roles.h"
@@ -102,7 +103,10 @@ static bool grant_in_catalog(struct role_statement *statement, const struct rela
     bool is_audited = change.is_listed ||
                       (revokes_whole &&
                        has_listed_grant(object, privileges_role_id(txn, listed.role), listed.privileges));
-    if (change.is_listed && !listed_imply_connect(txn, listed.role, statement->err)) return false;
+    bool implies_connect = false;
+    if (change.is_listed && !connect_is_implied(txn, sql_txn_database(txn), &implies_connect, statement->err))
+        return false;
+    if (implies_connect && !listed_imply_connect(txn, listed.role, statement->err)) return false;
     return grants_change_stored(txn, oid, listed.role, change, statement->err) &&
            (!ends_usage || listed_end_usage(txn, listed.role, oid, statement->err)) &&
            (!is_audited ||

@@ -4,6 +4,7 @@
 
 #include "data/access/draft.h"
 #include "data/access/role_options.h"
+#include "sql/catalog/connect_grants.h"
 #include "sql/catalog/predefined_roles.h"
 #include "sql/ddl/ddl.h"
 #include "sql/ddl/listed_changes.h"
@@ -93,7 +94,9 @@ unsigned role_holds_in_policy(struct role_statement *statement, const char *role
 bool role_let_connect(struct role_statement *statement, const char *role, const char *database)
 {
     struct access_object object = {ON_DATABASE, database};
-    return (role_holds_in_policy(statement, role, object) & MAY_CONNECT) != 0 ||
+    bool is_implied;
+    if (!connect_is_implied(statement->session->txn, database, &is_implied, statement->err)) return false;
+    return !is_implied || (role_holds_in_policy(statement, role, object) & MAY_CONNECT) != 0 ||
            role_is_unlisted_user(statement, role) || grantee_is_predefined(statement->session->txn, role) ||
            role_statement_add(
                statement,

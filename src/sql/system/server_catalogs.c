@@ -8,6 +8,7 @@
 #include "sql/catalog/operator_classes.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/collation_catalogs.h"
+#include "sql/system/database_acl.h"
 #include "sql/system/lookup.h"
 #include "sql/system/routine_catalogs.h"
 
@@ -45,6 +46,7 @@ bool pg_database_rows(struct system_scan *scan)
                 defaults_connection_limit(settings, databases[i].oid, &(struct stored_grant){0, ""}));
         row_int(scan, "dattablespace", OID_DEFAULT_TABLESPACE);
         row_locale(scan, databases[i].oid);
+        row_database_acl(scan, grants, databases[i]);
         row_end(scan);
     }
     return !scan->failed;

@@ -10,6 +10,7 @@
 #include "document/lost_collections.h"
 #include "scalar/value/datetime.h"
 #include "sql/catalog/catalog.h"
+#include "sql/catalog/connect_grants.h"
 #include "sql/catalog/database_owner.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/dropped_databases.h"
@@ -191,6 +192,14 @@ static void give_owner_its_grant(struct sql_txn *txn, uint32_t oid, const char *
                        owner->role_name, name, cause.text);
 }
 
+static void bring_connect_along(struct sql_txn *txn, const char *name, const char *new_name)
+{
+    struct sql_error err;
+    if (!connect_grants_release(txn, name, new_name, &err))
+        sql_txn_notice(txn, "WARNING", "01007", "database \"%s\" needs new grants of CONNECT: %s", new_name,
+                       err.message);
+}
+
 /* The database's jobs end soon after the drop. A continuous view would go on giving its last rows, and nobody would notice. */
 static void warn_of_stopped_jobs(struct sql_txn *txn, const char *name)
 {
@@ -250,11 +259,14 @@ bool undo_database(struct call *call, const struct value *args, struct value *ou
     uint32_t oid = newest.oid;
     if (st == ST_OK && !check_may_return(txn, oid, name, new_name, err)) return false;
     if (st == ST_OK && oid != 0 && !dropped_database_check_unreserved(txn, &newest, err)) return false;
+    bool is_renamed = strcmp(name, new_name) != 0;
+    if (st == ST_OK && oid != 0 && is_renamed && !connect_grants_release(txn, new_name, NULL, err)) return false;
     if (st == ST_OK) st = oid != 0 ? dropped_database_return(txn->side, oid, new_name, &txn->data_error) : ST_NOT_FOUND;
     if (st == ST_NOT_FOUND) return refuse_unknown("database", name, err);
     audit_object(data_audited_user(txn->data), st, "create", "database", new_name);
     if (st == ST_EXISTS) return sql_fail(err, "42P04", "database \"%s\" already exists", new_name);
-    if (st == ST_OK) give_owner_its_grant(txn, oid, new_name, strcmp(name, new_name) != 0);
+    if (st == ST_OK) give_owner_its_grant(txn, oid, new_name, is_renamed);
+    if (st == ST_OK && is_renamed) bring_connect_along(txn, name, new_name);
     if (st == ST_OK) warn_of_stopped_jobs(txn, new_name);
     *out = value_string("");
     return sql_txn_ok(txn, st, err);
