@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A dump's users and roles are restored, and each that is not gets the error that mongorestore prints and passes."""
+"""A dump's users and roles are restored, and the restore fails if one is not."""
 # SPDX-License-Identifier: Apache-2.0
 import sys
 
@@ -7,7 +7,7 @@ from cluster import Cluster
 from dumped_users import dumped_role, dumped_user
 from language import fails, same
 from pymongo import MongoClient
-from pymongo.errors import BulkWriteError
+from pymongo.errors import OperationFailure
 
 BAD_VALUE, UNAUTHORIZED, LOGIN_FAILED, FAILED_VALIDATION, IS_A_VIEW = 2, 13, 18, 121, 166
 
@@ -17,27 +17,23 @@ def connect(user=None, password=None):
 
 
 def restore(client, users, roles, database="", drop=False):
-    """Sends what mongorestore does. Returns the reasons that it would print, by the _id of the document."""
-    reasons = {}
+    """Sends what mongorestore does. Returns the error with which that would end, or None."""
     for name, documents in ("tempusers", users), ("temproles", roles):
-        try:
-            if documents:
-                client.admin[name].insert_many(documents, ordered=False)
-        except BulkWriteError as failure:
-            for error in failure.details["writeErrors"]:
-                same(error["code"], FAILED_VALIDATION)
-                reasons[documents[error["index"]]["_id"]] = error["errmsg"]
-    client.admin.command("_mergeAuthzCollections", tempUsersCollection="admin.tempusers",
-                         tempRolesCollection="admin.temproles", drop=drop, db=database)
-    client.admin.tempusers.drop()
-    client.admin.temproles.drop()
-    return reasons
+        if documents:
+            client.admin[name].insert_many(documents)
+    try:
+        client.admin.command("_mergeAuthzCollections", tempUsersCollection="admin.tempusers",
+                             tempRolesCollection="admin.temproles", drop=drop, db=database)
+    except OperationFailure as failure:
+        return failure.details["errmsg"]
+    finally:
+        client.admin.tempusers.drop()
+        client.admin.temproles.drop()
+    return None
 
 
-def check_reasons(found, expected):
-    same(sorted(found), sorted(expected))
-    for name, reason in expected.items():
-        assert "is not restored" in found[name] and reason in found[name], found[name]
+def check_refused(error, *parts):
+    assert error and all(part in error for part in (*parts, "--nsExclude 'admin.system.*'")), error
 
 
 def user_names():
@@ -47,8 +43,7 @@ def user_names():
 # With one shard, a new connection knows every user at once.
 with Cluster(sys.argv[1], 1, ["--shards", "1"]) as cluster:
     anonymous = connect()
-    check_reasons(restore(anonymous, [dumped_user("boss", "admin", "secret", ["root"])], []),
-                  {"admin.boss": "would turn logins on"})
+    check_refused(restore(anonymous, [dumped_user("boss", "admin", "secret", ["root"])], []), "would turn logins on")
     anonymous.shop.items.insert_one({"_id": 1})
     anonymous.admin.command("createUser", "root", pwd="secret", roles=["root"])
     root = connect("root", "secret")
@@ -56,17 +51,19 @@ with Cluster(sys.argv[1], 1, ["--shards", "1"]) as cluster:
     roles = [dumped_role("clerk", "shop", ["insert"], ["viewer"]), dumped_role("viewer", "shop", [], ["read"]),
              dumped_role("admin", "admin", ["shutdown"], [])]
     users = [dumped_user("ada", "shop", "first", ["clerk", "admin@admin"]),
-             dumped_user("ada", "notes", "second", ["read"]),
+             dumped_user("ada", "texts", "second", ["read"]),
              dumped_user("root", "admin", "replaced", ["root"]),
              dumped_user("operator", "admin", "secret", ["userAdminAnyDatabase"]),
              dumped_user("two words", "shop", "secret", []),
              dumped_user("old", "shop", "secret", []) | {"credentials": {"SCRAM-SHA-1": {}}},
              dumped_user("local", "shop", "secret", []) | {"authenticationRestrictions": [{"clientSource": ["::1"]}]},
              dumped_user("robot", "$external", "", ["read@shop"]) | {"credentials": {"external": True}}]
-    check_reasons(restore(root, users, roles, drop=True),
-                  {"admin.admin": "'shutdown'", "notes.ada": "the same name", "admin.root": "already exists",
-                   "admin.operator": "'userAdminAnyDatabase'", "shop.two words": "not a valid name",
-                   "shop.old": "SCRAM-SHA-256", "shop.local": "'authenticationRestrictions'"})
+    check_refused(restore(root, users, roles, drop=True), "role admin@admin", "'shutdown'", "6 left out")
+    for number, reason in ((1, "already exists"), (3, "'userAdminAnyDatabase'"), (4, "not a valid name"),
+                           (5, "SCRAM-SHA-256"), (6, "'authenticationRestrictions'")):
+        check_refused(restore(root, [users[number]], []), f"user {users[number]['user']}@", reason)
+    same(restore(root, [users[0], users[2], users[7]], roles[:2]), None)  # they exist
+    check_refused(restore(root, [users[0]], [], drop=True), "--drop")
     same(user_names(), ["$external.robot", "admin.root", "shop.ada"])
     ada = connect("ada", "first")
     ada.shop.items.insert_one({"_id": 2})
@@ -76,10 +73,10 @@ with Cluster(sys.argv[1], 1, ["--shards", "1"]) as cluster:
     fails(LOGIN_FAILED, connect("root", "replaced").shop.items.find_one)
 
     of_two_databases = [dumped_user("bob", "shop", "secret", []), dumped_user("eve", "notes", "secret", [])]
-    same(restore(root, of_two_databases, [], database="shop"), {})
+    same(restore(root, of_two_databases, [], database="shop"), None)
     root.admin.command("createUser", "keeper", pwd="secret", roles=["dbOwner"])
     keeper, boss = connect("keeper", "secret"), dumped_user("boss", "admin", "secret", ["root"])
-    check_reasons(restore(keeper, [boss], []), {"admin.boss": "only an administrator"})
+    check_refused(restore(keeper, [], []), "only an administrator")
 
     # Nobody else gets a document into what an administrator merges.
     keeper.admin.others.insert_one(boss | {"_id": 1})
@@ -95,6 +92,5 @@ with Cluster(sys.argv[1], 1, ["--shards", "1"]) as cluster:
         for stage in "$out", "$merge":
             fails(FAILED_VALIDATION, keeper.admin.others.aggregate, [{stage: collection.name}])
     merge = {"_mergeAuthzCollections": 1, "tempUsersCollection": "admin.tempusers"}
-    assert "administrator" in keeper.admin.command(merge)["note"]
-    same(root.admin.command(merge)["note"], "2 users or roles are not restored")
+    fails(BAD_VALUE, root.admin.command, merge)
     same(user_names(), ["$external.robot", "admin.keeper", "admin.root", "shop.ada", "shop.bob"])

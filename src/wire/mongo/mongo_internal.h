@@ -224,8 +224,6 @@ void mongo_change_role(struct mongo_command *command);
 
 /* ---- mongo_restore_users.c ---- */
 
-/* Before an insert: fails if the document is a dump's user or role that mongo_restore_users would leave out. */
-void mongo_check_dumped(struct mongo_command *command, struct collection *collection, struct bson document);
 void mongo_restore_users(struct mongo_command *command); /* _mergeAuthzCollections */
 
 /* ---- mongo_read.c, mongo_write.c, mongo_bulk.c, mongo_oplog.c, mongo_schema.c, mongo_login.c ---- */

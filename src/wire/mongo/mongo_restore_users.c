@@ -4,12 +4,13 @@
  * mongorestore inserts them into admin.tempusers and admin.temproles, and then sends _mergeAuthzCollections. That creates each as
  * createUser or createRole would, and changes none that exists.
  *
- * The merge can't report those that it leaves out: mongorestore does not show its reply, and after an error it neither replays the
- * oplog nor builds the indexes. It does print a document that fails validation, and goes on. So each is already tried when it is
- * inserted, and fails validation there with the reason. */
+ * mongorestore shows neither the merge's reply nor its warnings, so the merge fails if it has left anything out. mongorestore then ends
+ * with an error, before it has replayed the oplog or built the indexes. */
 #include "base/diag.h"
 #include "document/user_dumps.h"
 #include "wire/mongo/mongo_users_internal.h"
+
+#define ADVICE "To finish the restore, run it again with --nsExclude 'admin.system.*'"
 
 static const char *text_of(struct bson document, const char *field) { return bson_text(bson_get(document, field)); }
 
@@ -60,10 +61,6 @@ static struct role_changes changes_for(struct mongo_command *command, struct bso
     static const char *const refused_fields[] = {"authenticationRestrictions", "customData"};
     struct doc_context *context = &command->context;
     struct role_changes changes = {command};
-    if (data_access(command->server->options.data) == NULL || !mongo_administers_cluster(command)) {
-        doc_fail(context, DOC_BAD_VALUE, "only an administrator of the cluster or the project creates one");
-        return changes;
-    }
     if (is_user(dumped)) {
         add_user(&changes, dumped);
     } else {
@@ -79,47 +76,13 @@ static struct role_changes changes_for(struct mongo_command *command, struct bso
     return changes;
 }
 
-/* Clears an error that only concerns this user or role, and gives a sentence about it. NULL if there is no such error. */
-static const char *take_refusal(struct doc_context *context, struct bson dumped)
-{
-    if (doc_ok(context) || context->status != ST_OK || context->code == DOC_MEMORY_EXCEEDED) return NULL;
-    const char *kind = is_user(dumped) ? "user" : "role";
-    const char *sentence = arena_printf(&context->arena, "the %s %.100s@%.100s is not restored%s: %s", kind,
-                                        text_of(dumped, kind), text_of(dumped, "db"),
-                                        is_user(dumped) ? "" : ", and its members lack it", context->message);
-    doc_clear_error(context);
-    return sentence;
-}
-
-/* ---- the insert ---- */
-
-static bool has_namesake(struct collection *users, struct bson user)
-{
-    struct doc_builder filter = doc_begin(users->context, BSON_DOCUMENT);
-    doc_put(&filter, "user", bson_get(user, "user"));
-    return collection_count(users, filter_parse(users->context, doc_end(&filter))) != 0;
-}
-
-void mongo_check_dumped(struct mongo_command *command, struct collection *collection, struct bson document)
-{
-    struct doc_context *context = &command->context;
-    if (strcmp(collection->database, "admin") != 0 || !doc_ok(context)) return;
-    const char *kind = is_user(document) ? "user" : "role";
-    if (strcmp(collection->name, is_user(document) ? "tempusers" : "temproles") != 0 ||
-        strcmp(text_of(document, "_id"),
-               arena_printf(&context->arena, "%s.%s", text_of(document, "db"), text_of(document, kind))) != 0)
-        return;
-    changes_for(command, document);
-    if (doc_ok(context) && is_user(document) && has_namesake(collection, document))
-        doc_fail(context, DOC_BAD_VALUE, "a user of another database has the same name");
-    const char *refusal = take_refusal(context, document);
-    if (refusal != NULL) doc_fail(context, DOC_VALIDATION_FAILURE, "%s", refusal);
-}
-
 /* ---- the merge ---- */
 
 struct dump {
     struct doc_list roles, users;
+    bool replaces; /* mongorestore --drop */
+    size_t left_out;
+    const char *first_refusal;
 };
 
 static struct doc_list read_dumped(struct mongo_command *command, const char *field)
@@ -148,56 +111,101 @@ static void read_dump(struct mongo_command *command, void *ctx)
     dump->users = read_dumped(command, "tempUsersCollection");
 }
 
-/* Applies the changes, and frees what was allocated since the mark. Returns false if they were not applied. */
-static bool apply(struct role_changes changes, struct bson dumped, struct arena_mark mark)
+static const struct policy *policy_of(struct mongo_command *command)
 {
-    struct mongo_command *command = changes.command;
-    mongo_commit_changes(&changes);
-    const char *refusal = take_refusal(&command->context, dumped);
-    if (refusal != NULL) diag(DIAG_WARN, "documents.users_not_restored client=%s", command->peer);
-    if (doc_ok(&command->context)) arena_release(&command->context.arena, mark);
-    return refusal == NULL && doc_ok(&command->context);
+    return access_policy(data_access(command->server->options.data));
 }
 
-/* Takes those that it leaves out from the list, and returns how many they were. */
-static size_t create_each(struct mongo_command *command, struct doc_list *list)
+static uint64_t caller_id(struct mongo_command *command) { return data_principal(command->context.session).role_id; }
+
+static const char *name_of_role(struct mongo_command *command, struct bson role)
+{
+    return arena_printf(&command->context.arena, "%s@%s", text_of(role, "role"), text_of(role, "db"));
+}
+
+/* As in MongoDB, a restore without --drop passes over what exists. But a user's name is unique in the whole cluster here, so a user of
+ * that name is the dump's only if it has the dump's password, or runs this restore. */
+static bool already_exists(struct mongo_command *command, const struct dump *dump, struct bson dumped)
+{
+    const char *name = is_user(dumped) ? text_of(dumped, "user") : name_of_role(command, dumped);
+    const struct role *role = policy_role_named(policy_of(command), bytes_str(name));
+    struct scram_verifier password = {0};
+    if (role == NULL) return false;
+    if (!is_user(dumped)) return !dump->replaces;
+    if (role->id == caller_id(command)) return true;
+    if (strcmp(text_of(dumped, "db"), "$external") != 0) read_password(&command->context, dumped, &password);
+    return role->can_log_in && memcmp(role->password.stored_key, password.stored_key, sizeof password.stored_key) == 0;
+}
+
+/* Applies the changes. An error that only concerns this user or role is noted in the dump and cleared. */
+static bool apply(struct dump *dump, struct role_changes changes, struct bson dumped, struct arena_mark mark)
+{
+    struct doc_context *context = &changes.command->context;
+    const char *kind = is_user(dumped) ? "user" : "role";
+    mongo_commit_changes(&changes);
+    if (doc_ok(context)) {
+        arena_release(&context->arena, mark);
+        return true;
+    }
+    if (context->status != ST_OK || context->code == DOC_MEMORY_EXCEEDED) return false;
+    diag(DIAG_WARN, "documents.users_not_restored client=%s", changes.command->peer);
+    if (dump->left_out++ == 0)
+        dump->first_refusal = arena_printf(&context->arena, "the %s %.64s@%.64s is not restored: %s", kind,
+                                           text_of(dumped, kind), text_of(dumped, "db"), context->message);
+    doc_clear_error(context);
+    return false;
+}
+
+/* Leaves in the list those that it has created. */
+static void create_each(struct mongo_command *command, struct dump *dump, struct doc_list *list)
 {
     size_t total = list->count;
     list->count = 0;
     for (size_t i = 0; i < total && doc_poll(&command->context); i++) {
         struct arena_mark mark = arena_mark(&command->context.arena);
-        if (apply(changes_for(command, list->entries[i].value), list->entries[i].value, mark))
+        struct bson dumped = list->entries[i].value;
+        if (!already_exists(command, dump, dumped) && apply(dump, changes_for(command, dumped), dumped, mark))
             list->entries[list->count++] = list->entries[i];
     }
-    return total - list->count;
 }
 
 /* A role may inherit from one that came after it in the dump. */
-static void link_roles(struct mongo_command *command, struct doc_list roles)
+static void link_roles(struct mongo_command *command, struct dump *dump)
 {
-    struct arena *arena = &command->context.arena;
-    for (size_t i = 0; i < roles.count && doc_poll(&command->context); i++) {
-        struct arena_mark mark = arena_mark(arena);
+    for (size_t i = 0; i < dump->roles.count && doc_poll(&command->context); i++) {
+        struct arena_mark mark = arena_mark(&command->context.arena);
         struct role_changes changes = {command};
-        struct bson role = roles.entries[i].value;
+        struct bson role = dump->roles.entries[i].value;
         if (is_user(role)) continue;
-        add_memberships(&changes, arena_printf(arena, "%s@%s", text_of(role, "role"), text_of(role, "db")), role);
-        apply(changes, role, mark);
+        add_memberships(&changes, name_of_role(command, role), role);
+        apply(dump, changes, role, mark);
     }
+}
+
+/* Users belong to all protocols, so a dump of MongoDB's must not drop them. */
+static void refuse_dropping(struct mongo_command *command)
+{
+    const struct policy *policy = policy_of(command);
+    for (size_t i = 0; i < policy->role_count && doc_ok(&command->context); i++)
+        if (policy->roles[i].can_log_in && policy->roles[i].id != caller_id(command))
+            doc_fail(&command->context, DOC_BAD_VALUE,
+                     "--drop would remove or replace the user \"%s\", which a restore never does. " ADVICE,
+                     policy->roles[i].name);
 }
 
 void mongo_restore_users(struct mongo_command *command)
 {
-    struct dump dump = {0};
-    if (!mongo_administers_cluster(command)) {
-        doc_put_text(&command->reply, "note", "only an administrator restores users and roles");
+    struct doc_context *context = &command->context;
+    struct dump dump = {.replaces = bson_is_true(command_field(command, "drop"))};
+    if (data_access(command->server->options.data) == NULL || !mongo_administers_cluster(command)) {
+        doc_fail(context, DOC_BAD_VALUE, "only an administrator restores users and roles. " ADVICE);
         return;
     }
     if (!mongo_atomically(command, read_dump, &dump)) return;
-    size_t left_out = create_each(command, &dump.roles);
-    link_roles(command, dump.roles);
-    left_out += create_each(command, &dump.users);
-    if (left_out != 0)
-        doc_put_text(&command->reply, "note",
-                     arena_printf(&command->context.arena, "%zu users or roles are not restored", left_out));
+    if (dump.replaces) refuse_dropping(command);
+    create_each(command, &dump, &dump.roles);
+    link_roles(command, &dump);
+    create_each(command, &dump, &dump.users);
+    if (dump.left_out != 0 && doc_ok(context))
+        doc_fail(context, DOC_BAD_VALUE, "%.190s (%zu left out in all). " ADVICE, dump.first_refusal, dump.left_out);
 }

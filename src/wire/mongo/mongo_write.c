@@ -103,7 +103,6 @@ static struct bson insert_all(struct mongo_command *command, void *ctx)
         struct arena_mark mark = arena_mark(&context->arena);
         struct bson document = collection_prepare(
             context, fill_timestamps(command, insertion->batch.statements.entries[i].value));
-        mongo_check_dumped(command, collection, document);
         collection_write(collection, BSON_NONE, document, insertion->deferred);
         if (doc_ok(context)) {
             count++;

@@ -58,7 +58,7 @@ def check(found, expected):
 
 
 def check_users(node, directory):
-    """mongorestore names the user that is left out, and still builds the indexes."""
+    """mongorestore fails with the user that is left out, and finishes as that error says."""
     users = [dumped_user("ada", "shop", "first", ["clerk"]), dumped_user("ops", "admin", "x", ["clusterAdmin"])]
     (directory / "admin").mkdir()
     for name, documents in {"users": users, "roles": [dumped_role("clerk", "shop", ["find"], [])],
@@ -67,8 +67,9 @@ def check_users(node, directory):
     MongoClient(node.address).admin.command("createUser", "root", pwd="secret", roles=["root"])
     command = [tools / "mongorestore", f"mongodb://root:secret@{node.address}", "--drop", directory]
     wait_until(lambda: subprocess.run([*command, "--dryRun"]).returncode == 0, "the administrator can log in")
-    printed = subprocess.run(command, check=True, stderr=subprocess.PIPE, text=True).stderr
-    assert "the user ops@admin is not restored" in printed and "ada@shop" not in printed, printed
+    failed = subprocess.run(command, stderr=subprocess.PIPE, text=True)
+    assert failed.returncode != 0 and "the user ops@admin is not restored" in failed.stderr, failed.stderr
+    subprocess.run([*command, "--nsExclude", "admin.system.*"], check=True)
     assert "price_1" in MongoClient(node.address, username="ada", password="first").shop.items.index_information()
 
 
