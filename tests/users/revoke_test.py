@@ -4,6 +4,8 @@
 Further arguments choose cases by name. tests/queries/random_grants_test.py compares the rules with PostgreSQL's."""
 # SPDX-License-Identifier: Apache-2.0
 import json
+import os
+import subprocess
 import re
 import sys
 from contextlib import closing
@@ -84,6 +86,51 @@ def revoke_connect_closes(root, database):
     run(root, "REVOKE SELECT ON s.other FROM ann")
     assert not may_connect("ann", database, 1) and fails(ann, "SELECT 1") == DENIED
     assert run(root, f"SELECT has_database_privilege('ann', '{database}', 'CONNECT')") == [(False,)]
+
+
+def connect_stays_with_its_database(root, database):
+    def drop_open(name):
+        run(root, f"CREATE DATABASE {name}")
+        with closing(login("root", name)) as own:
+            run(own, f"CREATE TABLE t (); GRANT SELECT ON t TO bob; GRANT CONNECT ON DATABASE {name} TO ann")
+        assert admitted(name) == ["ann", "bob"]
+        run(root, f"DROP DATABASE {name}")
+
+    def admitted(name):
+        return [user for user in ("ann", "bob") if may_connect(user, name)]
+
+    assert fails(root, "GRANT CONNECT ON DATABASE absent TO ann") == "3D000"
+    drop_open("reused")
+    run(root, "SELECT cairn.undo_database('reused')")
+    assert fails(root, "CREATE DATABASE reused") == "42P04" and admitted("reused") == ["ann", "bob"]
+    run(root, "DROP DATABASE reused")
+    run(root, "SELECT cairn.undo_database('reused', 'kept')")
+    assert admitted("kept") == ["ann", "bob"]
+    run(root, "CREATE DATABASE closed")
+    run(root, "CREATE DATABASE undone")
+    run(root, "DROP DATABASE undone")
+    for taking in ("CREATE DATABASE reused", "CREATE DATABASE reused TEMPLATE kept",
+                   "ALTER DATABASE closed RENAME TO reused", "SELECT cairn.undo_database('undone', 'reused')"):
+        drop_open("reused")
+        run(root, taking)
+        assert admitted("reused") == [], taking
+        run(root, "DROP DATABASE reused")
+
+
+def a_dump_keeps_connect_revoked(root, database):
+    def client(program, *arguments, **options):
+        return subprocess.check_output([program, "-h", "127.0.0.1", "-p", str(cluster.nodes[0].port), "-U", "root",
+                                        *arguments], env=os.environ | {"PGPASSWORD": password_of("root")}, **options)
+
+    run(root, "GRANT SELECT ON s.t TO ann, bob; GRANT USAGE ON SCHEMA s TO ann, bob")
+    run(root, f"GRANT TEMPORARY ON DATABASE {database} TO bob; REVOKE CONNECT ON DATABASE {database} FROM bob")
+    for source, copy in (database, "first_copy"), ("first_copy", "second_copy"):
+        dump = client("pg_dump", "--create", source).replace(source.encode(), copy.encode())
+        client("psql", "-v", "ON_ERROR_STOP=1", "cairn", input=dump)
+        with closing(login("ann", copy)) as ann:
+            assert run(ann, "TABLE s.t") == [(1,)] and not may_connect("bob", copy)
+    run(root, "GRANT CONNECT ON DATABASE second_copy TO bob")
+    assert may_connect("bob", "second_copy")
 
 
 def only_the_same_grants_imply(root, database):
@@ -384,7 +431,8 @@ def a_branch_of_the_past_revives_nothing(root, database):
     assert fails(ann, "TABLE s.kept") is None and run(ann, "SELECT lo_get(8)::text") == [(r"\x79",)]
 
 
-CASES = [revoke_usage_closes, revoke_connect_closes, only_the_same_grants_imply, a_rollback_undoes_grants,
+CASES = [revoke_usage_closes, revoke_connect_closes, connect_stays_with_its_database, a_dump_keeps_connect_revoked,
+         only_the_same_grants_imply, a_rollback_undoes_grants,
          a_commit_meets_other_changes_of_roles, a_role_gets_nothing_of_its_namesake,
          policies_and_defaults_follow_a_roles_id, a_misspelt_role_is_an_error, a_database_gives_nothing_on_its_tables,
          returning_needs_select, an_outweighed_revoke_warns,

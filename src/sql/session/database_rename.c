@@ -8,6 +8,7 @@
 #include "data/access/draft.h"
 #include "data/audited.h"
 #include "sql/branch/branch.h"
+#include "sql/catalog/connect_grants.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/dropped_databases.h"
 #include "sql/catalog/listed_grants.h"
@@ -101,7 +102,7 @@ bool database_rename(struct sql_txn *txn, const char *from, const char *to, bool
     if (oid < OID_FIRST_USER)
         return sql_fail(err, "0A000", "renaming the built-in database \"%s\" is not supported", from);
     if (!database_clients_await(txn, from, oid, DOWN_NODES_REFUSE, err) || !check_no_jobs(txn, from, database, err) ||
-        !check_no_branches(txn, from, err))
+        !check_no_branches(txn, from, err) || !connect_grants_release(txn, to, NULL, err))
         return false;
     if (!change_name(txn, from, to, oid, err) || (takes_name && !dropped_databases_reserve(txn, to, NULL, err)) ||
         !move_grants(txn, from, to, err))

@@ -265,7 +265,7 @@ bool database_statement_rename(struct role_statement *statement, const char *fro
     if (is_shared)
         return sql_fail(err, "55006", "database \"%s\" shares its name and its grants with MongoDB's collections",
                         from);
-    return connect_grants_release(txn, to, NULL, err) && database_rename(txn, from, to, takes_name, err);
+    return database_rename(txn, from, to, takes_name, err);
 }
 
 /* Tools drop a database before they create it. The statement keeps its refusal if the database exists. */

@@ -287,8 +287,8 @@ static bool default_privileges(struct call *call, const struct value *args, stru
     size_t count = 0;
     if (kind != 'c' && owner != NULL) {
         owner = role_name_in_acl(arena, owner);
-        if (kind == 'f' || kind == 'T' || kind == 'l')
-            items[count++] = value_string(arena_printf(arena, "=%s/%s", letters, owner));
+        if (kind == 'f' || kind == 'T' || kind == 'l' || kind == 'd')
+            items[count++] = value_string(arena_printf(arena, "=%s/%s", kind == 'd' ? "Tc" : letters, owner));
         items[count++] = value_string(arena_printf(arena, "%s=%s/%s", owner, letters, owner));
     }
     return array_make(call->context, TYPE_ACLITEM, items, count, out);
