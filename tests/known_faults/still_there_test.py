@@ -26,7 +26,8 @@ def xmin_ordered_as_stored_number():
         run(sql, "CREATE TABLE t (id int)")
         for number in range(40):
             run(sql, f"INSERT INTO t VALUES ({number})")
-        run(sql, "CREATE TABLE seen AS SELECT xmin::text::bigint AS version FROM t")
+        run(sql, "CREATE TABLE texts AS SELECT xmin::text AS version FROM t")
+        run(sql, "CREATE TABLE seen AS SELECT version::bigint FROM texts")
         query = "SELECT count(*) FROM seen WHERE version < txid_current()"
         assert fails(sql, query) == "0A000" or run(sql, query) == [(40,)], "committed rows are missing"
 

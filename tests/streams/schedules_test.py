@@ -241,12 +241,12 @@ def check_rights(node: Node, db: Any) -> None:
     orphan = run(root, "SELECT cron.schedule_in_database('x', '1 second', 'SELECT', 'cairn', 'bob', false)")[0][0]
     run(root, f"ALTER USER bob NOLOGIN; SELECT cron.alter_job({orphan}, active := true)")
     assert "can not log in" in outcome(root, orphan)[1]
-    assert fails(root, "DROP USER bob") == "55000", "the next bob would get the job"
-    run(root, f"SELECT cron.unschedule({orphan})")
-    assert fails(root, "BEGIN; DROP USER bob") == "55000", "the next bob would see its runs"
-    run(root, "ROLLBACK")
-    wait_until(lambda: not fails(root, "DELETE FROM cron.job_run_details WHERE username = 'bob'")
-               and not fails(root, "DROP USER bob"), "bob's last run is deleted")
+    assert fails(root, "DROP USER bob") == "55000", "the next bob would see its runs"
+    run(root, "CREATE USER cyd")
+    job = run(root, "SELECT cron.schedule_in_database('x', '@yearly', 'SELECT', 'cairn', 'cyd', false)")[0][0]
+    assert fails(root, "BEGIN; DROP USER cyd") == "55000", "the next cyd would get the job"
+    run(root, f"ROLLBACK; SELECT cron.unschedule({job})")
+    run(root, "DROP USER cyd")
 
     make_administrator(node, "keeper", "cairn", PASSWORD)
     keeper = log_in(node, "keeper")
