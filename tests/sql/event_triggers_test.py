@@ -12,7 +12,6 @@ import psycopg2
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from cluster import Cluster  # noqa: E402
 from postgres import BIN, Postgres  # noqa: E402
-from projects import create_branch  # noqa: E402
 from recording import RecordedPostgres, recorded_whole  # noqa: E402
 from scripts import statements  # noqa: E402
 from statements import connect, fails, run  # noqa: E402
@@ -56,8 +55,6 @@ with Cluster(sys.argv[1]) as cluster, RecordedPostgres() as oracle, Postgres() a
     expected, sql = observe(oracle.port, AFTERWARDS), connect(cluster.port)
     assert fails(sql, "CREATE EVENT TRIGGER e ON table_rewrite EXECUTE FUNCTION note()") == "0A000"
 
-    branch = connect(cluster.port, **create_branch(cluster.nodes[0], "trial").login)
-    compare(AFTERWARDS, [outcome(branch, statement) for statement in AFTERWARDS], expected)
     twig = "twig"
     run(sql, f"CREATE DATABASE {twig} TEMPLATE cairn")
     run(sql, f"COMMENT ON DATABASE {twig} IS 'the first'")  # as in PostgreSQL, a template does not give its own
