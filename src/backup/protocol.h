@@ -43,6 +43,7 @@
  *   split      table, boundaries: a table that exists gets them if it can  -
  *   configure  definition: the default table gets its options      -
  *   salt       table name lp, key lp, kind, parts                  the id of the table of its parts
+ *   release-name  a name: unless a database has it, its grants of CONNECT go  -
  *   database   name: an SQL database, which is created if need be  its oid
  *   project-database  the id of an open project, and the same      likewise
  *   finish-database   its oid, whether it has another name u8, its settings lp and grants lp (sql/catalog/defaults.h), its name  notes,

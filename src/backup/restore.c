@@ -8,6 +8,7 @@
  * not resumed (restore_projects.c). */
 #include <stdio.h>
 
+#include "backup/protocol.h"
 #include "backup/replay.h"
 #include "backup/restore_internal.h"
 #include "backup/task.h"
@@ -186,6 +187,16 @@ enum status backup_abandon_restore(struct backup_run *run, bool *out_existed)
     enum status st = run_call_inventory(run, "inventory", &(struct buf){0});
     *out_existed = st == ST_OK && restore_mark_parse(run->cluster.restore_mark).is_set;
     return *out_existed ? run_call(run, "finish", &(struct buf){0}, NULL, &run->err) : st;
+}
+
+/* A database that is restored under its own name is meant to find its grants of CONNECT again. */
+static enum status release_new_name(struct restore *r)
+{
+    struct buf body = {0};
+    if (r->options->scope != RESTORE_DATABASE || strcmp(r->options->name, r->options->new_name) == 0) return ST_OK;
+    protocol_put_text(r->options->new_name, &body);
+    enum status st = run_call(r->run, "release-name", &body, NULL, &r->run->err);
+    return st == ST_STALE ? ST_OK : st; /* a node of 0.5.0 knows no such request */
 }
 
 static enum status open_database(struct restore *r)
@@ -391,6 +402,7 @@ static enum status restore(struct backup_run *run, const struct backup_manifest 
     if (st == ST_OK) st = check_source_was_whole(&r);
     if (st == ST_OK) st = restore_replay_chosen(&r);
     if (st == ST_OK) st = check_backup(&r);
+    if (st == ST_OK) st = release_new_name(&r);
     if (st == ST_OK && fills_database(options->scope)) st = open_database(&r);
     if (st == ST_OK) st = run_call_inventory(run, "inventory", &(struct buf){0}); /* the check may have taken long */
     uint64_t salt = env_random_u64(env_loop_env(run->options.loop)) | 1;

@@ -250,6 +250,7 @@ static const struct {
     {"create", serve_create},
     {"configure", serve_configure},
     {"salt", serve_salt},
+    {"release-name", serve_release_name},
     {"database", serve_database},
     {"project-database", serve_project_database},
     {"finish-database", serve_finish_database},

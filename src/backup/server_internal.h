@@ -109,6 +109,7 @@ enum status serve_split(struct served *r);
 enum status serve_configure(struct served *r);
 enum status serve_salt(struct served *r);
 enum status serve_finish_database(struct served *r); /* restored_database.c */
+enum status serve_release_name(struct served *r);
 enum status serve_database(struct served *r);
 enum status serve_project_database(struct served *r);
 enum status serve_import(struct served *r);

@@ -17,6 +17,7 @@
 #include "model/catalog/catalog_home.h"
 #include "model/catalog/catalog_restore.h"
 #include "router/admin/table_change.h"
+#include "sql/catalog/connect_grants.h"
 #include "sql/catalog/database_registry.h"
 #include "table/clone_family.h"
 
@@ -169,6 +170,13 @@ static enum status open_database(struct served *r, struct data_session *session)
     if (st == ST_OK || st == ST_EXISTS) st = database_registry_find(session, name, &oid, r->err);
     if (st == ST_OK) buf_put_varint(r->out, oid);
     return st;
+}
+
+enum status serve_release_name(struct served *r)
+{
+    const char *name = protocol_take_text(&r->in);
+    if (!reader_done(&r->in) || name == NULL) return served_malformed(r);
+    return connect_grants_release_in(r->session, name, NULL, r->err);
 }
 
 enum status serve_database(struct served *r) { return open_database(r, r->session); }

@@ -48,7 +48,9 @@ with Cluster(sys.argv[1], 1) as source, Cluster(sys.argv[1], 1) as target:
     sql(new, "CREATE ROLE bob", "CREATE ROLE stranger")  # bob has the id of ann, and stranger that of bob
     cairn(new, "backup", "restore", "--from", place)
     compare(old, new, "shop", OF_DATABASE + OF_CLUSTER)
+    sql(new, "CREATE DATABASE again", "GRANT CONNECT ON DATABASE again TO stranger", "DROP DATABASE again")
     cairn(new, "backup", "restore", "--from", place, "--database", "shop", "--as", "again")
+    assert sql(new, "SELECT has_database_privilege('stranger', 'again', 'CONNECT')") == [(False,)]
     compare(old, new, "again", OF_DATABASE)
     for database in "shop", "again":
         assert sql(new, "SELECT has_schema_privilege('stranger', 'books', 'USAGE')", database=database) == [(False,)]

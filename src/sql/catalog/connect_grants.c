@@ -16,15 +16,14 @@ static bool only_lets_connect(const struct grant *grant, const char *database)
 }
 
 /* The policy may change whenever the fiber waits, so this copies what it needs. */
-static void list_changes(struct sql_txn *txn, const struct policy *policy, const char *name, const char *heir,
+static void list_changes(struct arena *arena, const struct policy *policy, const char *name, const char *heir,
                          struct buf *out)
 {
     for (const struct grant *grant = policy->grants; grant < policy->grants + policy->grant_count; grant++) {
         if (!only_lets_connect(grant, name)) continue;
-        struct policy_change change = {
-            POLICY_REVOKE, arena_strdup(&txn->arena, policy_role(policy, grant->role_id)->name),
-            .object = {grant->type, name, grant->object_id}, .label = arena_strdup(&txn->arena, grant->label),
-            .privileges = grant->privileges};
+        struct policy_change change = {POLICY_REVOKE, arena_strdup(arena, policy_role(policy, grant->role_id)->name),
+                                       .object = {grant->type, name, grant->object_id},
+                                       .label = arena_strdup(arena, grant->label), .privileges = grant->privileges};
         buf_put(out, &change, sizeof change);
         change.verb = POLICY_GRANT;
         change.object.name = heir;
@@ -33,19 +32,26 @@ static void list_changes(struct sql_txn *txn, const struct policy *policy, const
 }
 
 /* The grants are read before the name. So those of a database that is created meanwhile are not among them. */
-bool connect_grants_release(struct sql_txn *txn, const char *name, const char *heir, struct sql_error *err)
+enum status connect_grants_release_in(struct data_session *s, const char *name, const char *heir, struct error *err)
 {
-    struct access *access = data_access(data_of(txn->data));
+    struct access *access = data_access(data_of(s));
+    struct arena arena = {0};
     struct buf changes = {0};
     uint32_t oid;
-    if (access == NULL) return true;
-    enum status st = access_catch_up(access, &txn->data_error);
-    if (st == ST_OK) list_changes(txn, access_policy(access), name, heir, &changes);
-    if (changes.n != 0 && (st = database_registry_find(txn->side, name, &oid, &txn->data_error)) == ST_NOT_FOUND)
+    if (access == NULL) return ST_OK;
+    enum status st = access_catch_up(access, err);
+    if (st == ST_OK) list_changes(&arena, access_policy(access), name, heir, &changes);
+    if (changes.n != 0 && (st = database_registry_find(s, name, &oid, err)) == ST_NOT_FOUND)
         st = access_change(access, PRINCIPAL_NODE, BUF_ITEMS(changes, struct policy_change),
-                           BUF_COUNT(changes, struct policy_change), &txn->data_error);
+                           BUF_COUNT(changes, struct policy_change), err);
     buf_deinit(&changes);
-    return sql_txn_ok(txn, st, err);
+    arena_deinit(&arena);
+    return st;
+}
+
+bool connect_grants_release(struct sql_txn *txn, const char *name, const char *heir, struct sql_error *err)
+{
+    return sql_txn_ok(txn, connect_grants_release_in(txn->side, name, heir, &txn->data_error), err);
 }
 
 bool connect_is_implied(struct sql_txn *txn, const char *name, bool *out, struct sql_error *err)

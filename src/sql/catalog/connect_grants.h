@@ -7,10 +7,7 @@
 #ifndef CAIRN_SQL_CATALOG_CONNECT_GRANTS_H
 #define CAIRN_SQL_CATALOG_CONNECT_GRANTS_H
 
-#include "base/cluster_version.h"
 #include "sql/catalog/txn.h"
-
-enum { FEATURE_CLOSED_DATABASES = CLUSTER_VERSION_7 }; /* CONNECT_ONLY_BY_GRANT */
 
 /* In PUBLIC's entry among the grants on a database, after REVOKE CONNECT FROM PUBLIC: other grants no longer bring CONNECT with them.
  * No privilege on a database has this bit. It is stored. */
@@ -18,6 +15,7 @@ enum { CONNECT_ONLY_BY_GRANT = 1 << 10 };
 
 /* Takes the grants from a name, unless a database has it. If `heir` is not NULL, the database of that name gets them. */
 bool connect_grants_release(struct sql_txn *txn, const char *name, const char *heir, struct sql_error *err);
+enum status connect_grants_release_in(struct data_session *s, const char *name, const char *heir, struct error *err);
 /* Whether a grant in or on that database also lets its role connect. */
 bool connect_is_implied(struct sql_txn *txn, const char *database, bool *out, struct sql_error *err);
 
