@@ -13,8 +13,6 @@
 #include "model/catalog/catalog_project_hold.h"
 #include "router/gate/gate.h"
 
-enum { FEATURE_RESTORED_RETENTIONS = CLUSTER_VERSION_7 }; /* backups name the retentions of single databases */
-
 void retentions_put(const struct catalog *catalog, struct buf *out_settings)
 {
     struct catalog_hold hold;

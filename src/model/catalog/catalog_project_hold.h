@@ -7,12 +7,7 @@
 #ifndef CAIRN_MODEL_CATALOG_PROJECT_HOLD_H
 #define CAIRN_MODEL_CATALOG_PROJECT_HOLD_H
 
-#include "base/cluster_version.h"
 #include "model/catalog/catalog_hold.h"
-
-enum {
-    FEATURE_DEFAULT_BRANCHES = CLUSTER_VERSION_7
-}; /* the default project is branched whole, and its holds cover as any other's */
 
 #define HOLD_PROJECT_MARK '~'
 enum { HOLDS_OF_ALL_PROJECTS_MAX = 512, HOLDS_OF_ONE_PROJECT_MAX = 32 };

@@ -143,8 +143,7 @@ static bool settle_encoding(struct binder *binder, const PgQuery__RangeFunction 
     struct builder *builder = binder->builder;
     if (scan->encoding != NULL)
         return !file_scan_needs_named_encodings(scan) ||
-               gate_has_feature(data_gate(builder->txn->engine->options.data),
-                                (enum cluster_feature)FEATURE_NAMED_ENCODINGS) ||
+               gate_has_feature(data_gate(builder->txn->engine->options.data), FEATURE_NAMED_ENCODINGS) ||
                sql_fail(builder->error, "0A000", "encoding \"%s\": not until all nodes are upgraded", scan->encoding);
     bool has_choice = scan->format == FILE_CSV || scan->format == FILE_JSON;
     bool is_stored = is_stored_call(binder);
@@ -158,8 +157,7 @@ static bool settle_encoding(struct binder *binder, const PgQuery__RangeFunction 
 static bool settle_total_rows(struct binder *binder, struct file_scan *scan)
 {
     struct builder *builder = binder->builder;
-    bool has_option = gate_has_feature(data_gate(builder->txn->engine->options.data),
-                                       (enum cluster_feature)FEATURE_TOTAL_ROWS);
+    bool has_option = gate_has_feature(data_gate(builder->txn->engine->options.data), FEATURE_TOTAL_ROWS);
     if (scan->total_rows != TOTAL_ROWS_NOTICED)
         return has_option ||
                sql_fail(builder->error, "0A000", "option \"total_rows\": not until all nodes are upgraded");

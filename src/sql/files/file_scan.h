@@ -8,13 +8,10 @@
 #ifndef CAIRN_SQL_FILES_FILE_SCAN_H
 #define CAIRN_SQL_FILES_FILE_SCAN_H
 
-#include "base/cluster_version.h"
 #include "format/column_type.h"
 #include "format/records.h"
 #include "sql/plan/source_condition.h"
 #include "sql/plan/split_source.h"
-
-enum { FEATURE_TOTAL_ROWS = CLUSTER_VERSION_7 }; /* a scan of CSV can refuse, skip or keep rows of totals */
 
 enum file_format { FILE_CSV, FILE_JSON, FILE_TEXT, FILE_PARQUET, FILE_FORMAT_COUNT };
 enum on_error { ON_ERROR_FAIL, ON_ERROR_SKIP, ON_ERROR_KEEP };

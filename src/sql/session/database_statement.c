@@ -39,8 +39,7 @@ static bool store_on_database(struct role_statement *statement, const char *name
 static bool change_public_connect(struct role_statement *statement, const char *name, bool is_grant)
 {
     if (is_grant) return store_on_database(statement, name, "", 0, CONNECT_ONLY_BY_GRANT);
-    return !gate_has_feature(data_gate(data_of(statement->session->txn->data)),
-                             (enum cluster_feature)FEATURE_CLOSED_DATABASES) ||
+    return !gate_has_feature(data_gate(data_of(statement->session->txn->data)), FEATURE_CLOSED_DATABASES) ||
            store_on_database(statement, name, "", CONNECT_ONLY_BY_GRANT, 0);
 }
 

@@ -140,7 +140,7 @@ bool journaling_note_drop(struct sql_txn *txn, const struct relation *object, st
     struct catalog_key key;
     struct buf detail = {0};
     if (object->version != DATA_OWN_VERSION || !table_is_publishable(object) || !journal_is_kept(txn->data, scope) ||
-        !gate_has_feature(data_gate(data_of(txn->data)), (enum cluster_feature)FEATURE_JOURNALED_DROPS))
+        !gate_has_feature(data_gate(data_of(txn->data)), FEATURE_JOURNALED_DROPS))
         return true;
     buf_put_u8(&detail, JOURNALED_DROPPED);
     object_encode(object, &detail);

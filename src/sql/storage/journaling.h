@@ -10,11 +10,9 @@
 #ifndef CAIRN_SQL_STORAGE_JOURNALING_H
 #define CAIRN_SQL_STORAGE_JOURNALING_H
 
-#include "base/cluster_version.h"
 #include "sql/storage/row.h"
 
 enum journaled_kind { JOURNALED_ROW, JOURNALED_TRUNCATION, JOURNALED_MESSAGE, JOURNALED_DROPPED };
-enum { FEATURE_JOURNALED_DROPS = CLUSTER_VERSION_7 }; /* JOURNALED_DROPPED */
 
 /* Cairn checks uniqueness when a statement ends, so a row may take a value that a later row gives up. A reader that checks each
  * change needs that later row out of the way first. The later row therefore has two entries. */
