@@ -1,5 +1,5 @@
 // A project's connection strings, for the address by which the browser has reached this node. They follow
-// src/cli/project_environment.c, and a test compares the two.
+// src/cli/project/project_environment.c, and a test compares the two.
 // SPDX-License-Identifier: Apache-2.0
 import { fill, h } from './dom.js';
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "document/document.h"
+#include "document/value/document.h"
 #include "model/txn/txn_op.h"
 #include "replica/shared/shared_internal.h"
 #include "sim/scenario/rig_test_util.h"

@@ -17,9 +17,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "backup/repository/segment.h"
 #include "backup/schedule/policy.h"
 #include "backup/schedule/runner.h"
-#include "backup/segment.h"
 #include "base/buf_array.h"
 #include "base/hash.h"
 #include "sim/scenario/rig_test_util.h"

@@ -19,10 +19,10 @@
 #include <stdlib.h>
 
 #include "backup/backup_internal.h"
-#include "backup/block_list.h"
 #include "backup/http_wait.h"
-#include "backup/ledger.h"
-#include "backup/replay.h"
+#include "backup/replay/replay.h"
+#include "backup/repository/block_list.h"
+#include "backup/repository/ledger.h"
 #include "base/base64.h"
 #include "base/buf_array.h"
 #include "base/hash.h"

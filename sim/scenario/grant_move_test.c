@@ -5,7 +5,7 @@
 #include "data/access/draft.h"
 #include "data/access/implied_connect.h"
 #include "sim/scenario/sql_task_test_util.h"
-#include "sql/catalog/database_registry.h"
+#include "sql/catalog/databases/database_registry.h"
 
 enum { SEEDS = 20, HUNT_SEEDS = 10, ROUNDS = 3, TABLES = 6 };
 

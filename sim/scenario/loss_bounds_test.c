@@ -4,8 +4,8 @@
  * The storms of backups and of the standby seldom stop exactly at a bound. These tests have no faults, and place a write next to it. */
 #include <stdlib.h>
 
+#include "backup/repository/segment.h"
 #include "backup/schedule/policy.h"
-#include "backup/segment.h"
 #include "backup/standby/standby.h"
 #include "base/buf_array.h"
 #include "base/hex.h"

@@ -21,8 +21,8 @@
 #include <stdlib.h>
 
 #include "backup/http_wait.h"
+#include "backup/repository/segment.h"
 #include "backup/schedule/policy.h"
-#include "backup/segment.h"
 #include "backup/standby/standby.h"
 #include "base/buf_array.h"
 #include "base/hash.h"

@@ -3,7 +3,7 @@
  *
  * Each write leaves marks, which a read shows. Several clients write at once, so that they share commits where they can. One COMMIT
  * times out, but takes effect. So each client must be told of success or of an unknown outcome, and each mark must exist once. */
-#include "document/document.h"
+#include "document/value/document.h"
 #include "format/pg_message.h"
 #include "scalar/value/scalar.h"
 #include "sim/scenario/data_test_util.h"

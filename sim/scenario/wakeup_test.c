@@ -5,7 +5,7 @@
 
 #include "data/clock.h"
 #include "data/data_node.h"
-#include "document/extended_json.h"
+#include "document/value/extended_json.h"
 #include "sim/scenario/rig_test_util.h"
 #include "sim/workload/kafka_client.h"
 #include "sim/world/net.h"

@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "document/document.h"
+#include "document/value/document.h"
 #include "scalar/value/scalar.h"
 #include "wire/cql/cql_frame.h"
 

@@ -8,9 +8,9 @@
 #ifndef CAIRN_BACKUP_BACKUP_H
 #define CAIRN_BACKUP_BACKUP_H
 
-#include "backup/cipher.h"
-#include "backup/manifest.h"
-#include "backup/storage.h"
+#include "backup/repository/cipher.h"
+#include "backup/repository/manifest.h"
+#include "backup/storage/storage.h"
 #include "env/fiber.h"
 
 /* The simulator shrinks all of these. */
@@ -156,7 +156,7 @@ struct restored_grant {
     uint32_t oid;
     int16_t column;      /* its number; 0: the whole object */
     const char *role;    /* "": PUBLIC */
-    unsigned privileges; /* as in sql/catalog/privileges.h. MAY_OWN: the role was the owner */
+    unsigned privileges; /* as in sql/catalog/roles/privileges.h. MAY_OWN: the role was the owner */
 };
 
 struct restore_options {

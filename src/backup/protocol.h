@@ -46,7 +46,7 @@
  *   release-name  a name: unless a database has it, its grants of CONNECT go  -
  *   database   name: an SQL database, which is created if need be  its oid
  *   project-database  the id of an open project, and the same      likewise
- *   finish-database   its oid, whether it has another name u8, its settings lp and grants lp (sql/catalog/defaults.h), its name  notes,
+ *   finish-database   its oid, whether it has another name u8, its settings lp and grants lp (sql/catalog/roles/defaults.h), its name  notes,
  *                     each with its terminating zero
  *   import     table, kind and argument of the source, salt, records
  *   insert     table, key lp, value                                -

@@ -10,7 +10,7 @@
 #include "model/catalog/catalog_project_hold.h"
 #include "model/catalog/catalog_webhook.h"
 #include "router/gate/gate.h"
-#include "sql/catalog/slots.h"
+#include "sql/catalog/replication/slots.h"
 
 #define SCHEDULE        "schedule"
 #define WEBHOOK         "webhook"

@@ -3,7 +3,7 @@
  *
  * Purpose:    lets a partition store the long fields of a row apart from its short ones, and leave out those that a read does not
  *             name. Any bytes may be given: what is not a tuple is neither wide nor projected.
- * Format:     that of a SQL row (sql/storage/row.h), and permanent:
+ * Format:     that of a SQL row (sql/storage/rows/row.h), and permanent:
  *               [a zero byte, 4 bytes] | the number of fields, a varint | the fields, to the end
  *             A field begins with a varint, whose two low bits are its form. The other bits are its number n.
  *               form 0   n = 0: NULL.  n = 1: 8 bytes follow.  n = 2: a varint and an lp follow

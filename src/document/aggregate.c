@@ -3,10 +3,10 @@
 #include "document/aggregate.h"
 
 #include "data/txn/snapshot.h"
-#include "document/early_match.h"
-#include "document/geo_query.h"
-#include "document/spool.h"
-#include "document/stages.h"
+#include "document/language/early_match.h"
+#include "document/language/geo_query.h"
+#include "document/language/stages.h"
+#include "document/value/spool.h"
 
 /* ---- other collections ---- */
 

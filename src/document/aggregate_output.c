@@ -1,10 +1,10 @@
 /* aggregate_output.c - the stages $out and $merge. They write in the transaction that has read, so all is written or nothing.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "document/aggregate.h"
-#include "document/collation.h"
 #include "document/lost_collections.h"
 #include "document/replacements.h"
-#include "document/spool.h"
+#include "document/value/collation.h"
+#include "document/value/spool.h"
 
 static const char *mode_of(struct bson merge, const char *name, const char *usual)
 {

@@ -7,7 +7,7 @@
 #ifndef CAIRN_DOCUMENT_CHANGE_STREAM_H
 #define CAIRN_DOCUMENT_CHANGE_STREAM_H
 
-#include "document/document.h"
+#include "document/value/document.h"
 
 struct change_stream;
 struct wakeup;

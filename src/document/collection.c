@@ -5,12 +5,12 @@
 #include "data/access/database_grants.h"
 #include "data/bulk/erase.h"
 #include "data/bulk/reserve.h"
-#include "document/collation.h"
 #include "document/collection_await.h"
 #include "document/collection_internal.h"
 #include "document/lost_collections.h"
 #include "document/user_dumps.h"
-#include "scalar/func/collator.h"
+#include "document/value/collation.h"
+#include "scalar/func/text/collator.h"
 
 enum {
     DATABASE_NAME_MAX = 63,

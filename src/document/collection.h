@@ -9,7 +9,7 @@
 #define CAIRN_DOCUMENT_COLLECTION_H
 
 #include "base/map.h"
-#include "document/language.h"
+#include "document/language/language.h"
 #include "rowset/estimate.h"
 #include "rowset/findings.h"
 

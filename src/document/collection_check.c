@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/hex.h"
 #include "document/collection_internal.h"
-#include "document/index_marks.h"
+#include "document/index/index_marks.h"
 #include "scalar/value/scalar.h"
 
 enum { BATCH_DOCUMENTS = 128, BATCH_BYTES = 1 << 20, LOOKUP_BATCH_KEYS = 1024, EXAMPLE_BYTES_MAX = 200 };

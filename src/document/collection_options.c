@@ -1,8 +1,8 @@
 /* collection_options.c - the options of a collection: its collation, its validator, its cap, and what makes it a view.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "document/collation.h"
 #include "document/collection_internal.h"
-#include "document/json_schema.h"
+#include "document/language/json_schema.h"
+#include "document/value/collation.h"
 
 static const struct filter *parse_validator(struct doc_context *context, struct bson options)
 {

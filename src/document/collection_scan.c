@@ -5,9 +5,9 @@
 #include "document/collection_internal.h"
 
 #include "document/aggregate.h"
-#include "document/geo_query.h"
-#include "document/plan_trial.h"
-#include "document/spool.h"
+#include "document/index/plan_trial.h"
+#include "document/language/geo_query.h"
+#include "document/value/spool.h"
 
 enum {
     DISTINCT_PAGE_ROWS = 4,

@@ -4,7 +4,7 @@
 #include "data/changes/changes.h"
 #include "data/changes/journal.h"
 #include "document/collection_internal.h"
-#include "document/index_marks.h"
+#include "document/index/index_marks.h"
 #include "document/user_dumps.h"
 
 enum { ENTRIES_PER_DOCUMENT_MAX = 100000, LOCK_BATCH = 256, BULK_DOCUMENTS_MIN = 5000 };

@@ -7,7 +7,7 @@
 #ifndef CAIRN_DOCUMENT_RECORD_H
 #define CAIRN_DOCUMENT_RECORD_H
 
-#include "document/document.h"
+#include "document/value/document.h"
 
 enum { RECORD_MINUTES = 30 }; /* then it is deleted */
 

@@ -5,8 +5,8 @@
 #include "document/text_ids.h"
 
 #include "base/hex.h"
-#include "document/calendar.h"
-#include "document/extended_json.h"
+#include "document/value/calendar.h"
+#include "document/value/extended_json.h"
 
 struct resolver {
     struct doc_context *context;

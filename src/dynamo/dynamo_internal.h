@@ -7,8 +7,8 @@
 #include "dynamo/dynamo_engine.h"
 #include "dynamo/expression.h"
 #include "sql/catalog/catalog.h"
+#include "sql/session/background/row_expiry.h"
 #include "sql/session/embedded.h"
-#include "sql/session/row_expiry.h"
 #include "sql/storage/table.h"
 
 /* Holds the ClientRequestTokens of recent transactions. Clients can't name it. */

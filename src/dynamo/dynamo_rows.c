@@ -4,7 +4,7 @@
 
 #include "dynamo/dynamo_internal.h"
 #include "scalar/value/numeric.h"
-#include "sql/catalog/privileges.h"
+#include "sql/catalog/roles/privileges.h"
 
 typedef struct item_address *address_pointer;
 

@@ -10,11 +10,11 @@
 #include <stdlib.h>
 
 #include "data/changes/project_holds.h"
-#include "sql/catalog/privileges.h"
-#include "sql/catalog/slots.h"
+#include "sql/catalog/replication/slots.h"
+#include "sql/catalog/roles/privileges.h"
 #include "sql/replication/row_changes.h"
-#include "sql/storage/row.h"
-#include "sql/storage/row_stamp.h"
+#include "sql/storage/rows/row.h"
+#include "sql/storage/rows/row_stamp.h"
 
 #define HOLD_NAME "dynamodb-streams"
 #define WINDOW_MS (UINT64_C(24) * 3600 * 1000)

@@ -9,7 +9,7 @@
 #include "env/file_cipher.h"
 #include "model/catalog/catalog_encryption.h"
 #include "router/gate/gate.h"
-#include "sql/catalog/privileges.h"
+#include "sql/catalog/roles/privileges.h"
 
 enum { CREATE_ATTEMPTS_MAX = 3, LISTED_TABLES_MAX = 100, SAMPLED_ITEMS = 16 };
 

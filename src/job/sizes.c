@@ -10,9 +10,9 @@
 #include "job/storage_meter.h"
 #include "model/catalog/catalog.h"
 #include "router/gate/gate.h"
-#include "sql/catalog/database_registry.h"
+#include "sql/catalog/databases/database_registry.h"
 #include "sql/distribute/survey.h"
-#include "sql/session/answers.h"
+#include "sql/session/activity/answers.h"
 
 #define PATIENCE_NS (2 * NS_PER_S)
 #define POLL_NS     (10 * NS_PER_MS)

@@ -7,7 +7,7 @@
 #include "blob/rows.h"
 #include "data/shares.h"
 #include "job/scheduler.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/files/export.h"
 #include "sql/session/session.h"
 

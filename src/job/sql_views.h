@@ -5,7 +5,7 @@
 #ifndef CAIRN_JOB_SQL_VIEWS_H
 #define CAIRN_JOB_SQL_VIEWS_H
 
-#include "sql/catalog/job_views.h"
+#include "sql/catalog/txn/job_views.h"
 
 job_lister job_list_rows;
 

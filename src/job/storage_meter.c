@@ -30,7 +30,7 @@
 #include "model/txn/txn_transfer.h"
 #include "router/gate/gate.h"
 #include "rowset/estimate.h"
-#include "sql/session/stored_sizes.h"
+#include "sql/session/background/stored_sizes.h"
 #include "topic/topic_log.h"
 
 #define PAUSE_NS     (2 * NS_PER_S)

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   a project's share stores all that the project has. A role's share stores its SQL objects
- *            (sql/session/stored_charges.h). Key-value tables, MongoDB's databases, buckets and topics have no owner, so they count for
+ *            (sql/session/background/stored_charges.h). Key-value tables, MongoDB's databases, buckets and topics have no owner, so they count for
  *            each share that may add data to them. Sizes are those of live data before compression and replication, so a delete frees
  *            its bytes with the next measuring, long before the disk has them back.
  * Threading: a fiber on one shard of each node. */

@@ -16,7 +16,7 @@
  * attempt with its number (4). Numbers are big-endian. */
 enum job_row {
     JOB_ROW_ATTEMPT = 'a',  /* struct attempt */
-    JOB_ROW_STATE = 'c',    /* the prefix of a topology's state (sql/continuous/state.h) */
+    JOB_ROW_STATE = 'c',    /* the prefix of a topology's state (sql/continuous/state/state.h) */
     JOB_ROW_FILES = 'f',    /* the files that the programs get: name and content, each with a varint length; or SQL */
     JOB_ROW_JOB = 'j',      /* struct job */
     JOB_ROW_LAST_ID = 'n',  /* with job id 0: a counter */

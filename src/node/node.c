@@ -20,7 +20,7 @@
 #include "replica/shared/shared_reads.h"
 #include "router/admin/repartition.h"
 #include "sql/built_in/built_in.h"
-#include "sql/storage/segment_store.h"
+#include "sql/storage/segments/segment_store.h"
 #include "store/read_pool.h"
 #include "table/place.h"
 #include "wire/mongo/mongo_server.h"

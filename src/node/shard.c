@@ -2,8 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
-#include "backup/bucket_reader.h"
-#include "backup/server.h"
+#include "backup/server/server.h"
+#include "backup/storage/bucket_reader.h"
 #include "base/mem.h"
 #include "base/mem_reuse.h"
 #include "cql/exec/cql_engine.h"

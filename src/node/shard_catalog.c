@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
-#include "backup/server.h"
+#include "backup/server/server.h"
 #include "backup/standby/fence.h"
 #include "backup/unrestored.h"
 #include "base/mutation.h"

@@ -9,11 +9,11 @@
 #include "model/catalog/catalog_family.h"
 #include "node/alert/alert.h"
 #include "node/project/served.h"
-#include "sql/catalog/engine.h"
+#include "sql/catalog/txn/engine.h"
 #include "sql/files/column_cache.h"
-#include "sql/session/idle_segments.h"
+#include "sql/session/background/idle_segments.h"
 #include "sql/session/session.h"
-#include "sql/storage/segment_store.h"
+#include "sql/storage/segments/segment_store.h"
 
 static void add_host_stats(struct shard_stats *t, struct host *h)
 {

@@ -8,7 +8,7 @@
 #include "data/memory_pressure.h"
 #include "data/projects.h"
 #include "env/fiber.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 #include "wire/connection.h"
 
 #define LARGE_BYTES    ((size_t)128 << 10)

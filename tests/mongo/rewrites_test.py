@@ -139,14 +139,14 @@ FILES_WITHOUT_STAGES = "_test", "_fuzz", "update", "expression", "group", "windo
 
 
 def check_source():
-    table = re.search(r"stage_kinds\[\] = \{(.*?)\};", Path("src/document/pipeline.c").read_text(), re.S)[1]
+    table = re.search(r"stage_kinds\[\] = \{(.*?)\};", Path("src/document/language/pipeline.c").read_text(), re.S)[1]
     macros = re.findall(r'#define (?:OPLOG_UPDATE_STAGE|SERVER_SOURCES) "(.*?)"', "".join(
-        Path(path).read_text() for path in ("src/document/oplog_diff.h", "src/wire/mongo/mongo_read.c")))
+        Path(path).read_text() for path in ("src/document/language/oplog_diff.h", "src/wire/mongo/mongo_read.c")))
     stages = set(re.findall(r"\$\w+", " ".join([table, *macros])))
     sampled = {next(iter(as_list(stage)[0])) for stage in STAGES + FIRST_STAGES + LAST_STAGES}
     assert stages == sampled, f"these stages have no sample, or are gone: {stages ^ sampled}"
     found = set()
-    for path in [*Path("src/document").glob("*.c"), *Path("src/wire/mongo").glob("*.c")]:
+    for path in [*Path("src/document").rglob("*.c"), *Path("src/wire/mongo").glob("*.c")]:
         for name, body in re.findall(r"^\w[^;{}=]*?(\w+)\([^;{}]*\)\s(\{ [^\n]*\}$|\{\n.*?^\})", path.read_text(),
                                      re.M | re.S):
             texts = re.findall(r'"((?:\$\w+ ?)+)"', body)

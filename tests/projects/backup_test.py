@@ -93,7 +93,7 @@ def restore_as(name, new_name, *options):
 
 
 def no_route_is_open_to_a_project():
-    verbs = re.findall(r'\{"([a-z-]+)", serve_', (ROOT / "src/backup/server.c").read_text())
+    verbs = re.findall(r'\{"([a-z-]+)", serve_', (ROOT / "src/backup/server/server.c").read_text())
     assert "inventory" in verbs and "open-project" in verbs
     for verb in verbs:
         status, body = Client(node, shop).http("POST", f"/api/backup/{verb}", bytes(16),

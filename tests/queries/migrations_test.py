@@ -85,7 +85,7 @@ def kinds_without_migration(migrations):
     parse = ctypes.CDLL(ctypes.util.find_library("pg_query")).pg_query_parse
     parse.restype = Parsed
     tried = re.findall(r'"(?:AT_)?(\w+)"', parse(";".join(migrations).encode()).tree.decode())
-    source = "".join(path.read_text() for path in Path("src/sql/ddl").glob("*.c"))
+    source = "".join(path.read_text() for path in Path("src/sql/ddl").rglob("*.c"))
     handled = re.findall(r"(?:case PG_QUERY__NODE__NODE_|NODE_IS\(node, )(\w+_STMT)", source)
     handled += re.findall(r"COMMAND\(([A-Z]\w+)\)", source)
     assert len(set(handled)) > 70

@@ -19,7 +19,7 @@ from pymongo.errors import OperationFailure
 from watched import watched_node
 from cluster import by_tier  # after watched, which finds it
 
-SOURCE = "".join(path.read_text() for path in (Path(__file__).parents[2] / "src/document").glob("*.c")
+SOURCE = "".join(path.read_text() for path in (Path(__file__).parents[2] / "src/document").rglob("*.c")
                  if not path.name.endswith("_test.c") and not path.name.startswith("extended_json"))
 OPERATORS = sorted(set(re.findall(r"\$[a-z][a-zA-Z]+", SOURCE)))
 # Options of other operators, and words of extended JSON and of messages.

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "backup/aws/config.h"
-#include "backup/storage.h"
+#include "backup/storage/storage.h"
 
 static struct env without_variables = {.simulated = true};
 

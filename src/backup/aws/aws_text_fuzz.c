@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "backup/aws/config.h"
 #include "backup/aws/keys.h"
-#include "backup/storage.h"
+#include "backup/storage/storage.h"
 #include "wire/http/http_url.h"
 #include "wire/s3/s3_text.h"
 

@@ -11,7 +11,7 @@
 #define CAIRN_BACKUP_SCHEDULE_PLACE_H
 
 #include "backup/backup_internal.h"
-#include "backup/server_internal.h"
+#include "backup/server/server_internal.h"
 
 /* Set the members up to the blank line, and zero the rest. */
 struct scheduled_place {

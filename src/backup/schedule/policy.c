@@ -2,8 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "backup/schedule/policy.h"
 
-#include "backup/manifest.h"
-#include "backup/storage.h"
+#include "backup/repository/manifest.h"
+#include "backup/storage/storage.h"
 #include "base/mutation.h"
 
 enum {

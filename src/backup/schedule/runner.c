@@ -18,10 +18,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "backup/archive/unprotected.h"
 #include "backup/schedule/key_watch.h"
 #include "backup/schedule/place.h"
 #include "backup/schedule/policy.h"
-#include "backup/unprotected.h"
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"

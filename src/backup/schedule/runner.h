@@ -1,7 +1,7 @@
 /* runner.h - which node runs the cluster's schedule.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Threading: pure. backup_watch_schedule (backup/server.h) starts a node's part. */
+ * Threading: pure. backup_watch_schedule (backup/server/server.h) starts a node's part. */
 #ifndef CAIRN_BACKUP_SCHEDULE_RUNNER_H
 #define CAIRN_BACKUP_SCHEDULE_RUNNER_H
 

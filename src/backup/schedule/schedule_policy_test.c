@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "backup/manifest.h"
+#include "backup/repository/manifest.h"
 #include "backup/schedule/policy.h"
 
 #define HOUR UINT64_C(3600000)

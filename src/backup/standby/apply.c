@@ -10,9 +10,9 @@
  * A note's key is "erase" | the second u64 | a number u64. Its value is the table here, and the content of the CHANGE_ERASED. */
 #include <stdlib.h>
 
-#include "backup/restore_internal.h"
+#include "backup/restore/restore_internal.h"
 #include "backup/standby/standby_internal.h"
-#include "backup/task.h"
+#include "backup/task/task.h"
 #include "base/buf_array.h"
 #include "blob/rows.h"
 #include "blob/transfer.h"
@@ -24,7 +24,7 @@
 #include "document/collection.h"
 #include "model/catalog/catalog.h"
 #include "sql/catalog/catalog.h"
-#include "sql/catalog/database_registry.h"
+#include "sql/catalog/databases/database_registry.h"
 
 #define ERASURES     "erase"
 #define ERASURES_END "erasf"

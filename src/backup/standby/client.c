@@ -8,7 +8,7 @@
 #include "backup/schedule/policy.h"
 #include "backup/standby/marks.h"
 #include "backup/standby/standby.h"
-#include "backup/task.h"
+#include "backup/task/task.h"
 
 #define POLL_NS       (100 * NS_PER_MS)
 #define HELD_UP_NS    (3 * NS_PER_S)  /* a promotion does not wait longer for a runner that has a problem */

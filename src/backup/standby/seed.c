@@ -3,7 +3,7 @@
  *
  * The rows are copied exactly, as the standby has the primary's ids of roles and projects. All of it can be repeated, so another node
  * takes over by beginning again, and skips the keys that exist. */
-#include "backup/restore_internal.h"
+#include "backup/restore/restore_internal.h"
 #include "backup/standby/standby_internal.h"
 #include "base/buf_array.h"
 #include "base/diag.h"

@@ -5,7 +5,7 @@
 #ifndef CAIRN_BACKUP_STANDBY_INTERNAL_H
 #define CAIRN_BACKUP_STANDBY_INTERNAL_H
 
-#include "backup/replay.h"
+#include "backup/replay/replay.h"
 #include "backup/schedule/place.h"
 #include "backup/standby/standby.h"
 #include "base/map.h"

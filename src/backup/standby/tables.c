@@ -12,7 +12,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "backup/restore_internal.h"
+#include "backup/restore/restore_internal.h"
 #include "backup/standby/standby_internal.h"
 #include "base/buf_array.h"
 #include "model/catalog/catalog.h"

@@ -1,6 +1,6 @@
 /* users.c - gives a standby the primary's users and projects, with their ids, which rows name.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "backup/restore_internal.h"
+#include "backup/restore/restore_internal.h"
 #include "backup/standby/standby_internal.h"
 #include "data/access/follow.h"
 

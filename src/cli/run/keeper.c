@@ -13,7 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/project_environment.h"
+#include "cli/project/project_environment.h"
 #include "cli/run/run_internal.h"
 
 #define PROJECT      "app"

@@ -3,7 +3,7 @@
 #ifndef CAIRN_CLI_SHELL_OUTPUT_H
 #define CAIRN_CLI_SHELL_OUTPUT_H
 
-#include "cli/sql_client.h"
+#include "cli/client/sql_client.h"
 
 /* A result is kept until it is whole, because a column is as wide as its widest value. */
 struct output {

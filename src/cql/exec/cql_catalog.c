@@ -8,7 +8,7 @@
 #include "cql/plan/cql_plan.h"
 #include "scalar/value/scalar.h"
 #include "sql/catalog/object.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 
 /* ---- writing ---- */
 

@@ -10,7 +10,7 @@
 #include "data/homes.h"
 #include "model/catalog/catalog_home.h"
 #include "router/gate/gate.h"
-#include "sql/catalog/cql_names.h"
+#include "sql/catalog/names/cql_names.h"
 
 enum { FOLLOW_ATTEMPTS = 5 };
 enum { NEAR_IDS = 8 }; /* further apart, the ids between may yet be given to other tables */

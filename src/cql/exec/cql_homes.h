@@ -8,7 +8,7 @@
 #define CAIRN_CQL_EXEC_CQL_HOMES_H
 
 #include "cql/schema/cql_schema.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 
 /* Of a keyspace that is about to be stored: are its data centers regions, and can the nodes meet its goal? */
 bool cql_check_home(struct sql_txn *txn, const struct cql_keyspace *keyspace, struct sql_error *err);

@@ -9,9 +9,9 @@
 #include "cql/plan/cql_plan.h"
 #include "cql/value/cql_history.h"
 #include "sql/catalog/catalog.h"
-#include "sql/catalog/privileges.h"
+#include "sql/catalog/roles/privileges.h"
+#include "sql/session/background/row_expiry.h"
 #include "sql/session/embedded.h"
-#include "sql/session/row_expiry.h"
 #include "sql/storage/table.h"
 
 struct cql_engine {

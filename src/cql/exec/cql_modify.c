@@ -12,7 +12,7 @@
 #include "scalar/value/datetime.h"
 #include "scalar/value/jsonb.h"
 #include "scalar/value/scalar.h"
-#include "sql/storage/locking.h"
+#include "sql/storage/rows/locking.h"
 #include "sql/storage/storage.h"
 
 #define TIMESTAMP_SLACK_S (24 * 3600) /* a client's clock may be this wrong, as with a mistaken time zone */

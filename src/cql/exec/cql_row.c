@@ -3,8 +3,8 @@
 #include "cql/exec/cql_internal.h"
 #include "data/clock.h"
 #include "env/clock_guard.h"
-#include "sql/storage/locking.h"
-#include "sql/storage/row.h"
+#include "sql/storage/rows/locking.h"
+#include "sql/storage/rows/row.h"
 
 struct cql_row cql_row_read(struct arena *arena, const struct cql_table *table, const struct value *stored, int64_t now)
 {

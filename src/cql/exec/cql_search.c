@@ -7,8 +7,8 @@
 
 #include "cql/exec/cql_internal.h"
 #include "scalar/expr/heavy.h"
-#include "sql/catalog/usage.h"
-#include "sql/storage/row.h"
+#include "sql/catalog/txn/usage.h"
+#include "sql/storage/rows/row.h"
 
 enum { ENTRIES_MAX = 100000, POSITION_BYTES_MAX = 16 << 20 };
 

@@ -9,7 +9,7 @@
 
 #include "cql/syntax/cql_syntax.h"
 #include "cql/value/cql_analyzer.h"
-#include "sql/catalog/cql_names.h"
+#include "sql/catalog/names/cql_names.h"
 #include "sql/catalog/schema.h"
 
 enum { CQL_OBJECT_NAME_MAX = 48, CQL_COLUMNS_MAX = 1500, CQL_VIEWS_MAX = 100, CQL_TTL_MAX = 630720000 };

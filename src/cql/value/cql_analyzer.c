@@ -5,8 +5,8 @@
 #include <unicode/ucasemap.h>
 
 #include "base/status.h"
-#include "scalar/func/collator.h"
 #include "scalar/func/func.h"
+#include "scalar/func/text/collator.h"
 #include "scalar/value/scalar.h"
 
 const struct cql_type *cql_indexed_type(const struct cql_type *column, enum cql_index_target target)

@@ -3,7 +3,7 @@
  *
  * Purpose:   grants on relations are in SQL's catalog, which this layer can't read. The policy has one
  *            entry for each role and database instead: ON_RELATION with the id 0. policy_privileges counts it as CONNECT, and SQL then
- *            looks whether the role still has such a grant (sql/catalog/listed_grants.h). The entry goes by the database's name, so it
+ *            looks whether the role still has such a grant (sql/catalog/roles/listed_grants.h). The entry goes by the database's name, so it
  *            can be revoked from any database, and the copy of a template is closed although it has the template's grants.
  * Threading: pure. */
 #ifndef CAIRN_DATA_ACCESS_IMPLIED_CONNECT_H

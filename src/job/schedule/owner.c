@@ -2,11 +2,11 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A run has the rights of a login of its user. But an administrator of the database can put any user and any command into cron.job. If one
- * of them lacks the user's rights, the run is therefore confined, as the code of an owner is (sql/catalog/effective_role.c). */
+ * of them lacks the user's rights, the run is therefore confined, as the code of an owner is (sql/catalog/roles/effective_role.c). */
 #include "job/schedule/schedule_internal.h"
 #include "job/schedule/schedules.h"
 #include "sql/catalog/catalog.h"
-#include "sql/catalog/database_registry.h"
+#include "sql/catalog/databases/database_registry.h"
 
 bool owner_start_session(struct sql_session *session, const char *user, const char *database, const char *home,
                          struct sql_error *err)

@@ -9,7 +9,7 @@
 #include "data/sweeper.h"
 #include "job/schedule/schedule_internal.h"
 #include "job/schedule/schedules.h"
-#include "sql/catalog/cron_extension.h"
+#include "sql/catalog/extensions/cron_extension.h"
 #include "sql/continuous/rest.h"
 #include "sql/schedule/cron.h"
 #include "sql/schedule/job_functions.h"

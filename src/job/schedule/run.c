@@ -10,7 +10,7 @@
 #include "data/sweeper.h"
 #include "data/txn/advisory.h"
 #include "job/schedule/schedule_internal.h"
-#include "sql/session/guard_lock.h"
+#include "sql/session/locks/guard_lock.h"
 
 #define LOCK_LOST "its node was lost, or cut off from the others. What it had committed by then stays"
 #define RETRY_NS  (500 * NS_PER_MS)

@@ -6,7 +6,7 @@
 #define CAIRN_JOB_SCHEDULE_SCHEDULE_INTERNAL_H
 
 #include "job/standing/standing.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 
 enum { RUNS_KEPT = 1000 }; /* in the history: of each job, and of all removed jobs together */
 

@@ -5,7 +5,7 @@
 #ifndef CAIRN_JOB_SCHEDULE_SCHEDULES_H
 #define CAIRN_JOB_SCHEDULE_SCHEDULES_H
 
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 
 bool schedules_start(struct sql_txn *txn, struct sql_error *err); /* job_hooks.start_schedules */
 /* ST_CONFLICT if some database has a job or a recorded run of this user. ST_UNAVAILABLE if one can't be read. */

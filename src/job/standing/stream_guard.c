@@ -9,8 +9,8 @@
 #include "data/projects.h"
 #include "job/standing/standing.h"
 #include "job/topology/stored.h"
-#include "sql/catalog/branch_names.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/branch_names.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/continuous/view_change.h"
 
 struct stream_guard {

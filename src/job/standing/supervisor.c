@@ -18,8 +18,8 @@
 #include "job/standing/standing.h"
 #include "model/catalog/catalog.h"
 #include "router/gate/gate_nodes.h"
-#include "sql/catalog/dropped_databases.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/databases/dropped_databases.h"
+#include "sql/catalog/txn/txn.h"
 
 #define POLL_NS        (250 * NS_PER_MS)
 #define RENEW_NS       NS_PER_S /* also how soon the work learns that its job has ended */

@@ -6,10 +6,10 @@
  * IDENTITY FULL several rows may have one identity, and any of them will do; that is why changes form chains. */
 #include "job/subscription/subscriber_internal.h"
 #include "scalar/expr/heavy.h"
-#include "sql/storage/locking.h"
-#include "sql/storage/row.h"
-#include "sql/storage/row_change.h"
+#include "sql/storage/rows/locking.h"
+#include "sql/storage/rows/row.h"
 #include "sql/storage/storage.h"
+#include "sql/storage/write/row_change.h"
 
 struct change {
     struct value *old;    /* its identity before the batch; NULL: the batch inserts the row */

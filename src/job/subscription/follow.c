@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "job/subscription/subscriber_internal.h"
-#include "sql/catalog/slots.h"
+#include "sql/catalog/replication/slots.h"
 
 #define GATHER_NS    (20 * NS_PER_MS)  /* a batch waits so long for more transactions */
 #define BATCH_NS_MAX (250 * NS_PER_MS) /* and takes none after this */

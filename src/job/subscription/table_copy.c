@@ -7,7 +7,7 @@
 
 #include "base/mutation.h"
 #include "job/subscription/subscriber_internal.h"
-#include "sql/catalog/privileges.h"
+#include "sql/catalog/roles/privileges.h"
 
 #define REPORT_NS NS_PER_S
 

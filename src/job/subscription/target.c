@@ -5,10 +5,10 @@
  * without sending them, so it stops the subscription until it has been made here too. For that, a table's entry keeps the
  * source's columns: each is its name with a varint length, its type and its modifier. */
 #include "job/subscription/subscriber_internal.h"
-#include "sql/bind/row_expression.h"
-#include "sql/catalog/partitions.h"
-#include "sql/catalog/routine.h"
-#include "sql/catalog/user_types.h"
+#include "sql/bind/stored/row_expression.h"
+#include "sql/catalog/names/user_types.h"
+#include "sql/catalog/objects/routine.h"
+#include "sql/catalog/partitions/partitions.h"
 
 static bool fail_for_column(struct subscriber *s, const struct stream_relation *source, struct bytes column,
                             const char *what)

@@ -2,8 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
 #include "job/subscription/subscriber_internal.h"
-#include "sql/catalog/privileges.h"
-#include "sql/catalog/slots.h"
+#include "sql/catalog/replication/slots.h"
+#include "sql/catalog/roles/privileges.h"
 
 /* Defaults that were stored for the database or a role must not change what is applied. */
 static const char session_settings[] =

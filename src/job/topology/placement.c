@@ -6,7 +6,7 @@
  * its answer: program_stage.c has their formats. */
 #include "job/topology/topology.h"
 #include "job/topology/topology_internal.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/distribute/team.h"
 
 #define LOOK_AGAIN_NS (5 * NS_PER_S) /* for nodes that have joined or come back */

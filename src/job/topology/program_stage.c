@@ -12,7 +12,7 @@
 #include "env/program.h"
 #include "job/topology/topology_internal.h"
 #include "scalar/value/jsonb.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/distribute/team.h"
 
 #define RETRY_PAUSE_NS (20 * NS_PER_MS) /* times the number of a record's failures */

@@ -7,7 +7,7 @@
 #ifndef CAIRN_JOB_TOPOLOGY_SPEC_H
 #define CAIRN_JOB_TOPOLOGY_SPEC_H
 
-#include "sql/continuous/stream.h"
+#include "sql/continuous/readers/stream.h"
 #include "sql/session/job_session.h"
 
 enum { TOPOLOGY_BYTES_MAX = 1 << 20, TOPOLOGY_STAGES_MAX = 48, TOPOLOGY_PARALLELISM_MAX = 64 };

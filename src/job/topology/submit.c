@@ -10,7 +10,7 @@
 #include "job/topology/submit_internal.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/object.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 
 static bool check_stream(struct sql_session *session, struct stream_name name, struct sql_error *err)
 {

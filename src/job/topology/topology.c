@@ -15,9 +15,9 @@
 #include "model/catalog/catalog_access.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/object.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
+#include "sql/continuous/readers/table_feed.h"
 #include "sql/continuous/rest.h"
-#include "sql/continuous/table_feed.h"
 
 #define SPACING_NS (100 * NS_PER_MS) /* between epochs, unless there is a backlog */
 

@@ -8,8 +8,8 @@
 #include "base/cluster_version.h"
 #include "job/standing/standing.h"
 #include "job/topology/stored.h"
-#include "sql/continuous/checkpoint.h"
-#include "sql/continuous/record.h"
+#include "sql/continuous/state/checkpoint.h"
+#include "sql/continuous/state/record.h"
 #include "topic/topic.h"
 
 #define READING_NS (250 * NS_PER_MS) /* for so long an epoch goes on reading one stream or topic */

@@ -29,7 +29,7 @@ enum key_change_kind {
     CHANGE_PATCH,  /* a key_record with the new head, and elements that have changed or are deleted */
     CHANGE_SALTED, /* as CHANGE_GONE: its value is in another table */
     CHANGE_ERASED, /* lo lp, hi lp, suffix lp, as in txn_erase.h. If all are empty, it is the whole table */
-    CHANGE_BLOB,   /* backup/segment.h */
+    CHANGE_BLOB,   /* backup/repository/segment.h */
     CHANGE_KINDS
 };
 

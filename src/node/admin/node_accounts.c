@@ -10,7 +10,7 @@
 #include "data/access/role_options.h"
 #include "node/admin/node_login.h"
 #include "node/admin/node_pages.h"
-#include "sql/session/catalog_grants.h"
+#include "sql/session/roles/catalog_grants.h"
 
 #define ROUTE_PREFIX "/api/users/"
 enum { CHANGES_MAX = ROLE_REACH_MAX + 4 };

@@ -5,9 +5,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "backup/archive/unprotected.h"
 #include "backup/backup.h"
 #include "backup/schedule/runner.h"
-#include "backup/unprotected.h"
 #include "backup/unrestored.h"
 #include "data/bulk/transfer.h"
 #include "model/catalog/catalog_restore.h"

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A node tells what it served itself, wherever the requests came in: whoever wants to know of the cluster adds up what all nodes
- * say (cli/hot.c). */
+ * say (cli/cluster/hot.c). */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -11,8 +11,8 @@
 #include "data/data.h"
 #include "node/admin/node_login.h"
 #include "node/admin/node_pages.h"
-#include "sql/session/blocking.h"
-#include "sql/session/oversight.h"
+#include "sql/session/activity/oversight.h"
+#include "sql/session/locks/blocking.h"
 
 #define TIMEOUT_NS     (5 * NS_PER_S)
 #define PROJECTS_NS    (4 * NS_PER_S) /* for all projects together */

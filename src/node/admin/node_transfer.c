@@ -3,7 +3,7 @@
 #include "node/admin/node_transfer.h"
 
 #include "backup/protocol.h"
-#include "backup/server.h"
+#include "backup/server/server.h"
 #include "node/admin/node_login.h"
 #include "node/admin/node_pages.h"
 #include "wire/http/http_guard.h"

@@ -14,7 +14,7 @@
 #include "job/standing/progress.h"
 #include "model/catalog/catalog_project_hold.h"
 #include "scalar/value/scalar.h"
-#include "sql/catalog/slots.h"
+#include "sql/catalog/replication/slots.h"
 #include "topic/group_lag.h"
 
 #define PAUSE_NS_MIN (5 * NS_PER_S)

@@ -8,7 +8,7 @@
 #include "node/console/console_internal.h"
 #include "node/console/history_file.h"
 #include "node/console/statement_history.h"
-#include "sql/session/statement_stats.h"
+#include "sql/session/activity/statement_stats.h"
 
 enum { STEP_MS = 5000, SAMPLES_MAX = 3600 * 1000 / STEP_MS, STEPS_PER_MINUTE = 60000 / STEP_MS };
 /* A larger history is saved less often, to spare the disk. */

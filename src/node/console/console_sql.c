@@ -7,8 +7,8 @@
  * With "trial": true, the text must be one statement, and it runs in a transaction that is rolled back. Plans are asked for so.
  * With "read_only": true, transactions begin read-only, so that looking at a view changes nothing. */
 #include "node/console/console_internal.h"
+#include "sql/session/activity/statement_log.h"
 #include "sql/session/session.h"
-#include "sql/session/statement_log.h"
 
 #define STATEMENT_TIMEOUT "60s"
 enum {

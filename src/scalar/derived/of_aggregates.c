@@ -1,7 +1,7 @@
 /* of_aggregates.c - the functions that PostgreSQL builds each aggregate from, for pg_aggregate.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Cairn's aggregates keep states of their own. Those of these functions that func/transitions.c or an operator does not
+ * Cairn's aggregates keep states of their own. Those of these functions that func/aggregates/transitions.c or an operator does not
  * supply are therefore only named, and refuse a call. */
 #include "scalar/derived/derived_internal.h"
 #include "scalar/value/vector.h"

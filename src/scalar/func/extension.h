@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   an extension is a named group of built-in functions, operators and types. A database has them once CREATE
- *            EXTENSION has stored an object of that name (catalog/extensions.h). No library is ever loaded.
+ *            EXTENSION has stored an object of that name (catalog/extensions/extensions.h). No library is ever loaded.
  * Threading: pure. */
 #ifndef CAIRN_SCALAR_FUNC_EXTENSION_H
 #define CAIRN_SCALAR_FUNC_EXTENSION_H

@@ -2,8 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/hash.h"
 #include "base/status.h"
+#include "scalar/func/extensions/pgcrypto.h"
 #include "scalar/func/func_internal.h"
-#include "scalar/func/pgcrypto.h"
 #include "scalar/func/server_version.h"
 #include "scalar/value/numeric.h"
 

@@ -8,7 +8,7 @@
 #ifndef CAIRN_SCALAR_NEAREST_CODES_H
 #define CAIRN_SCALAR_NEAREST_CODES_H
 
-#include "scalar/func/vector_functions.h"
+#include "scalar/func/extensions/vector_functions.h"
 #include "scalar/nearest/kernels.h"
 #include "scalar/value/vector.h"
 

@@ -5,7 +5,7 @@
 #include <libstemmer.h>
 #include <strings.h>
 
-#include "scalar/func/collator.h"
+#include "scalar/func/text/collator.h"
 #include "scalar/search/words.h"
 #include "scalar/value/type_io.h"
 

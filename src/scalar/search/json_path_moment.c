@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "scalar/func/datetime_read.h"
+#include "scalar/func/datetime/datetime_read.h"
 #include "scalar/search/json_path.h"
 #include "scalar/value/datetime.h"
 #include "scalar/value/zone_abbreviations.h"

@@ -3,7 +3,7 @@
 #include <strings.h>
 
 #include "base/hex.h"
-#include "scalar/func/regex.h"
+#include "scalar/func/regex/regex.h"
 #include "scalar/search/json_path.h"
 #include "scalar/value/numeric.h"
 #include "scalar/value/type_io.h"

@@ -5,7 +5,7 @@
  * of class 22 is about the data: a predicate turns it into `unknown`, and `silent` hides it. Others end the statement. */
 #include <math.h>
 
-#include "scalar/func/regex.h"
+#include "scalar/func/regex/regex.h"
 #include "scalar/search/json_path.h"
 #include "scalar/search/json_path_moment.h"
 #include "scalar/value/numeric.h"

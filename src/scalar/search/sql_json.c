@@ -7,8 +7,8 @@
 
 #include <math.h>
 
-#include "scalar/func/json_build.h"
-#include "scalar/func/json_populate.h"
+#include "scalar/func/types/json_build.h"
+#include "scalar/func/types/json_populate.h"
 #include "scalar/search/json_path.h"
 #include "scalar/search/json_path_moment.h"
 #include "scalar/value/numeric.h"

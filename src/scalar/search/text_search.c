@@ -1,9 +1,9 @@
 /* text_search.c - the functions and operators of full-text search. The forms that take their configuration from
- * default_text_search_config are in system/search_functions.c.
+ * default_text_search_config are in system/functions/search_functions.c.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "scalar/search/text_search.h"
 
-#include "scalar/func/collator.h"
+#include "scalar/func/text/collator.h"
 #include "scalar/search/words.h"
 #include "scalar/value/jsonb.h"
 #include "scalar/value/numeric.h"

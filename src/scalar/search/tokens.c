@@ -6,7 +6,7 @@
 #include <unicode/uchar.h>
 
 #include "base/hex.h"
-#include "scalar/func/collator.h"
+#include "scalar/func/text/collator.h"
 #include "scalar/search/words.h"
 
 /* A longer token is not indexed. The bound keeps the time linear where many attempts fail late. */

@@ -6,7 +6,7 @@
 #include <zlib.h>
 
 #include "base/status.h"
-#include "scalar/func/collator.h"
+#include "scalar/func/text/collator.h"
 
 enum { TRIGRAM_BITS = 0xffffff, STARTS_WORD = 1 << 24, ENDS_WORD = 1 << 25 };
 

@@ -1,4 +1,4 @@
-/* trigrams.h - the extension pg_trgm. Its table of functions is in system/search_functions.c, as some read settings.
+/* trigrams.h - the extension pg_trgm. Its table of functions is in system/functions/search_functions.c, as some read settings.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose: a word is a run of letters and digits, in lower case. Its trigrams are those of "  word ". A trigram is 3 bytes:

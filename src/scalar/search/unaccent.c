@@ -7,7 +7,7 @@
 #include <unicode/unorm2.h>
 #include <unicode/utrans.h>
 
-#include "scalar/func/collator.h"
+#include "scalar/func/text/collator.h"
 #include "scalar/search/words.h"
 #include "scalar/value/type_io.h"
 

@@ -61,7 +61,7 @@ struct row_type {
 enum edition {
     EDITION_FIRST,
     EDITION_UNICODE_CLASSES, /* the classes of regular expressions are those of PostgreSQL in every script */
-    EDITION_2,               /* several corrections, which sql/catalog/editions.c lists */
+    EDITION_2,               /* several corrections, which sql/catalog/indexes/editions.c lists */
     EDITION_NEWEST = EDITION_2,
 };
 

@@ -2,11 +2,11 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
-#include "sql/bind/bind_collation.h"
-#include "sql/bind/bind_composite.h"
-#include "sql/bind/bind_xmin.h"
-#include "sql/bind/stored_calls.h"
-#include "sql/bind/variables.h"
+#include "sql/bind/expr/bind_collation.h"
+#include "sql/bind/expr/bind_composite.h"
+#include "sql/bind/names/bind_xmin.h"
+#include "sql/bind/routines/variables.h"
+#include "sql/bind/stored/stored_calls.h"
 
 void bind_error(struct binder *binder, int location, const char *sqlstate, const char *format, ...)
 {

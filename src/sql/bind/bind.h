@@ -6,7 +6,7 @@
 #ifndef CAIRN_SQL_BIND_BIND_H
 #define CAIRN_SQL_BIND_BIND_H
 
-#include "sql/bind/row_expression.h"
+#include "sql/bind/stored/row_expression.h"
 #include "sql/plan/plan.h"
 
 struct bound_statement {

@@ -394,7 +394,7 @@ bool bind_check_schema_of(struct binder *binder, const struct relation *object, 
 const struct relation *bind_find_relation(struct binder *binder, const PgQuery__RangeVar *name);
 struct from_item *bind_relation_item(struct binder *binder, const struct relation *relation, const char *alias);
 struct plan *bind_scan(struct binder *binder, struct from_item *item);
-/* The same for a view with INSTEAD OF triggers (catalog/view_triggers.h). */
+/* The same for a view with INSTEAD OF triggers (catalog/objects/view_triggers.h). */
 struct plan *bind_view_scan(struct binder *binder, const struct from_item *item);
 const struct index_exprs *bind_index_exprs(struct binder *binder, struct from_item *item);
 /* Joins the items to `plan`, which may be NULL. */

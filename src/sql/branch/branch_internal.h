@@ -6,7 +6,7 @@
 #include "data/bulk/bulk.h"
 #include "sql/branch/branch.h"
 #include "sql/branch/project/project_copy.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 
 /* The internal table, and the first bytes of its keys. Each value is an encoded branch. */
 #define BRANCHES_TABLE "branches"

@@ -1,8 +1,8 @@
 /* database_part.c - a SQL database as a part of a suffixed branch, or as the unfinished copy of a template.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/branch/branch_internal.h"
-#include "sql/catalog/database_registry.h"
-#include "sql/catalog/defaults.h"
+#include "sql/catalog/databases/database_registry.h"
+#include "sql/catalog/roles/defaults.h"
 
 static enum status remove_database(struct branch_work *work, const struct branch *branch,
                                    const struct branch_part *part)

@@ -6,7 +6,7 @@
 #define CAIRN_SQL_BRANCH_RECORD_H
 
 #include "base/hlc.h"
-#include "sql/catalog/branch_names.h"
+#include "sql/catalog/txn/branch_names.h"
 
 enum { BRANCH_PARTS_MAX = 256 };
 

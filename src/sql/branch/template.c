@@ -15,8 +15,8 @@
 #include "model/catalog/catalog.h"
 #include "router/gate/gate.h"
 #include "sql/branch/branch_internal.h"
-#include "sql/catalog/database_registry.h"
-#include "sql/storage/load_memory.h"
+#include "sql/catalog/databases/database_registry.h"
+#include "sql/storage/bulk/load_memory.h"
 
 /* Lists the template's tables, and chooses the copy's oid. It leaves nothing that would have to be removed. */
 static enum status open_template(struct branching *b, struct branch_part *part)

@@ -26,9 +26,9 @@ enum key_prefix {
     PREFIX_GARBAGE,          /* + storage id: its keys are to be deleted. Empty, or placement_garbage */
     PREFIX_ADVISORY,         /* + lock number: only locked, never written */
     PREFIX_DATABASE,         /* + name: its oid; in the table of the default database alone */
-    PREFIX_KEY_CHANGED,      /* + storage id: see storage/following.c */
+    PREFIX_KEY_CHANGED,      /* + storage id: see storage/rows/following.c */
     PREFIX_SCHEMA_LOG,       /* + slot: see schema_log.c */
-    PREFIX_PROGRESS,         /* + a random number: see storage/progress.c */
+    PREFIX_PROGRESS,         /* + a random number: see storage/bulk/progress.c */
     PREFIX_NOTIFICATION,     /* see notification_log.c */
     PREFIX_DEFAULTS,         /* + enum default_kind: see defaults.c */
     PREFIX_SUBSCRIPTION,     /* see subscription.c */
@@ -85,13 +85,13 @@ bool schema_lookups_hold(const struct schema_lookups *lookups, const struct sche
 struct sql_database {
     struct sql_engine *engine;
     uint32_t oid, table;
-    struct schema_view *view;           /* committed; NULL until it is first read */
-    uint64_t version;                   /* of the PREFIX_VERSION key that the view goes with */
-    uint64_t log_end;                   /* the number of entries of the schema log that it holds */
-    hlc_t read_at;                      /* the view was current then */
-    uint64_t leased_ns;                 /* when the read was sent that gave the view its lease; 0: it gets none */
-    bool kept, refilled;                /* session/home_keeper.c has a fiber for that lease, and one for sequences */
-    unsigned loading;                   /* the sessions that are reading all objects */
+    struct schema_view *view; /* committed; NULL until it is first read */
+    uint64_t version;         /* of the PREFIX_VERSION key that the view goes with */
+    uint64_t log_end;         /* the number of entries of the schema log that it holds */
+    hlc_t read_at;            /* the view was current then */
+    uint64_t leased_ns;       /* when the read was sent that gave the view its lease; 0: it gets none */
+    bool kept, refilled;      /* session/background/home_keeper.c has a fiber for that lease, and one for sequences */
+    unsigned loading;         /* the sessions that are reading all objects */
     uint64_t named_at_epoch, last_drop; /* what dropped_databases.c saw when it last found that it has its name */
     struct schema_view *detached_view;  /* the last that a detached session has read, if `view` was behind; or NULL */
     uint64_t detached_version;

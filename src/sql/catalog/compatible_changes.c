@@ -4,7 +4,7 @@
 
 #include "base/buf_array.h"
 #include "sql/catalog/object.h"
-#include "sql/catalog/placement.h"
+#include "sql/catalog/placement/placement.h"
 
 /* Comparing encodings covers every field, also one that is added later. */
 static void encode_without_indexes(const struct relation *table, struct buf *out)

@@ -8,7 +8,7 @@
 #ifndef CAIRN_SQL_CATALOG_COMPATIBLE_CHANGES_H
 #define CAIRN_SQL_CATALOG_COMPATIBLE_CHANGES_H
 
-#include "sql/catalog/partitions.h"
+#include "sql/catalog/partitions/partitions.h"
 
 /* Whether both are a partitioned table, and `changed` differs only by further indexes or keys. */
 bool parent_only_gains_indexes(const struct relation *old, const struct relation *changed);

@@ -81,8 +81,8 @@ struct query_options {
     bool of_cursor;                    /* its first rows should come soon, and may be all that are fetched */
     bool gives_row_keys;               /* it is that of a cursor, which WHERE CURRENT OF may name */
     bool explains_prepared;            /* the client has written EXPLAIN EXECUTE */
-    struct variable_source *variables; /* for a statement inside a routine (sql/bind/variables.h); else NULL */
-    struct inlining *inlining;         /* set by query_prepare (sql/bind/inlining.h). NULL: all calls stay calls */
+    struct variable_source *variables; /* for a statement inside a routine (sql/bind/routines/variables.h); else NULL */
+    struct inlining *inlining; /* set by query_prepare (sql/bind/routines/inlining.h). NULL: all calls stay calls */
 };
 
 enum row_lock_mode {

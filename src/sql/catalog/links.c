@@ -1,18 +1,18 @@
 /* links.c - the links of an object, and the lists of objects that are made from links.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/catalog/links.h"
-#include "sql/catalog/partitions.h"
-#include "sql/catalog/routine.h"
+#include "sql/catalog/objects/routine.h"
+#include "sql/catalog/partitions/partitions.h"
 
 #include <stdlib.h>
 
 #include "base/buf_array.h"
 #include "base/hash.h"
 #include "scalar/value/type.h"
-#include "sql/catalog/listed_grants.h"
+#include "sql/catalog/names/user_operators.h"
 #include "sql/catalog/object.h"
-#include "sql/catalog/statistics_objects.h"
-#include "sql/catalog/user_operators.h"
+#include "sql/catalog/objects/statistics_objects.h"
+#include "sql/catalog/roles/listed_grants.h"
 
 typedef const struct relation *object_pointer;
 

@@ -19,8 +19,9 @@ struct relation_cache {
     const struct rules *domain_rules;            /* likewise: those that a writer tests */
     const char *quoted_name; /* of an enum, once it was asked for: with its schema, which takes so many bytes */
     size_t quoted_schema_bytes;
-    const void *type_definition; /* of a domain or a type of rows: what sql/bind/user_types.c has bound, in `arena` */
-    const void *cql_definition;  /* what the CQL front end has read from the comment, in `arena`, if cql_read */
+    const void
+        *type_definition; /* of a domain or a type of rows: what sql/bind/stored/user_types.c has bound, in `arena` */
+    const void *cql_definition; /* what the CQL front end has read from the comment, in `arena`, if cql_read */
     bool cql_read;
     uint64_t stored_hash;     /* of the row that it was loaded from, which encoding it again may not give */
     bool view_unsaved;        /* view_sql was resolved when it was loaded, and is not the stored text */

@@ -2,14 +2,14 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/catalog/old_snapshot.h"
 
-#include "sql/catalog/inheritance.h"
-#include "sql/catalog/partitions.h"
-#include "sql/catalog/placement.h"
-#include "sql/catalog/regional.h"
-#include "sql/catalog/routine.h"
+#include "sql/catalog/objects/routine.h"
+#include "sql/catalog/partitions/inheritance.h"
+#include "sql/catalog/partitions/partitions.h"
+#include "sql/catalog/placement/placement.h"
+#include "sql/catalog/placement/regional.h"
+#include "sql/catalog/placement/table_group.h"
 #include "sql/catalog/snapshot_schema.h"
-#include "sql/catalog/table_group.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 
 /* How one committed definition looks from one snapshot. */
 struct earlier_table {

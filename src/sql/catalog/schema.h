@@ -121,8 +121,8 @@ struct index {
     size_t included_count;
     const char *predicate_sql; /* of a partial index, or NULL */
     const char *comment;
-    uint32_t buckets;         /* over which its entries are spread by a hash of their keys; 0: it is not hashed */
-    uint32_t local_id;        /* not 0: its entries lie in their rows' partitions, under this id (storage/buckets.c) */
+    uint32_t buckets;  /* over which its entries are spread by a hash of their keys; 0: it is not hashed */
+    uint32_t local_id; /* not 0: its entries lie in their rows' partitions, under this id (storage/rows/buckets.c) */
     uint32_t move_storage_id; /* while its table moves: the storage id that it will have */
     enum index_method method; /* as the user named it */
     const char *options;      /* PostgreSQL's storage parameters, which are only shown: "a=1,b=off"; or NULL */
@@ -134,7 +134,7 @@ struct index {
     struct zone_rules zone_rules;
 };
 
-/* The operator class of a first key that makes the index hold each element of an array (storage/upkeep.c). */
+/* The operator class of a first key that makes the index hold each element of an array (storage/write/upkeep.c). */
 #define INDEX_OF_ELEMENTS "element_ops"
 static inline bool index_is_of_elements(const struct index *index)
 {
@@ -207,7 +207,7 @@ struct placement {
         member_id; /* not 0: it is hashed, and shares its Cairn table with the others of a table group (table_group.h) */
 };
 
-/* Whether its rows are stored with their storage id last (storage/placed.c). */
+/* Whether its rows are stored with their storage id last (storage/rows/placed.c). */
 static inline bool placement_rotates_keys(const struct placement *placement)
 {
     return placement->kind == PLACED_BY_HASH || placement->kind == PLACED_BY_RANGE;

@@ -2,9 +2,9 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/catalog/schema_lease.h"
 
-#include "sql/catalog/defaults.h"
-#include "sql/catalog/placement.h"
-#include "sql/catalog/regional.h"
+#include "sql/catalog/placement/placement.h"
+#include "sql/catalog/placement/regional.h"
+#include "sql/catalog/roles/defaults.h"
 #include "table/global.h"
 
 #define CUT_OFF_NS (2500 * NS_PER_MS) /* without a renewal. DDL holds one up for less */

@@ -3,7 +3,7 @@
  *
  * Purpose:   in a database that has a table with a home, DDL waits before its decision as a write of a global table does
  *            (table/global.h). So a shard that has read the version key knows for a while that its view is current, and
- *            session/home_keeper.c reads it again in time.
+ *            session/background/home_keeper.c reads it again in time.
  * Cut off:   a shard whose reads fail goes by the markers of the tables that a statement uses (regional.h). It does not see
  *            objects that were created meanwhile.
  * Threading: one shard; the calls block the session's fiber. */
@@ -11,7 +11,7 @@
 #define CAIRN_SQL_CATALOG_SCHEMA_LEASE_H
 
 #include "sql/catalog/description.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 
 bool database_holds_lease(const struct sql_database *database);
 bool database_is_cut_off(const struct sql_database *database);

@@ -25,9 +25,9 @@
 #include "data/txn/regional.h"
 #include "data/txn/retake.h"
 #include "data/txn/snapshot.h"
-#include "sql/catalog/collations.h"
-#include "sql/catalog/regional.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/names/collations.h"
+#include "sql/catalog/placement/regional.h"
+#include "sql/catalog/txn/txn.h"
 
 enum { LOG_ENTRIES = 1024, ENTRY_HEAD_BYTES = 20, READ_ENTRIES_MAX = 64 };
 #define LOAD_POLL_NS NS_PER_MS

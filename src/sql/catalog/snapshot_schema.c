@@ -7,12 +7,12 @@
 
 #include "base/mem.h"
 #include "data/txn/writers.h"
-#include "sql/catalog/inheritance.h"
-#include "sql/catalog/partitions.h"
-#include "sql/catalog/placement.h"
-#include "sql/catalog/privileges.h"
-#include "sql/catalog/routine.h"
-#include "sql/catalog/row_security.h"
+#include "sql/catalog/objects/routine.h"
+#include "sql/catalog/partitions/inheritance.h"
+#include "sql/catalog/partitions/partitions.h"
+#include "sql/catalog/placement/placement.h"
+#include "sql/catalog/roles/privileges.h"
+#include "sql/catalog/roles/row_security.h"
 #include "sql/catalog/schema_log.h"
 
 /* ---- the view ---- */

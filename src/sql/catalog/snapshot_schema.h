@@ -11,8 +11,8 @@
 #ifndef CAIRN_SQL_CATALOG_SNAPSHOT_SCHEMA_H
 #define CAIRN_SQL_CATALOG_SNAPSHOT_SCHEMA_H
 
-#include "sql/catalog/past_grants.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/roles/past_grants.h"
+#include "sql/catalog/txn/txn.h"
 
 struct snapshot_schema {
     struct schema_view *view;

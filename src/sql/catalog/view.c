@@ -2,12 +2,12 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/hash.h"
 #include "base/mem.h"
-#include "sql/catalog/announced_version.h"
-#include "sql/catalog/routine.h"
-#include "sql/catalog/search_path.h"
+#include "sql/catalog/names/search_path.h"
+#include "sql/catalog/names/user_operators.h"
+#include "sql/catalog/objects/routine.h"
+#include "sql/catalog/settings/announced_version.h"
 #include "sql/catalog/shared_tree.h"
-#include "sql/catalog/txn.h"
-#include "sql/catalog/user_operators.h"
+#include "sql/catalog/txn/txn.h"
 
 enum { LOOKUPS_MAX = 64 };
 

@@ -7,7 +7,7 @@
 #include "base/mutation.h"
 #include "data/changes/versions.h"
 #include "data/changes/wakeup.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/continuous/view.h"
 
 #define LOOK_NS (10 * NS_PER_MS)

@@ -9,7 +9,7 @@
 #define CAIRN_SQL_CONTINUOUS_REST_H
 
 #include "sql/catalog/schema.h"
-#include "sql/continuous/checkpoint.h"
+#include "sql/continuous/state/checkpoint.h"
 
 /* Makes the wake-up due when the database has other definitions than the transaction sees. Does not block. */
 void rest_await_schema(struct sql_txn *txn, struct wakeup *wakeup);

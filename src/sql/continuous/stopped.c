@@ -6,11 +6,11 @@
 
 #include <stdio.h>
 
-#include "sql/catalog/privileges.h"
-#include "sql/catalog/txn.h"
-#include "sql/continuous/dataflow_internal.h"
+#include "sql/catalog/roles/privileges.h"
+#include "sql/catalog/txn/txn.h"
+#include "sql/continuous/operators/dataflow_internal.h"
+#include "sql/continuous/state/view_defaults.h"
 #include "sql/continuous/view.h"
-#include "sql/continuous/view_defaults.h"
 
 enum { FORMAT = 1, SPACE_ERROR = 0xf010 };
 

@@ -8,7 +8,7 @@
 #include "base/mutation.h"
 #include "data/txn/handover.h"
 #include "sql/catalog/object.h"
-#include "sql/continuous/input_times.h"
+#include "sql/continuous/operators/input_times.h"
 #include "sql/distribute/team.h"
 
 struct task_report {

@@ -8,8 +8,8 @@
 #ifndef CAIRN_SQL_CONTINUOUS_TASKS_H
 #define CAIRN_SQL_CONTINUOUS_TASKS_H
 
-#include "sql/continuous/dataflow_internal.h"
-#include "sql/continuous/work.h"
+#include "sql/continuous/operators/dataflow_internal.h"
+#include "sql/continuous/state/work.h"
 
 struct task_order {
     struct bytes database, view; /* its name; object_encode */

@@ -10,7 +10,7 @@
 #define CAIRN_SQL_CONTINUOUS_VIEW_H
 
 #include "sql/catalog/schema.h"
-#include "sql/continuous/checkpoint.h"
+#include "sql/continuous/state/checkpoint.h"
 
 /* For a statement that runs alone, before it stores a view that it will fill. Making a table tell its changes holds up its writers
  * until the commit. So for a large table this commits just that, and fails in a way that has the statement run again. */

@@ -10,11 +10,11 @@
  * As such steps come and go, the other operators get new numbers. Their state stays where it is, and the checkpoint says where. */
 #include "sql/continuous/view_change.h"
 
-#include "sql/catalog/branch_names.h"
-#include "sql/continuous/input_times.h"
-#include "sql/continuous/set_aside.h"
-#include "sql/continuous/sink_internal.h"
-#include "sql/continuous/start_at.h"
+#include "sql/catalog/txn/branch_names.h"
+#include "sql/continuous/operators/input_times.h"
+#include "sql/continuous/operators/set_aside.h"
+#include "sql/continuous/sinks/sink_internal.h"
+#include "sql/continuous/sources/start_at.h"
 #include "sql/storage/storage.h"
 
 /* Close the flow whatever this returns. */

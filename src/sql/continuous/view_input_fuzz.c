@@ -4,9 +4,9 @@
  *
  * The first byte chooses which. The dataflow has no transaction, so nothing reaches its state. */
 #include "sql/built_in/built_in.h"
-#include "sql/continuous/input_times.h"
-#include "sql/continuous/set_aside.h"
-#include "sql/continuous/start_at.h"
+#include "sql/continuous/operators/input_times.h"
+#include "sql/continuous/operators/set_aside.h"
+#include "sql/continuous/sources/start_at.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,30 +4,30 @@
 #include <stdio.h>
 #include <strings.h>
 
-#include "sql/catalog/effective_role.h"
 #include "sql/catalog/grant_changes.h"
-#include "sql/catalog/partitions.h"
+#include "sql/catalog/partitions/partitions.h"
+#include "sql/catalog/roles/effective_role.h"
 #include "sql/catalog/schema_lease.h"
-#include "sql/ddl/collation.h"
-#include "sql/ddl/database_home.h"
 #include "sql/ddl/ddl_internal.h"
-#include "sql/ddl/event_trigger_ddl.h"
-#include "sql/ddl/extension.h"
-#include "sql/ddl/grants.h"
-#include "sql/ddl/large_object_ddl.h"
+#include "sql/ddl/extensions/extension.h"
 #include "sql/ddl/lock_levels.h"
-#include "sql/ddl/operator_ddl.h"
-#include "sql/ddl/owners.h"
-#include "sql/ddl/policy.h"
+#include "sql/ddl/placement/database_home.h"
+#include "sql/ddl/placement/regional_ddl.h"
 #include "sql/ddl/prove.h"
-#include "sql/ddl/publication_ddl.h"
-#include "sql/ddl/regional_ddl.h"
-#include "sql/ddl/routine.h"
-#include "sql/ddl/statistics_ddl.h"
-#include "sql/ddl/subscription_ddl.h"
-#include "sql/ddl/tuning.h"
-#include "sql/ddl/types.h"
-#include "sql/ddl/undo.h"
+#include "sql/ddl/replication/publication_ddl.h"
+#include "sql/ddl/replication/subscription_ddl.h"
+#include "sql/ddl/rights/grants.h"
+#include "sql/ddl/rights/large_object_ddl.h"
+#include "sql/ddl/rights/owners.h"
+#include "sql/ddl/rights/policy.h"
+#include "sql/ddl/routines/event_trigger_ddl.h"
+#include "sql/ddl/routines/operator_ddl.h"
+#include "sql/ddl/routines/routine.h"
+#include "sql/ddl/tables/statistics_ddl.h"
+#include "sql/ddl/tables/tuning.h"
+#include "sql/ddl/types/collation.h"
+#include "sql/ddl/types/types.h"
+#include "sql/ddl/undo/undo.h"
 
 typedef struct relation *object_pointer;
 
@@ -661,7 +661,7 @@ static bool cache_new_table(struct ddl *ddl, const PgQuery__Node *node)
     return into == NULL || table_apply_cache_option(ddl, ddl->empty_table, into->options, into->n_options, false);
 }
 
-/* These run a query or a script for the current user. All other DDL is maintenance (catalog/effective_role.h). */
+/* These run a query or a script for the current user. All other DDL is maintenance (catalog/roles/effective_role.h). */
 static bool runs_own_statements(const PgQuery__Node *node)
 {
     return NODE_IS(node, CREATE_TABLE_AS_STMT) || NODE_IS(node, SELECT_STMT) || NODE_IS(node, CREATE_EXTENSION_STMT) ||

@@ -6,8 +6,8 @@
 #ifndef CAIRN_SQL_DDL_DDL_H
 #define CAIRN_SQL_DDL_DDL_H
 
-#include "sql/bind/parse.h"
 #include "sql/catalog/schema.h"
+#include "sql/parse/parse.h"
 
 struct relation;
 struct schema_view;

@@ -8,7 +8,7 @@
 #define CAIRN_SQL_DDL_DDL_INTERNAL_H
 
 #include "sql/bind/bind.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/ddl/ddl.h"
 #include "sql/exec/query.h"
 #include "sql/storage/storage.h"

@@ -2,18 +2,18 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <strings.h>
 
-#include "sql/bind/stored_query.h"
+#include "sql/bind/stored/stored_query.h"
 #include "sql/branch/branch.h"
-#include "sql/catalog/connect_grants.h"
-#include "sql/catalog/database_comment.h"
-#include "sql/catalog/database_owner.h"
-#include "sql/catalog/privileges.h"
-#include "sql/ddl/collation.h"
-#include "sql/ddl/database_home.h"
-#include "sql/ddl/extension.h"
-#include "sql/ddl/owners.h"
-#include "sql/ddl/policy.h"
-#include "sql/ddl/types.h"
+#include "sql/catalog/databases/database_comment.h"
+#include "sql/catalog/roles/connect_grants.h"
+#include "sql/catalog/roles/database_owner.h"
+#include "sql/catalog/roles/privileges.h"
+#include "sql/ddl/extensions/extension.h"
+#include "sql/ddl/placement/database_home.h"
+#include "sql/ddl/rights/owners.h"
+#include "sql/ddl/rights/policy.h"
+#include "sql/ddl/types/collation.h"
+#include "sql/ddl/types/types.h"
 
 /* The statements that CREATE SCHEMA can hold, in the order in which they run. */
 enum element_rank { RANK_SEQUENCE, RANK_TABLE, RANK_VIEW, RANK_INDEX, RANK_TRIGGER, RANK_GRANT };

@@ -8,9 +8,9 @@
  * the guards of the others. So no row that the test has missed can be committed under an earlier definition. */
 #include "sql/ddl/prove.h"
 
-#include "sql/catalog/partitions.h"
-#include "sql/storage/exclusion.h"
-#include "sql/storage/rules.h"
+#include "sql/catalog/partitions/partitions.h"
+#include "sql/storage/constraints/exclusion.h"
+#include "sql/storage/constraints/rules.h"
 
 struct object_change {
     uint32_t oid;

@@ -1,13 +1,13 @@
 /* rename.c - RENAME, OWNER TO and SET SCHEMA.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "sql/ddl/collation.h"
-#include "sql/ddl/extension.h"
-#include "sql/ddl/inheritance_ddl.h"
-#include "sql/ddl/operator_ddl.h"
-#include "sql/ddl/owners.h"
-#include "sql/ddl/partition_ddl.h"
-#include "sql/ddl/publication_ddl.h"
-#include "sql/ddl/types.h"
+#include "sql/ddl/extensions/extension.h"
+#include "sql/ddl/partitions/partition_ddl.h"
+#include "sql/ddl/replication/publication_ddl.h"
+#include "sql/ddl/rights/owners.h"
+#include "sql/ddl/routines/operator_ddl.h"
+#include "sql/ddl/tables/inheritance_ddl.h"
+#include "sql/ddl/types/collation.h"
+#include "sql/ddl/types/types.h"
 
 bool move_object(struct ddl *ddl, const struct relation *found, uint32_t namespace_oid, const char *name)
 {

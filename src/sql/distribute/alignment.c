@@ -9,8 +9,8 @@
  * statistics and the nodes are by then. */
 #include "base/mutation.h"
 #include "sql/catalog/catalog.h"
-#include "sql/catalog/leading_key.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/placement/leading_key.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/distribute/distribute_internal.h"
 
 struct member {

@@ -4,9 +4,9 @@
 
 #include "base/mem.h"
 #include "env/fiber_times.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/distribute/distribute_internal.h"
-#include "sql/storage/segment_scan.h"
+#include "sql/storage/segments/segment_scan.h"
 
 #define REPEAT_NS (200 * NS_PER_MS)
 

@@ -5,7 +5,7 @@
 #ifndef CAIRN_SQL_DISTRIBUTE_LOCAL_PIECES_H
 #define CAIRN_SQL_DISTRIBUTE_LOCAL_PIECES_H
 
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 
 /* For a scan of the whole table through its segments. The ranges rise, and may reach beyond the table's keys. */
 bool local_pieces_each(struct sql_txn *txn, const struct relation *table,

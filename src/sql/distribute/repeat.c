@@ -18,7 +18,7 @@
  *
  * A consumer that has all its frames checks nothing. So the two runs must send each consumer the same set of rows even if they
  * read their own in different orders, which plan_is_repeatable makes sure of. */
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/distribute/distribute_internal.h"
 
 bool fail_for_worker(struct exec_operator *op)

@@ -11,7 +11,7 @@
 #include "env/yielding.h"
 #include "mesh/mesh.h"
 #include "router/gate/gate.h"
-#include "sql/catalog/project_scope.h"
+#include "sql/catalog/txn/project_scope.h"
 #include "sql/distribute/distribute_internal.h"
 
 struct query_service *query_service_new(struct sql_engine *engine, struct data *data, struct mesh *mesh,

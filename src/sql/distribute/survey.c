@@ -9,7 +9,7 @@
 
 #include "env/fiber_times.h"
 #include "router/gate/gate.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/distribute/distribute_internal.h"
 
 #define ASK_AGAIN_NS (250 * NS_PER_MS)

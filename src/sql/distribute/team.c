@@ -11,7 +11,7 @@
 #include "data/projects.h"
 #include "env/fiber_times.h"
 #include "router/gate/gate.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/distribute/team_internal.h"
 
 #define WAIT_NS       (100 * NS_PER_MS)

@@ -5,9 +5,9 @@
 #include "data/spill_file.h"
 #include "sql/catalog/grant_changes.h"
 #include "sql/catalog/old_snapshot.h"
-#include "sql/catalog/placement.h"
-#include "sql/catalog/spill_limit.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/placement/placement.h"
+#include "sql/catalog/settings/spill_limit.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/distribute/service.h"
 #include "sql/storage/storage.h"
 

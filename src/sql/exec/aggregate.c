@@ -9,8 +9,8 @@
  * If the scan is known to have that order, they are also given a few thousand at a time, so the table stays in the processor's cache.
  * Groups are given in the order of their first rows, so those of a presorted input keep its order. */
 #include "scalar/expr/heavy.h"
-#include "sql/catalog/leading_key.h"
-#include "sql/catalog/partitions.h"
+#include "sql/catalog/partitions/partitions.h"
+#include "sql/catalog/placement/leading_key.h"
 #include "sql/exec/key_repeats.h"
 #include "sql/exec/segments.h"
 #include "sql/exec/sort_bound.h"

@@ -3,7 +3,7 @@
 #include "sql/exec/extents.h"
 
 #include "scalar/value/array.h"
-#include "sql/catalog/key_forms.h"
+#include "sql/catalog/indexes/key_forms.h"
 #include "sql/plan/extents.h"
 
 static bool limit_extent(struct exec_operator *op, const struct term_condition *term, struct value value,

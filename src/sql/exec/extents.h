@@ -4,7 +4,7 @@
 #define CAIRN_SQL_EXEC_EXTENTS_H
 
 #include "sql/exec/operator.h"
-#include "sql/storage/extent_scan.h"
+#include "sql/storage/scan/extent_scan.h"
 
 /* The search lies in the operator's scratch arena. */
 bool scan_extent_search(struct exec_operator *op, struct extent_search *out);

@@ -6,7 +6,7 @@
 
 #include "scalar/expr/heavy.h"
 #include "scalar/search/trigrams.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/plan/inverted.h"
 
 struct leaf {

@@ -10,10 +10,10 @@
 #include "sql/exec/lock.h"
 
 #include "scalar/value/array.h"
-#include "sql/catalog/txn.h"
-#include "sql/storage/following.h"
-#include "sql/storage/key_share.h"
-#include "sql/storage/routing.h"
+#include "sql/catalog/txn/txn.h"
+#include "sql/storage/rows/following.h"
+#include "sql/storage/rows/key_share.h"
+#include "sql/storage/rows/routing.h"
 
 enum { SPARE_CANDIDATES = 4 };
 
@@ -67,7 +67,7 @@ static bool judge_row(struct exec_operator *op, const struct plan_target *target
     return true;
 }
 
-/* See catalog/view_triggers.h. */
+/* See catalog/objects/view_triggers.h. */
 static void take_view_rows(struct exec_operator *op, size_t width, struct table_row *rows, size_t count,
                            enum row_lock_outcome *outcomes)
 {

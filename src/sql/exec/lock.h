@@ -4,7 +4,7 @@
 #define CAIRN_SQL_EXEC_LOCK_H
 
 #include "sql/exec/operator.h"
-#include "sql/storage/locking.h"
+#include "sql/storage/rows/locking.h"
 
 /* The columns in which an operator keeps a locked row: those of its table, and its stamp if the scan has that. */
 static inline size_t target_width(const struct plan_target *target) { return target->columns.count - 1; }

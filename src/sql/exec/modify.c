@@ -1,15 +1,15 @@
 /* modify.c - INSERT, UPDATE, DELETE and MERGE.
  * SPDX-License-Identifier: Apache-2.0
  *
- * These operators compute new rows, and give each to table_change_row (storage/row_change.h), which does all the rest. */
-#include "sql/catalog/routine.h"
-#include "sql/catalog/txn.h"
+ * These operators compute new rows, and give each to table_change_row (storage/write/row_change.h), which does all the rest. */
+#include "sql/catalog/objects/routine.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/exec/lock.h"
 #include "sql/exec/reach.h"
-#include "sql/storage/across.h"
-#include "sql/storage/routing.h"
-#include "sql/storage/row_change.h"
-#include "sql/storage/row_stamp.h"
+#include "sql/storage/constraints/across.h"
+#include "sql/storage/rows/routing.h"
+#include "sql/storage/rows/row_stamp.h"
+#include "sql/storage/write/row_change.h"
 
 /* One of the target's requirements, as storage calls it. */
 struct plan_condition {

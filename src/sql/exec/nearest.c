@@ -18,7 +18,7 @@
 #include "scalar/nearest/signs.h"
 #include "sql/exec/distribution.h"
 #include "sql/exec/segment_rows.h"
-#include "sql/storage/vector_column.h"
+#include "sql/storage/segments/vector_column.h"
 
 enum {
     NEEDED_MAX = 32768,            /* with a higher LIMIT the table is read */

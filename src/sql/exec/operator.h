@@ -9,8 +9,8 @@
 #include "rowset/row_bytes.h"
 #include "rowset/row_merger.h"
 #include "scalar/expr/eval.h"
-#include "sql/catalog/engine.h"
-#include "sql/catalog/runtime.h"
+#include "sql/catalog/txn/engine.h"
+#include "sql/catalog/txn/runtime.h"
 #include "sql/exec/key_index.h"
 #include "sql/plan/explain.h"
 

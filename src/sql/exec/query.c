@@ -6,16 +6,16 @@
 #include "env/fiber.h"
 #include "env/fiber_times.h"
 #include "sql/bind/bind.h"
-#include "sql/bind/bind_xmin.h"
-#include "sql/bind/inlining.h"
-#include "sql/bind/tokens.h"
-#include "sql/catalog/model_readers.h"
-#include "sql/catalog/privileges.h"
-#include "sql/catalog/txn.h"
+#include "sql/bind/names/bind_xmin.h"
+#include "sql/bind/routines/inlining.h"
+#include "sql/catalog/roles/privileges.h"
+#include "sql/catalog/txn/model_readers.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/exec/distribution.h"
 #include "sql/exec/operator.h"
 #include "sql/exec/query_sample.h"
 #include "sql/exec/reach.h"
+#include "sql/parse/tokens.h"
 
 #define PREPARE_BYTES_MAX ((size_t)1 << 30)
 
@@ -46,7 +46,7 @@ struct query_cursor {
 
 /* ---- preparing ---- */
 
-/* These procedures are DDL: ddl/undo.c and ddl/replace_view.c. */
+/* These procedures are DDL: ddl/undo/undo.c and ddl/views/replace_view.c. */
 static bool changes_schema(const PgQuery__FuncCall *call)
 {
     if (call->n_funcname != 2 || strcmp(call->funcname[0]->string->sval, "cairn") != 0) return false;

@@ -9,7 +9,7 @@
 #ifndef CAIRN_SQL_EXEC_QUERY_H
 #define CAIRN_SQL_EXEC_QUERY_H
 
-#include "sql/bind/row_expression.h"
+#include "sql/bind/stored/row_expression.h"
 #include "sql/catalog/description.h"
 
 /* ---- statements ---- */
@@ -34,7 +34,7 @@ bool sql_error_is_of_values(const struct sql_error *error);
 bool query_prepare_for(struct sql_txn *txn, const PgQuery__Node *statement, const struct query_options *options,
                        const struct query_values *values, struct query **out, struct sql_error *err);
 const struct query_description *query_describe(const struct query *query);
-/* With the option gives_row_keys, its batches have a further column for each of these tables (sql/bind/current_of.h). */
+/* With the option gives_row_keys, its batches have a further column for each of these tables (sql/bind/modify/current_of.h). */
 const uint32_t *query_keyed_tables(const struct query *query, size_t *out_count);
 size_t query_size_bytes(const struct query *query);
 struct query *query_ref(struct query *query);

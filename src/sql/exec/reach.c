@@ -7,14 +7,14 @@
 #include "data/txn/regional.h"
 #include "scalar/value/array.h"
 #include "scalar/value/scalar.h"
-#include "sql/catalog/placement.h"
-#include "sql/catalog/regional.h"
-#include "sql/catalog/routine.h"
-#include "sql/catalog/table_group.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/objects/routine.h"
+#include "sql/catalog/placement/placement.h"
+#include "sql/catalog/placement/regional.h"
+#include "sql/catalog/placement/table_group.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/exec/operator.h"
-#include "sql/storage/across.h"
-#include "sql/storage/pruning.h"
+#include "sql/storage/constraints/across.h"
+#include "sql/storage/scan/pruning.h"
 
 enum {
     UNSENT_ROWS_MAX = 256, /* so many are surely computed before the client sees one */

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/data.h"
 #include "scalar/value/array.h"
-#include "sql/catalog/collations.h"
+#include "sql/catalog/names/collations.h"
 #include "sql/exec/distribution.h"
 #include "sql/exec/extents.h"
 #include "sql/exec/inverted.h"
@@ -10,9 +10,9 @@
 #include "sql/exec/reach.h"
 #include "sql/exec/segment_rows.h"
 #include "sql/plan/ctid.h"
-#include "sql/storage/late_columns.h"
-#include "sql/storage/pruning.h"
-#include "sql/storage/segment_scan.h"
+#include "sql/storage/scan/late_columns.h"
+#include "sql/storage/scan/pruning.h"
+#include "sql/storage/segments/segment_scan.h"
 
 #define FIRST_ROWS_MAX    1000.0
 #define ONE_PAGE_ROWS_MAX 4000.0 /* more are better read ahead, by a worker */

@@ -6,7 +6,7 @@
 #include "sql/exec/segment_rows.h"
 
 #include "sql/exec/query.h"
-#include "sql/storage/segment_scan.h"
+#include "sql/storage/segments/segment_scan.h"
 
 struct scan_condition {
     const struct expr *expr;

@@ -9,9 +9,9 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "env/mutex.h"
-#include "sql/catalog/engine.h"
-#include "sql/catalog/project_scope.h"
-#include "sql/catalog/runtime.h"
+#include "sql/catalog/txn/engine.h"
+#include "sql/catalog/txn/project_scope.h"
+#include "sql/catalog/txn/runtime.h"
 
 struct column_cache {
     struct whole_cache *whole;

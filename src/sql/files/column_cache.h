@@ -3,7 +3,7 @@
  *
  * Purpose:    keeps items within one budget, and drops the least recently used to make room. It also stands before another
  *             split source: each column of a split is read when a query first wants it. A split that does not fit is read
- *             without the cache. storage/segment_cache.h has the items of tables.
+ *             without the cache. storage/segments/segment_cache.h has the items of tables.
  *             The cache has a *part* for the items that all shards share, and one for each shard's own. Each has its own lock and
  *             keys, and a struct column_cache is one of them. The budget is that of all parts together.
  * Ownership:  all projects share the cache, so each key names a project or a table's id.

@@ -13,9 +13,9 @@
 #include "blob/files/tree.h"
 #include "blob/rows.h"
 #include "scalar/expr/heavy.h"
-#include "scalar/func/json_build.h"
+#include "scalar/func/types/json_build.h"
 #include "scalar/value/jsonb.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/files/inputs.h"
 
 enum {

@@ -1,6 +1,6 @@
 /* file_source.c - the splits of the files that a scan names, with and without the cache.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/files/column_cache.h"
 #include "sql/files/split_reader.h"
 #include "sql/files/splitter.h"

@@ -5,7 +5,7 @@
 
 #include "base/decompress.h"
 #include "format/parquet/parquet.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/files/text_records.h"
 
 enum { SAMPLED_FILES_MAX = 8, FOOTERS_SEARCHED_MAX = 100, SAMPLE_BYTES_MIN = 16 << 10, COMPRESSION_RATIO = 4 };

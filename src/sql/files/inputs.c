@@ -12,11 +12,11 @@
 #include "blob/files/tree.h"
 #include "blob/rows.h"
 #include "env/fiber_away.h"
-#include "sql/catalog/branch_names.h"
-#include "sql/catalog/effective_role.h"
-#include "sql/catalog/model_readers.h"
-#include "sql/catalog/project_scope.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/roles/effective_role.h"
+#include "sql/catalog/txn/branch_names.h"
+#include "sql/catalog/txn/model_readers.h"
+#include "sql/catalog/txn/project_scope.h"
+#include "sql/catalog/txn/txn.h"
 
 #define NULL_DIRECTORY "__HIVE_DEFAULT_PARTITION__"
 

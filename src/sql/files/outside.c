@@ -5,11 +5,11 @@
 #include "sql/files/outside.h"
 
 #include "data/audited.h"
-#include "sql/catalog/database_registry.h"
-#include "sql/catalog/defaults.h"
-#include "sql/catalog/privileges.h"
-#include "sql/catalog/project_scope.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/databases/database_registry.h"
+#include "sql/catalog/roles/defaults.h"
+#include "sql/catalog/roles/privileges.h"
+#include "sql/catalog/txn/project_scope.h"
+#include "sql/catalog/txn/txn.h"
 
 enum { TEXT_BYTES_MAX = 255, BUCKETS_MAX = 1000 };
 

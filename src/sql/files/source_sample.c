@@ -4,8 +4,8 @@
 
 #include "base/mem.h"
 #include "scalar/value/distribution.h"
-#include "sql/catalog/project_scope.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/project_scope.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/files/column_cache.h"
 #include "sql/files/file_scan.h"
 #include "sql/plan/source_scan.h"

@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "format/parquet/parquet.h"
 #include "scalar/value/jsonb.h"
-#include "sql/catalog/runtime.h"
+#include "sql/catalog/txn/runtime.h"
 #include "sql/files/text_records.h"
 
 enum { ROWS_MAX = 1024, BATCH_BYTES = 4 << 20 };

@@ -9,8 +9,8 @@
 #include "base/decompress.h"
 #include "base/pairs.h"
 #include "format/json_records.h"
-#include "sql/catalog/runtime.h"
 #include "sql/catalog/schema.h"
+#include "sql/catalog/txn/runtime.h"
 
 enum { FIRST_PIECE_BYTES = 128 << 10, PIECE_BYTES_MAX = 4 << 20, BOUNDARY_WINDOW_BYTES = 64 << 10 };
 

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/lake/cluster_store.h"
 
-#include "sql/catalog/runtime.h"
+#include "sql/catalog/txn/runtime.h"
 
 enum { LISTED_MAX = 1000000 };
 

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "base/units.h"
 #include "scalar/value/datetime.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/files/splitter.h"
 #include "sql/lake/cluster_store.h"
 

@@ -7,9 +7,9 @@
 #include "data/clock.h"
 #include "data/txn/snapshot.h"
 #include "document/collection_change.h"
-#include "document/extended_json.h"
-#include "document/json.h"
 #include "document/text_ids.h"
+#include "document/value/extended_json.h"
+#include "document/value/json.h"
 #include "sql/models/models_internal.h"
 
 enum { DATABASE, COLLECTION, DOCUMENT, FILTER = DOCUMENT, UPDATE }; /* the arguments */

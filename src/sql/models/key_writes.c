@@ -16,7 +16,7 @@
 #include "router/gate/gate.h"
 #include "scalar/expr/heavy.h"
 #include "scalar/value/datetime.h"
-#include "sql/catalog/model_readers.h"
+#include "sql/catalog/txn/model_readers.h"
 #include "sql/models/models_internal.h"
 
 enum { TABLE, KEY, VALUE, OPTION }; /* the arguments */

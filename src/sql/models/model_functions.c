@@ -6,7 +6,7 @@
 #include "scalar/expr/heavy.h"
 #include "scalar/func/writers.h"
 #include "scalar/value/jsonb.h"
-#include "sql/catalog/branch_names.h"
+#include "sql/catalog/txn/branch_names.h"
 #include "sql/models/models_internal.h"
 #include "sql/procedure/runner.h"
 

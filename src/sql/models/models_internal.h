@@ -4,7 +4,7 @@
 #define CAIRN_SQL_MODELS_MODELS_INTERNAL_H
 
 #include "scalar/func/support.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 
 /* A call that has passed the common checks. */
 struct model_call {

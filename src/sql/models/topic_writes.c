@@ -7,7 +7,7 @@
 
 #include "base/mutation.h"
 #include "data/audited.h"
-#include "sql/continuous/topic_reader.h"
+#include "sql/continuous/readers/topic_reader.h"
 #include "sql/models/models_internal.h"
 #include "topic/group_offset.h"
 #include "topic/produce.h"

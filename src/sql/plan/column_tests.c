@@ -3,8 +3,8 @@
  *
  * It compares their values with the bounds of partitions, and with the columns in an index's entries. That happens when the scan
  * runs, so parameters, the clock and outer columns serve too. */
-#include "sql/catalog/covering.h"
-#include "sql/catalog/partitions.h"
+#include "sql/catalog/indexes/covering.h"
+#include "sql/catalog/partitions/partitions.h"
 #include "sql/plan/planner_internal.h"
 
 #define TESTS_MAX 16
@@ -33,7 +33,7 @@ static bool as_test(const struct plan *scan, struct expr *condition, struct colu
     return false;
 }
 
-/* Of a primary key, only a column that the scan can skip by (storage/skipping.h). */
+/* Of a primary key, only a column that the scan can skip by (storage/scan/skipping.h). */
 static bool is_in_entries(const struct scan *scan, int column)
 {
     if (!scan->index->primary) return index_gives_column(scan->relation, scan->index, (size_t)column);

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   in PostgreSQL an update gives a row another ctid, and programs rely on that to change a row only if nobody else has. So a
- *            ctid names one version of a row: it is the row's key, and then its stamp (storage/row_stamp.h) as a big-endian u32, or 0
+ *            ctid names one version of a row: it is the row's key, and then its stamp (storage/rows/row_stamp.h) as a big-endian u32, or 0
  *            without one. A scan finds the row by the key, and its filter compares the whole value.
  * Threading: any; nothing here waits. */
 #ifndef CAIRN_SQL_PLAN_CTID_H

@@ -4,8 +4,8 @@
  * One pass goes up the plan. A subtree is *spread* if each worker can compute a part of its rows. It stays so for as long
  * as exchanges can bring together the rows that an operator needs; then a gather takes its rows to the client's session.
  * With a single worker every exchange does nothing, so the same plan also runs in that session alone. */
-#include "sql/catalog/leading_key.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/placement/leading_key.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/plan/planner_internal.h"
 
 #define WORK_WORTH_SPREADING 20000.0 /* in rows read: starting the workers costs about as much */

@@ -6,8 +6,8 @@
 #include "scalar/expr/eval.h"
 #include "scalar/value/array.h"
 #include "scalar/value/distribution.h"
-#include "sql/catalog/partitions.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/partitions/partitions.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/plan/planner_internal.h"
 
 #define TABLE_ROWS_MIN        10.0 /* a table that is empty now will not stay so while its plans are cached */

@@ -6,8 +6,8 @@
 #include <math.h>
 
 #include "env/fiber_times.h"
-#include "sql/catalog/covering.h"
-#include "sql/catalog/system_keys.h"
+#include "sql/catalog/indexes/covering.h"
+#include "sql/catalog/indexes/system_keys.h"
 #include "sql/plan/split_source.h"
 
 struct printer {

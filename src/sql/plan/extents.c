@@ -4,7 +4,7 @@
 
 #include <math.h>
 
-#include "sql/catalog/key_forms.h"
+#include "sql/catalog/indexes/key_forms.h"
 #include "sql/plan/planner_internal.h"
 
 /* Statistics know nothing of extents, and an index is made for searches that find little. */

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/plan/planner_internal.h"
 
 #define ROWS_FETCHED_WHOLE 1000.0 /* a cursor's first batch has about so many */

@@ -8,7 +8,7 @@
  * On several nodes a join also costs the rows that it sends. The search foresees what distribute.c will choose. */
 #include <math.h>
 
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/plan/planner_internal.h"
 
 #define SIDES_MAX              10

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The columns that are really needed are known only when the plan is finished. They are among the named ones. */
-#include "sql/catalog/covering.h"
+#include "sql/catalog/indexes/covering.h"
 #include "sql/plan/planner_internal.h"
 
 struct search {

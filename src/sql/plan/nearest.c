@@ -7,12 +7,12 @@
 
 #include <stdlib.h>
 
-#include "scalar/func/vector_functions.h"
+#include "scalar/func/extensions/vector_functions.h"
+#include "sql/catalog/indexes/vector_index.h"
 #include "sql/catalog/old_snapshot.h"
-#include "sql/catalog/partition_columns.h"
-#include "sql/catalog/partitions.h"
-#include "sql/catalog/txn.h"
-#include "sql/catalog/vector_index.h"
+#include "sql/catalog/partitions/partition_columns.h"
+#include "sql/catalog/partitions/partitions.h"
+#include "sql/catalog/txn/txn.h"
 
 #define EXACT_ROWS_MAX 20000.0 /* a table of this size is searched exactly */
 #define COST_SEARCH    200.0   /* asking for the changes, and fetching the best rows */

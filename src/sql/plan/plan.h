@@ -106,7 +106,7 @@ struct plan_call {
 struct index_exprs {
     struct expr **keys;
     struct expr *predicate;
-    bool is_outdated; /* its entries are not what this statement would compute (catalog/editions.h) */
+    bool is_outdated; /* its entries are not what this statement would compute (catalog/indexes/editions.h) */
 };
 
 /* How a scan gets the value of one of the leading keys of its index. */
@@ -300,7 +300,7 @@ struct plan {
     int *picks;
 };
 
-/* Only the scans of a statement that names xmin produce stamps (bind/bind_xmin.h). */
+/* Only the scans of a statement that names xmin produce stamps (bind/names/bind_xmin.h). */
 static inline bool plan_scans_stamps(const struct plan *plan)
 {
     return plan->kind == PLAN_SCAN && plan->produces.count == plan->scan->relation->column_count + 2;

@@ -5,7 +5,7 @@
 #ifndef CAIRN_SQL_PLAN_PLANNER_INTERNAL_H
 #define CAIRN_SQL_PLAN_PLANNER_INTERNAL_H
 
-#include "sql/catalog/sql_settings.h"
+#include "sql/catalog/settings/sql_settings.h"
 #include "sql/plan/planner.h"
 
 /* Costs count rows read in order from storage. */

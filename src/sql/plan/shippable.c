@@ -1,7 +1,7 @@
 /* shippable.c - which operators can run on another node, where there is no schema and no client's session.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/catalog/old_snapshot.h"
-#include "sql/catalog/partitions.h"
+#include "sql/catalog/partitions/partitions.h"
 #include "sql/plan/planner_internal.h"
 
 /* Reading or printing such a value may look up names. Comparing it does not. */

@@ -2,8 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/plan/source_scan.h"
 
-#include "sql/catalog/effective_role.h"
-#include "sql/catalog/runtime.h"
+#include "sql/catalog/roles/effective_role.h"
+#include "sql/catalog/txn/runtime.h"
 
 bool source_scan_list(struct sql_txn *txn, const struct source_scan *source, struct arena *arena, struct split **out,
                       size_t *out_count, struct sql_error *err)

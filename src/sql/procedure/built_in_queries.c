@@ -4,7 +4,7 @@
 
 #include "scalar/func/support.h"
 #include "sql/procedure/frame_internal.h"
-#include "sql/system/query_functions.h"
+#include "sql/system/functions/query_functions.h"
 #include "sql/system/system.h"
 
 enum { QUERIES_MAX = 96, VIEW_COLUMNS_MAX = 256 };

@@ -1,4 +1,4 @@
-/* built_in_queries.h - runs the built-in functions that are queries (system/query_functions.h).
+/* built_in_queries.h - runs the built-in functions that are queries (system/functions/query_functions.h).
  * SPDX-License-Identifier: Apache-2.0
  *
  * Threading: the session's fiber. */

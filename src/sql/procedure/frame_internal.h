@@ -6,10 +6,10 @@
 #include "base/map.h"
 #include "data/plan_cache.h"
 #include "scalar/value/array_edit.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/procedure/program.h"
 #include "sql/session/nested.h"
-#include "sql/storage/triggers.h"
+#include "sql/storage/write/triggers.h"
 
 /* The fields of a row type. */
 struct layout {

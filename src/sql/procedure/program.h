@@ -8,8 +8,8 @@
 #ifndef CAIRN_SQL_PROCEDURE_PROGRAM_H
 #define CAIRN_SQL_PROCEDURE_PROGRAM_H
 
-#include "sql/bind/variables.h"
-#include "sql/catalog/routine.h"
+#include "sql/bind/routines/variables.h"
+#include "sql/catalog/objects/routine.h"
 
 enum { VARIABLES_MAX = 10000, NO_VARIABLE = -1 };
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "scalar/value/scalar.h"
-#include "sql/catalog/user_types.h"
+#include "sql/catalog/names/user_types.h"
 #include "sql/procedure/frame_internal.h"
 
 /* A routine that only computes never gets here, and so costs the statement that calls it nothing. */

@@ -3,7 +3,7 @@
 #ifndef CAIRN_SQL_PROCEDURE_RUNNER_H
 #define CAIRN_SQL_PROCEDURE_RUNNER_H
 
-#include "sql/catalog/routine.h"
+#include "sql/catalog/objects/routine.h"
 
 extern const struct routine_runner procedure_runner;
 

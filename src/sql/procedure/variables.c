@@ -2,11 +2,11 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/diag.h"
 #include "sql/bind/bind.h"
-#include "sql/bind/qualified.h"
-#include "sql/catalog/announced_version.h"
-#include "sql/catalog/collations.h"
-#include "sql/catalog/user_operators.h"
-#include "sql/catalog/user_types.h"
+#include "sql/bind/names/qualified.h"
+#include "sql/catalog/names/collations.h"
+#include "sql/catalog/names/user_operators.h"
+#include "sql/catalog/names/user_types.h"
+#include "sql/catalog/settings/announced_version.h"
 #include "sql/procedure/frame_internal.h"
 
 /* ---- types ---- */

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/replication/outgoing.h"
 
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 
 enum { BLOCK_BYTES = 1 << 20, LOGICAL_MESSAGE_LSN_AT = 2, BEGIN_ID_AT = 17 };
 

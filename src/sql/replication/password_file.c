@@ -5,8 +5,8 @@
 #include "base/encoding.h"
 #include "env/encrypted.h"
 #include "env/path.h"
-#include "sql/catalog/engine.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/engine.h"
+#include "sql/catalog/txn/txn.h"
 
 enum { FILE_BYTES_MAX = 1024 };
 

@@ -8,15 +8,15 @@
 #include "base/mem.h"
 #include "scalar/expr/heavy.h"
 #include "scalar/value/datetime.h"
-#include "sql/catalog/partition_columns.h"
-#include "sql/catalog/privileges.h"
-#include "sql/catalog/publication.h"
-#include "sql/catalog/slots.h"
-#include "sql/catalog/user_types.h"
+#include "sql/catalog/names/user_types.h"
+#include "sql/catalog/partitions/partition_columns.h"
+#include "sql/catalog/replication/publication.h"
+#include "sql/catalog/replication/slots.h"
+#include "sql/catalog/roles/privileges.h"
 #include "sql/replication/outgoing.h"
 #include "sql/replication/selection.h"
 #include "sql/replication/unique_updates.h"
-#include "sql/storage/row.h"
+#include "sql/storage/rows/row.h"
 
 enum { PROTOCOL_MAX = 4, MESSAGE_BYTES_MAX = 1 << 30, KEPT_BYTES = 1 << 20 };
 

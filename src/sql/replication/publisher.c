@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
-#include "sql/catalog/project_scope.h"
-#include "sql/catalog/slots.h"
+#include "sql/catalog/replication/slots.h"
+#include "sql/catalog/txn/project_scope.h"
 #include "sql/replication/password_file.h"
 
 static bool check_reach(struct sql_txn *txn, const struct conninfo *info, struct sql_error *err)

@@ -6,7 +6,7 @@
 #ifndef CAIRN_SQL_REPLICATION_PUBLISHER_H
 #define CAIRN_SQL_REPLICATION_PUBLISHER_H
 
-#include "sql/catalog/subscription.h"
+#include "sql/catalog/replication/subscription.h"
 #include "sql/replication/pgoutput_parse.h"
 #include "sql/replication/remote.h"
 

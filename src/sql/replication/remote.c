@@ -12,7 +12,7 @@
 #include "data/access/scram.h"
 #include "env/tls.h"
 #include "format/pg_message.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 
 #define POLL_NS  (100 * NS_PER_MS) /* how soon a cancel ends a wait */
 #define PROBE_NS (10 * NS_PER_S)

@@ -11,7 +11,7 @@
  *   truncated           left out                      the truncation, then its rows
  *   loaded while empty  given                         its rows
  *   dropped             given                         nothing
- *   rewritten           given                         nothing: storage/writer.c refuses changes that follow a rewrite
+ *   rewritten           given                         nothing: storage/write/writer.c refuses changes that follow a rewrite
  *
  * A journal has the truncations and all rows in their places, so it needs none of that. The exception is a table whose columns the
  * transaction has changed so that neither schema can read some of those rows. That table is treated as if it was truncated.
@@ -24,10 +24,10 @@
 
 #include "base/mem.h"
 #include "sql/catalog/object.h"
-#include "sql/catalog/placement.h"
+#include "sql/catalog/placement/placement.h"
+#include "sql/catalog/placement/table_group.h"
+#include "sql/catalog/replication/slots.h"
 #include "sql/catalog/schema_log.h"
-#include "sql/catalog/slots.h"
-#include "sql/catalog/table_group.h"
 
 enum { VERSIONS_PER_STEP = 1024, STORAGE_ID_BYTES = 4 };
 

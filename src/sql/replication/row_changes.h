@@ -9,7 +9,7 @@
 
 #include "data/changes/versions.h"
 #include "sql/replication/stream_ids.h"
-#include "sql/storage/journaling.h"
+#include "sql/storage/write/journaling.h"
 
 /* The rows are stored ones, for row_decode; p == NULL: there is none. */
 struct changed_row {

@@ -5,8 +5,8 @@
  * agree on that ancestor have a say in the rows and columns, by what they have for the ancestor itself. */
 #include "sql/replication/selection.h"
 
-#include "sql/catalog/partitions.h"
-#include "sql/storage/row.h"
+#include "sql/catalog/partitions/partitions.h"
+#include "sql/storage/rows/row.h"
 
 struct row_filter {
     struct row_filter *next;

@@ -6,8 +6,8 @@
 #ifndef CAIRN_SQL_REPLICATION_SELECTION_H
 #define CAIRN_SQL_REPLICATION_SELECTION_H
 
-#include "sql/catalog/publication.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/replication/publication.h"
+#include "sql/catalog/txn/txn.h"
 
 /* The arrays have an element for each column. */
 struct selection {

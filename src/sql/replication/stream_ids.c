@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/replication/stream_ids.h"
 
-#include "sql/catalog/id_records.h"
+#include "sql/catalog/txn/id_records.h"
 
 enum { FIRST_NORMAL_ID = 3, SPREAD = (1 << 29) - 3 /* a prime, and small enough for comparisons modulo 2^32 */ };
 

@@ -7,7 +7,7 @@
 
 #include "base/buf_array.h"
 #include "base/hash.h"
-#include "sql/storage/row.h"
+#include "sql/storage/rows/row.h"
 
 enum { BLOCK_BYTES = 1 << 20, FREED_KEYS_MAX = 1 << 17 };
 

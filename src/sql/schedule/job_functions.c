@@ -7,9 +7,9 @@
 #include "scalar/func/support.h"
 #include "scalar/func/writers.h"
 #include "scalar/value/datetime.h"
-#include "sql/catalog/branch_names.h"
-#include "sql/catalog/cron_extension.h"
-#include "sql/catalog/privileges.h"
+#include "sql/catalog/extensions/cron_extension.h"
+#include "sql/catalog/roles/privileges.h"
+#include "sql/catalog/txn/branch_names.h"
 #include "sql/schedule/cron.h"
 
 #define LATEST_US (INT64_C(1) << 62) /* in about the year 148,000 */

@@ -6,7 +6,7 @@
 #ifndef CAIRN_SQL_SCHEDULE_JOB_FUNCTIONS_H
 #define CAIRN_SQL_SCHEDULE_JOB_FUNCTIONS_H
 
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 
 struct job_hooks {
     /* In the open transaction: sees to it that a job runs the database's schedules, and tells it to read them again. */

@@ -1,19 +1,19 @@
 /* callbacks.c - what the lower folders of sql/ call in the higher ones.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
-#include "sql/bind/stored_query.h"
-#include "sql/bind/user_types.h"
-#include "sql/continuous/stream_rows.h"
-#include "sql/continuous/topic_rows.h"
+#include "sql/bind/stored/stored_query.h"
+#include "sql/bind/stored/user_types.h"
+#include "sql/continuous/readers/stream_rows.h"
+#include "sql/continuous/readers/topic_rows.h"
 #include "sql/ddl/ddl.h"
 #include "sql/distribute/service.h"
 #include "sql/distribute/survey.h"
 #include "sql/files/file_scan.h"
 #include "sql/lake/lake.h"
-#include "sql/session/answers.h"
+#include "sql/session/activity/answers.h"
+#include "sql/session/activity/usage_views.h"
 #include "sql/session/nested.h"
 #include "sql/session/session_internal.h"
-#include "sql/session/usage_views.h"
 #include "sql/system/system.h"
 
 /* ---- for values and functions ---- */

@@ -5,8 +5,8 @@
 #include "scalar/func/func.h"
 #include "sql/exec/query.h"
 #include "sql/session/parked_portal.h"
-#include "sql/storage/following.h"
-#include "sql/storage/routing.h"
+#include "sql/storage/rows/following.h"
+#include "sql/storage/rows/routing.h"
 
 void cursor_row_begin_loop(struct sql_session *session, struct portal *portal, const char *name)
 {

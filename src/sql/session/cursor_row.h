@@ -1,8 +1,8 @@
-/* cursor_row.h - the row on which a cursor stands, for WHERE CURRENT OF (sql/bind/current_of.h).
+/* cursor_row.h - the row on which a cursor stands, for WHERE CURRENT OF (sql/bind/modify/current_of.h).
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   a row is known by the key that it had when the cursor started. The records of changed keys lead from there to its
- *            present key (storage/following.h): first those of other transactions, and then the transaction's own. That order is
+ *            present key (storage/rows/following.h): first those of other transactions, and then the transaction's own. That order is
  *            right, because no other transaction changes a row after this one has.
  * Threading: the session's fiber. */
 #ifndef CAIRN_SQL_SESSION_CURSOR_ROW_H

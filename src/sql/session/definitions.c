@@ -3,11 +3,11 @@
 #include "sql/session/definitions.h"
 
 #include "sql/catalog/old_snapshot.h"
-#include "sql/catalog/partitions.h"
-#include "sql/catalog/row_security.h"
+#include "sql/catalog/partitions/partitions.h"
+#include "sql/catalog/roles/row_security.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/catalog/snapshot_schema.h"
-#include "sql/storage/past.h"
+#include "sql/storage/bulk/past.h"
 
 /* cairn.as_of chooses its time freely, so it would bring back any column that was dropped to hide it. */
 static bool has_choice(struct sql_txn *txn)

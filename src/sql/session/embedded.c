@@ -6,7 +6,7 @@
 
 #include "data/bulk/transfer.h"
 #include "router/gate/gate.h"
-#include "sql/catalog/listed_grants.h"
+#include "sql/catalog/roles/listed_grants.h"
 #include "sql/session/session_internal.h"
 
 enum { ATTEMPTS_MAX = 30 };

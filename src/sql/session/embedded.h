@@ -9,7 +9,7 @@
 #ifndef CAIRN_SQL_SESSION_EMBEDDED_H
 #define CAIRN_SQL_SESSION_EMBEDDED_H
 
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/session/session.h"
 
 enum { EMBEDDED_IDLE_MAX = 128 };

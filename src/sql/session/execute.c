@@ -17,13 +17,13 @@
 #include "sql/catalog/schema_lease.h"
 #include "sql/session/definitions.h"
 #include "sql/session/detached.h"
-#include "sql/session/large_object_functions.h"
-#include "sql/session/lost_locks.h"
+#include "sql/session/functions/large_object_functions.h"
+#include "sql/session/locks/lost_locks.h"
 #include "sql/session/memory_wait.h"
 #include "sql/session/parked_portal.h"
 #include "sql/session/session_internal.h"
-#include "sql/storage/copy_lines.h"
-#include "sql/system/call_by_oid.h"
+#include "sql/storage/write/copy_lines.h"
+#include "sql/system/functions/call_by_oid.h"
 
 enum { ATTEMPTS_MAX = 30, FAILURES_BEFORE_KEEPING_LOCKS = 2, FAILURES_BEFORE_HOLDING_ON = 16 };
 

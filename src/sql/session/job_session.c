@@ -2,10 +2,10 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/session/job_session.h"
 
-#include "sql/bind/print.h"
-#include "sql/catalog/role_references.h"
-#include "sql/continuous/record.h"
-#include "sql/continuous/sink.h"
+#include "sql/bind/print/print.h"
+#include "sql/catalog/roles/role_references.h"
+#include "sql/continuous/sinks/sink.h"
+#include "sql/continuous/state/record.h"
 #include "sql/continuous/stopped.h"
 #include "sql/ddl/ddl.h"
 #include "sql/distribute/team.h"

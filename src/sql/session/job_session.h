@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   such a session has the node's rights: those of whoever started the job were checked then. Users' code that it
- *            reaches runs as its owner (catalog/effective_role.h). It is no client's session, so SQL can neither list it
+ *            reaches runs as its owner (catalog/roles/effective_role.h). It is no client's session, so SQL can neither list it
  *            nor signal it. Free it with sql_session_free.
  * Threading: a fiber of the engine's shard.
  * Errors:    false, with the error in err. */

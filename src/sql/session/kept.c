@@ -8,9 +8,9 @@
 #include "data/kept_memory.h"
 #include "sql/catalog/links.h"
 #include "sql/catalog/object.h"
-#include "sql/catalog/setting_sizes.h"
-#include "sql/session/large_object_functions.h"
-#include "sql/session/listen.h"
+#include "sql/catalog/settings/setting_sizes.h"
+#include "sql/session/commands/listen.h"
+#include "sql/session/functions/large_object_functions.h"
 #include "sql/session/session_internal.h"
 
 enum {

@@ -9,7 +9,7 @@
 #ifndef CAIRN_SQL_SESSION_MEMORY_WAIT_H
 #define CAIRN_SQL_SESSION_MEMORY_WAIT_H
 
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 
 /* Of one statement. It begins zeroed. */
 struct memory_wait {

@@ -20,10 +20,10 @@
 #include "data/txn/read_guards.h"
 #include "scalar/expr/eval.h"
 #include "sql/catalog/snapshot_schema.h"
-#include "sql/continuous/routines.h"
+#include "sql/continuous/compile/routines.h"
 #include "sql/session/cursor_row.h"
 #include "sql/session/session_internal.h"
-#include "sql/storage/triggers.h"
+#include "sql/storage/write/triggers.h"
 
 enum { FIRST_BATCH_ROWS = 10, BATCH_ROWS_LOCKED = 50, RESTARTS_MAX = 30 };
 

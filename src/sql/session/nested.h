@@ -6,8 +6,8 @@
 #ifndef CAIRN_SQL_SESSION_NESTED_H
 #define CAIRN_SQL_SESSION_NESTED_H
 
-#include "sql/bind/parse.h"
-#include "sql/bind/variables.h"
+#include "sql/bind/routines/variables.h"
+#include "sql/parse/parse.h"
 
 struct expr;
 struct portal;

@@ -5,7 +5,7 @@
 #include "data/txn/read_guards.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/exec/reach.h"
-#include "sql/storage/triggers.h"
+#include "sql/storage/write/triggers.h"
 
 enum { FIRST_ROWS = 64 };
 

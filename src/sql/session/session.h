@@ -13,7 +13,7 @@
 #include "data/access/access.h"
 #include "env/env.h"
 #include "scalar/value/value.h"
-#include "sql/catalog/engine.h"
+#include "sql/catalog/txn/engine.h"
 #include "sql/exec/query.h"
 
 struct mesh_frame;

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 
 #include "scalar/func/func.h"
-#include "sql/catalog/setting_rights.h"
+#include "sql/catalog/settings/setting_rights.h"
 #include "sql/distribute/survey.h"
-#include "sql/session/answers.h"
+#include "sql/session/activity/answers.h"
 
 enum {
     RECENT_MS = 15500, /* with some room for '-15s' to be computed and checked */

@@ -16,9 +16,9 @@
 #include "base/mem.h"
 #include "rowset/sample.h"
 #include "scalar/value/distribution.h"
-#include "sql/catalog/leading_key.h"
-#include "sql/catalog/placement.h"
-#include "sql/catalog/table_group.h"
+#include "sql/catalog/placement/leading_key.h"
+#include "sql/catalog/placement/placement.h"
+#include "sql/catalog/placement/table_group.h"
 #include "sql/storage/storage_internal.h"
 
 #define WITH_DISTRIBUTIONS  UINT64_MAX   /* where the older format has the number of rows */

@@ -5,7 +5,7 @@
 #ifndef CAIRN_SQL_STORAGE_ANALYZE_H
 #define CAIRN_SQL_STORAGE_ANALYZE_H
 
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 
 /* Those from before cluster version 3 have only `rows` and the columns' counts. */
 struct stored_statistics {

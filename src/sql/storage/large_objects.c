@@ -12,7 +12,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "sql/catalog/database_registry.h"
+#include "sql/catalog/databases/database_registry.h"
 #include "sql/storage/storage_internal.h"
 
 enum { KEY_BYTES = 12, OID_ATTEMPTS_MAX = 64, PAGES_PER_POLL = 64 };

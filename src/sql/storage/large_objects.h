@@ -8,7 +8,7 @@
 #ifndef CAIRN_SQL_STORAGE_LARGE_OBJECTS_H
 #define CAIRN_SQL_STORAGE_LARGE_OBJECTS_H
 
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 
 enum { LARGE_PAGE_BYTES = 2048 };
 #define LARGE_OBJECT_BYTES_MAX ((int64_t)INT32_MAX * LARGE_PAGE_BYTES)

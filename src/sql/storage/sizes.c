@@ -3,11 +3,11 @@
 #include "sql/storage/sizes.h"
 
 #include "rowset/estimate_ranges.h"
-#include "sql/catalog/partitions.h"
-#include "sql/catalog/placement.h"
-#include "sql/catalog/table_group.h"
-#include "sql/storage/buckets.h"
+#include "sql/catalog/partitions/partitions.h"
+#include "sql/catalog/placement/placement.h"
+#include "sql/catalog/placement/table_group.h"
 #include "sql/storage/large_objects.h"
+#include "sql/storage/rows/buckets.h"
 
 static bool estimate(struct sql_txn *txn, struct estimated_keys keys, uint64_t *out, struct sql_error *err)
 {

@@ -6,7 +6,7 @@
 #ifndef CAIRN_SQL_STORAGE_SIZES_H
 #define CAIRN_SQL_STORAGE_SIZES_H
 
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 
 /* Of the index, or with NULL of the rows. It is 0 for what stores nothing itself, such as a primary key or a partitioned table. */
 bool table_part_bytes(struct sql_txn *txn, const struct relation *table, const struct index *index, uint64_t *out,

@@ -11,11 +11,11 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "sql/catalog/partition_columns.h"
-#include "sql/catalog/partitions.h"
-#include "sql/catalog/placement.h"
-#include "sql/catalog/regional.h"
-#include "sql/catalog/system_keys.h"
+#include "sql/catalog/indexes/system_keys.h"
+#include "sql/catalog/partitions/partition_columns.h"
+#include "sql/catalog/partitions/partitions.h"
+#include "sql/catalog/placement/placement.h"
+#include "sql/catalog/placement/regional.h"
 #include "sql/storage/analyze.h"
 #include "sql/storage/storage_internal.h"
 

@@ -8,8 +8,8 @@
 #include "base/bytes_map.h"
 #include "data/data.h"
 #include "scalar/value/value.h"
-#include "sql/catalog/write_sample.h"
-#include "sql/storage/progress.h"
+#include "sql/catalog/placement/write_sample.h"
+#include "sql/storage/bulk/progress.h"
 #include "sql/storage/table.h"
 
 struct sql_database;

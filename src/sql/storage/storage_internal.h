@@ -4,9 +4,9 @@
 #define CAIRN_SQL_STORAGE_STORAGE_INTERNAL_H
 
 #include "data/txn/free_locks.h"
-#include "sql/storage/load_memory.h"
-#include "sql/storage/routing.h"
-#include "sql/storage/row.h"
+#include "sql/storage/bulk/load_memory.h"
+#include "sql/storage/rows/routing.h"
+#include "sql/storage/rows/row.h"
 
 /* ---- placed.c ---- */
 

@@ -9,7 +9,7 @@
 #define CAIRN_SQL_STORAGE_TABLE_H
 
 #include "sql/catalog/description.h"
-#include "sql/catalog/runtime.h"
+#include "sql/catalog/txn/runtime.h"
 
 struct table_row {
     struct bytes key;
@@ -64,14 +64,15 @@ struct table_scan_options {
     bool authorized;
     const struct bytes *row_keys; /* not NULL: in place of an index, the rows to read. Other bytes find nothing */
     size_t row_key_count;
-    bool index_only; /* the rows need not be read if the index covers the wanted columns (catalog/covering.h) */
+    bool index_only; /* the rows need not be read if the index covers the wanted columns (catalog/indexes/covering.h) */
     /* Not NULL: of all rows, only those that it finds need to be read. Used only to open. */
     const struct term_search *search;
     const struct system_key *system_key; /* of a system relation: the ranges are of this key, in place of an index's */
     /* Rows that are not within these limits (pruning.h) may be left out: whole partitions, or by their entries. */
     const struct column_limit *limits;
     size_t limit_count;
-    bool ordered; /* with PARTITION BY: rows must come in the order of the index; see catalog/partition_order.h */
+    bool
+        ordered; /* with PARTITION BY: rows must come in the order of the index; see catalog/partitions/partition_order.h */
     size_t constant_keys; /* with `ordered`: how many leading keys have the same value in all ranges */
     enum scan_counting counting;
 };

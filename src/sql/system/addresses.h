@@ -3,8 +3,8 @@
 #ifndef CAIRN_SQL_SYSTEM_ADDRESSES_H
 #define CAIRN_SQL_SYSTEM_ADDRESSES_H
 
-#include "sql/catalog/event_trigger.h"
-#include "sql/catalog/user_operators.h"
+#include "sql/catalog/names/user_operators.h"
+#include "sql/catalog/objects/event_trigger.h"
 #include "sql/system/system_internal.h"
 
 enum { OID_PG_TS_CONFIG = 3602 };

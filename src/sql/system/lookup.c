@@ -4,11 +4,11 @@
 
 #include <stdlib.h>
 
+#include "sql/catalog/indexes/system_keys.h"
 #include "sql/catalog/links.h"
-#include "sql/catalog/partitions.h"
-#include "sql/catalog/routine.h"
-#include "sql/catalog/system_keys.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/objects/routine.h"
+#include "sql/catalog/partitions/partitions.h"
+#include "sql/catalog/txn/txn.h"
 
 #define PROBES_MAX 20000 /* of names in namespaces; a pass over all objects then costs less */
 

@@ -1,4 +1,4 @@
-/* lookup.h - finds the few objects that can give a system relation's rows with some values (catalog/system_keys.h).
+/* lookup.h - finds the few objects that can give a system relation's rows with some values (catalog/indexes/system_keys.h).
  * SPDX-License-Identifier: Apache-2.0 */
 #ifndef CAIRN_SQL_SYSTEM_LOOKUP_H
 #define CAIRN_SQL_SYSTEM_LOOKUP_H

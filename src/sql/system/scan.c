@@ -1,9 +1,9 @@
 /* scan.c - builds the rows of a system relation, column by column.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/status.h"
-#include "sql/catalog/announced_version.h"
-#include "sql/catalog/system_keys.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/indexes/system_keys.h"
+#include "sql/catalog/settings/announced_version.h"
+#include "sql/catalog/txn/txn.h"
 #include "sql/system/lookup.h"
 
 bool shows_own_schema(const struct system_scan *scan)

@@ -6,8 +6,8 @@
 #include "base/map.h"
 #include "scalar/value/array.h"
 #include "scalar/value/scalar.h"
+#include "sql/catalog/names/user_types.h"
 #include "sql/catalog/object.h"
-#include "sql/catalog/user_types.h"
 #include "sql/system/system.h"
 
 struct database_entry;

@@ -3,7 +3,7 @@
  *
  * The form and the privileges of all operations are checked before the first runs. Each update and delete is atomic, and so is
  * each run of inserts into one collection. */
-#include "document/spool.h"
+#include "document/value/spool.h"
 #include "wire/mongo/mongo_write_internal.h"
 
 enum { INSERT_RUN_MAX = 10000 };

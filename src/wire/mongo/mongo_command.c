@@ -8,7 +8,7 @@
 #include "data/clock.h"
 #include "data/query_budget.h"
 #include "data/txn/snapshot.h"
-#include "document/lacking.h"
+#include "document/value/lacking.h"
 #include "wire/mongo/mongo_watch.h"
 
 /* ---- commands that touch no data ---- */

@@ -5,9 +5,9 @@
  * remaining documents in a spool, which is a temporary file if they are many. */
 #include "base/mem.h"
 #include "data/projects.h"
-#include "document/collation.h"
 #include "document/collection_capped.h"
-#include "document/spool.h"
+#include "document/value/collation.h"
+#include "document/value/spool.h"
 #include "wire/mongo/mongo_kept.h"
 #include "wire/mongo/mongo_watch.h"
 

@@ -5,7 +5,7 @@
 #ifndef CAIRN_WIRE_MONGO_MONGO_MESSAGE_H
 #define CAIRN_WIRE_MONGO_MONGO_MESSAGE_H
 
-#include "document/document.h"
+#include "document/value/document.h"
 
 enum { MONGO_HEADER_BYTES = 16, MONGO_MESSAGE_BYTES_MAX = 48000000, MONGO_BATCH_MAX = 100000 };
 

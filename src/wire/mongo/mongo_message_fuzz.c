@@ -1,11 +1,11 @@
 /* mongo_message_fuzz.c - any message is parsed or refused, and its parts are safe to run as the query language.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "document/collation.h"
-#include "document/geo_query.h"
-#include "document/key_size.h"
-#include "document/language.h"
-#include "document/oplog_diff.h"
-#include "document/spool.h"
+#include "document/language/geo_query.h"
+#include "document/language/language.h"
+#include "document/language/oplog_diff.h"
+#include "document/value/collation.h"
+#include "document/value/key_size.h"
+#include "document/value/spool.h"
 #include "wire/mongo/mongo_message.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -3,7 +3,7 @@
  *
  * Each entry becomes an ordinary command of the same user, so grants, validators and the audit log apply. The dump may
  * already show an entry's effect, or a later one. So an insert replaces, and what is absent or exists already is no error. */
-#include "document/oplog_diff.h"
+#include "document/language/oplog_diff.h"
 #include "wire/mongo/mongo_internal.h"
 
 #define VIEWS "system.views" /* MongoDB logs a change of a view as a write to this collection */

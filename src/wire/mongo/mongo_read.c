@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/hash.h"
 #include "document/aggregate.h"
-#include "document/spool.h"
+#include "document/value/spool.h"
 #include "wire/mongo/mongo_internal.h"
 
 /* ---- count ---- */

@@ -3,7 +3,7 @@
 #include "wire/mongo/mongo_watch.h"
 
 #include "data/access/database_grants.h"
-#include "document/spool.h"
+#include "document/value/spool.h"
 
 #define STAGES "$match $project $addFields $set $unset $replaceRoot $replaceWith $redact"
 

@@ -5,7 +5,7 @@
 #include "data/access/external.h"
 #include "data/access/project.h"
 #include "env/tls.h"
-#include "sql/session/system_user.h"
+#include "sql/session/roles/system_user.h"
 #include "wire/pg/pg_internal.h"
 
 #define MECHANISM       "SCRAM-SHA-256"

@@ -1,8 +1,8 @@
 /* pg_protocol.c - the messages that a client sends in a session.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/txn/release.h"
-#include "sql/catalog/txn.h"
-#include "sql/session/statement_log.h"
+#include "sql/catalog/txn/txn.h"
+#include "sql/session/activity/statement_log.h"
 #include "wire/pg/pg_replication.h"
 
 static bool well_formed(const struct reader *in, struct sql_error *err)

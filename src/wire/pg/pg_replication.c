@@ -9,8 +9,8 @@
 #include "base/mem.h"
 #include "data/changes/versions.h"
 #include "data/changes/wakeup.h"
-#include "sql/catalog/slots.h"
-#include "sql/session/replication.h"
+#include "sql/catalog/replication/slots.h"
+#include "sql/session/functions/replication.h"
 #include "wire/pg/pg_replication_command.h"
 
 #define KEEPALIVE_NS (500 * NS_PER_MS)

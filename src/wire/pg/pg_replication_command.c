@@ -4,7 +4,7 @@
 
 #include <strings.h>
 
-#include "sql/catalog/slots.h"
+#include "sql/catalog/replication/slots.h"
 
 #define SPACE " \t\r\n\f"
 #define WORD  "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_$/"

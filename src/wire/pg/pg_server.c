@@ -3,7 +3,7 @@
 #include "base/latency.h"
 #include "env/fiber_times.h"
 #include "env/stall.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 #include "wire/pg/pg_replication.h"
 
 enum { SEND_AT_BYTES = 64 << 10, PIECE_BYTES = 1 << 20 };

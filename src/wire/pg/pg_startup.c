@@ -1,8 +1,8 @@
 /* pg_startup.c - the first message of a connection: a request for encryption, a cancel, or the start of a session.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "env/tls.h"
-#include "sql/catalog/txn.h"
-#include "sql/session/cancel_request.h"
+#include "sql/catalog/txn/txn.h"
+#include "sql/session/activity/cancel_request.h"
 #include "wire/pg/pg_replication.h"
 
 struct startup {

@@ -9,7 +9,7 @@
 
 #include "cli/connection.h"
 #include "cli/import/mongo/mover_internal.h"
-#include "document/extended_json.h"
+#include "document/value/extended_json.h"
 #include "env/tls.h"
 
 enum {

@@ -1,7 +1,7 @@
 /* driver.h - connections of libmongoc, which knows MongoDB's addresses, logins and TLS.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   commands and replies are plain bytes, because libbson's names clash with those of document/bson.h.
+ * Purpose:   commands and replies are plain bytes, because libbson's names clash with those of document/value/bson.h.
  * Threading: calls block. One thread at a time uses a connection; all else is for the main thread. */
 #ifndef CAIRN_CLI_IMPORT_MONGO_DRIVER_H
 #define CAIRN_CLI_IMPORT_MONGO_DRIVER_H

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "cli/import/postgres/dump.h"
 
-#include "sql/bind/tokens.h"
+#include "sql/parse/tokens.h"
 
 /* Returns what follows the last `mark` in the text, and ends the text before it; NULL if there is none. */
 static char *cut_at_last(char *text, const char *mark)

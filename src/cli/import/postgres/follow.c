@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "cli/import/postgres/import_internal.h"
-#include "sql/catalog/slots.h"
+#include "sql/catalog/replication/slots.h"
 
 enum { POLL_US = 100000 };
 

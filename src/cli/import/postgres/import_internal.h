@@ -7,9 +7,9 @@
 #ifndef CAIRN_CLI_IMPORT_POSTGRES_IMPORT_INTERNAL_H
 #define CAIRN_CLI_IMPORT_POSTGRES_IMPORT_INTERNAL_H
 
+#include "cli/client/sql_client.h"
 #include "cli/import/adapter.h"
 #include "cli/import/postgres/dump.h"
-#include "cli/sql_client.h"
 #include "sql/replication/remote.h"
 
 #define IMPORT_FAILED     "P0000"

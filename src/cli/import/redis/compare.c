@@ -5,9 +5,9 @@
  * group's bookkeeping. The times and counts of deliveries are therefore not compared, and a group's count of entries read and its
  * idle consumers are carried over here. */
 #include "base/buf_array.h"
+#include "cli/client/resp_client.h"
 #include "cli/import/redis/expected.h"
 #include "cli/import/redis/redis_internal.h"
-#include "cli/resp_client.h"
 #include "model/kv/stream/kv_build_stream.h"
 
 enum { ROUND_BYTES = 128 << 10, NAMED_MAX = 20 };

@@ -1,7 +1,7 @@
 /* copy.c - turns the snapshot's keys into commands, one piece at a time.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "cli/client/resp_client.h"
 #include "cli/import/redis/redis_internal.h"
-#include "cli/resp_client.h"
 #include "model/kv/stream/kv_build_stream.h"
 
 enum { LANES_AFTER_KEYS = 500 };

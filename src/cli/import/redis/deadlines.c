@@ -4,8 +4,8 @@
  * Cairn is behind the source. A session that the source has renewed just in time would expire here before the renewal arrives.
  * So, as on a replica, only the source's deletions remove a key. Deadlines are moved into a range that is 180 million years
  * away, and moved back when the import ends. */
+#include "cli/client/resp_client.h"
 #include "cli/import/redis/redis_internal.h"
-#include "cli/resp_client.h"
 
 #define HELD_FROM_MS (5ull << 60)
 #define HELD_SPAN_MS (1ull << 44) /* a deadline after the year 2500 needs no holding */

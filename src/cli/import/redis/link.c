@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "cli/client/resp_client.h"
 #include "cli/connection.h"
-#include "cli/resp_client.h"
 #include "env/real.h"
 #include "model/kv/kv_build_types.h"
 

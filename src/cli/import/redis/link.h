@@ -9,8 +9,8 @@
 
 #include <stdio.h>
 
+#include "cli/client/reply.h"
 #include "cli/import/adapter.h"
-#include "cli/reply.h"
 #include "env/tls.h"
 
 struct redis_server {

@@ -4,8 +4,8 @@
  * The stream has only effects, and absolute times. A commit may fall between any two commands that are queued. So a command
  * becomes either one command, or several that can all be repeated. */
 #include "base/mem.h"
+#include "cli/client/resp_client.h"
 #include "cli/import/redis/redis_internal.h"
-#include "cli/resp_client.h"
 
 struct replay {
     struct redis_import *im;

@@ -17,7 +17,7 @@
 #include "node/project/purger.h"
 #include "router/gate/gate.h"
 #include "sql/branch/project/project_copy.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 
 #define CANCEL_CHECK_NS (100 * NS_PER_MS)
 #define FIRST_PAUSE_NS  (100 * NS_PER_MS)

@@ -18,7 +18,7 @@
 #include "model/txn/txn_transfer.h"
 #include "router/gate/gate.h"
 #include "sql/branch/project/project_copy_internal.h"
-#include "sql/catalog/database_registry.h"
+#include "sql/catalog/databases/database_registry.h"
 #include "topic/topic.h"
 
 struct comparison {

@@ -24,8 +24,8 @@
 #include "sql/branch/project/mask_list.h"
 #include "sql/branch/project/project_copy_internal.h"
 #include "sql/branch/row_copy.h"
-#include "sql/catalog/database_registry.h"
-#include "sql/storage/load_memory.h"
+#include "sql/catalog/databases/database_registry.h"
+#include "sql/storage/bulk/load_memory.h"
 #include "topic/topic.h"
 
 /* These are the target's, so they end with it if this node fails. */

@@ -18,7 +18,7 @@
 #include "data/txn/snapshot.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/locks/locks_internal.h"
-#include "sql/catalog/placement.h"
+#include "sql/catalog/placement/placement.h"
 
 enum { ATTEMPTS_MAX = 10 };
 

@@ -5,9 +5,9 @@
  * and passes the DDL that is queued there, instead of meeting it in a deadlock. */
 #include "data/txn/retake.h"
 #include "sql/catalog/locks/locks_internal.h"
-#include "sql/catalog/placement.h"
-#include "sql/catalog/regional.h"
-#include "sql/catalog/table_group.h"
+#include "sql/catalog/placement/placement.h"
+#include "sql/catalog/placement/regional.h"
+#include "sql/catalog/placement/table_group.h"
 
 /* After a change of its grants alone, the row is the transaction's own and the object is not: see catalog_store_grants. */
 bool catalog_is_stored_as(struct sql_txn *txn, const struct relation *object, const struct data_value *stored)

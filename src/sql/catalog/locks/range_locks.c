@@ -8,8 +8,8 @@
 #include "data/txn/writers.h"
 #include "model/txn/txn_op.h"
 #include "sql/catalog/locks/locks_internal.h"
-#include "sql/catalog/placement.h"
-#include "sql/catalog/table_group.h"
+#include "sql/catalog/placement/placement.h"
+#include "sql/catalog/placement/table_group.h"
 
 static bool lock_weak_key(struct sql_txn *txn, const struct relation *table, enum lock_mode mode, unsigned flags,
                           struct sql_error *err)

@@ -17,7 +17,7 @@
 #include "data/txn/writers.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/locks/locks_internal.h"
-#include "sql/catalog/regional.h"
+#include "sql/catalog/placement/regional.h"
 #include "sql/catalog/schema_lease.h"
 
 enum { WHOLE_PLACE = 0 }; /* as an oid: that of the common key */

@@ -5,7 +5,7 @@
 #ifndef CAIRN_SQL_CATALOG_LOCKS_RECALL_H
 #define CAIRN_SQL_CATALOG_LOCKS_RECALL_H
 
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 
 void recall_respond(struct sql_engine *engine, struct bytes question, struct buf *answer);
 

@@ -20,8 +20,8 @@
 #include "data/txn/snapshot.h"
 #include "data/txn/writers.h"
 #include "sql/catalog/locks/locks_internal.h"
-#include "sql/catalog/placement.h"
-#include "sql/catalog/regional.h"
+#include "sql/catalog/placement/placement.h"
+#include "sql/catalog/placement/regional.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/catalog/schema_log.h"
 

@@ -9,7 +9,7 @@
 
 #include "data/txn/savepoint_locks.h"
 #include "model/txn/lock_modes.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/txn/txn.h"
 
 enum relation_lock_flags {
     RELATION_NOWAIT = 1,    /* a wait is error 55P03 */

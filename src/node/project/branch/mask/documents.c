@@ -3,7 +3,7 @@
  *
  * An emptied collection has new ids for all its indexes. Nothing collects the old ones in a scratch project, so they are read from there. */
 #include "document/collection.h"
-#include "document/json.h"
+#include "document/value/json.h"
 #include "node/project/branch/mask/mask_internal.h"
 
 enum { BATCH_DOCUMENTS = 500, BATCH_BYTES = 4 << 20 };

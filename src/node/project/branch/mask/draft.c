@@ -15,9 +15,9 @@
 #include "model/catalog/catalog.h"
 #include "node/project/branch/mask/mask_internal.h"
 #include "router/gate/gate.h"
-#include "sql/catalog/cron_extension.h"
-#include "sql/catalog/partitions.h"
-#include "sql/catalog/user_types.h"
+#include "sql/catalog/extensions/cron_extension.h"
+#include "sql/catalog/names/user_types.h"
+#include "sql/catalog/partitions/partitions.h"
 #include "topic/topic.h"
 
 enum {

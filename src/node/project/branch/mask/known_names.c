@@ -15,7 +15,7 @@
 #include "model/txn/txn_transfer.h"
 #include "node/project/branch/mask/mask_internal.h"
 #include "router/gate/gate.h"
-#include "sql/continuous/state.h"
+#include "sql/continuous/state/state.h"
 
 enum { PREFIXES_MAX = KNOWN_NAMES_BYTES_MAX / KNOWN_NAME_BYTES }; /* one more is too many for any origin */
 

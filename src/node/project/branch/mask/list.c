@@ -8,7 +8,7 @@
 
 #include "data/access/project_life.h"
 #include "node/project/branch/mask/mask_internal.h"
-#include "sql/catalog/event_trigger.h"
+#include "sql/catalog/objects/event_trigger.h"
 
 /* ---- triggers ---- */
 

@@ -7,8 +7,8 @@
 
 #include "cql/schema/cql_schema.h"
 #include "node/project/branch/mask/mask.h"
-#include "sql/catalog/database_registry.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/databases/database_registry.h"
+#include "sql/catalog/txn/txn.h"
 
 struct dynamo_table;
 struct topic;

@@ -5,7 +5,7 @@
 #include "cql/exec/cql_catalog.h"
 #include "data/access/project_life.h"
 #include "node/project/branch/mask/mask_internal.h"
-#include "sql/catalog/routine.h"
+#include "sql/catalog/objects/routine.h"
 
 /* A section that leaves its transaction open fails, because that would be rolled back and leave its rows unmasked. */
 static bool run_script(struct masking *m)

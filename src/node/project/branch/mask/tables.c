@@ -10,7 +10,7 @@
 #include "cql/exec/cql_catalog.h"
 #include "dynamo/definition.h"
 #include "node/project/branch/mask/mask_internal.h"
-#include "sql/catalog/partitions.h"
+#include "sql/catalog/partitions/partitions.h"
 
 enum { LARGE_OBJECTS_PER_PAGE = 1000 };
 

@@ -8,7 +8,7 @@
 #include "base/map.h"
 #include "job/standing/standing.h"
 #include "node/project/branch/mask/mask_internal.h"
-#include "sql/continuous/view_defaults.h"
+#include "sql/continuous/state/view_defaults.h"
 
 enum { DEPTH_MAX = 100 }; /* beyond it, the repeated passes find the order */
 

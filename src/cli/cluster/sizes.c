@@ -1,0 +1,95 @@
+/* sizes.c - cairn sizes: the bytes of each project, and of the largest objects of one.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "cli/cluster/sizes.h"
+
+#include <jansson.h>
+#include <stdio.h>
+
+#include "cli/cli.h"
+#include "cli/escape.h"
+#include "data/access/project.h"
+
+#define ANSWER_NS (300 * NS_PER_S)
+enum { SHOWN_OBJECTS = 40 };
+
+static struct {
+    const char *address, *project;
+    bool all, json;
+} options = {.address = DEFAULT_ADDRESS};
+
+static const struct cli_option option_table[] = {
+    {"project", CLI_TEXT, &options.project, "NAME", "lists the objects of this project [that of the login]"},
+    {"all", CLI_FLAG, &options.all, NULL, "lists all objects, and not only the 40 largest"},
+    {"json", CLI_FLAG, &options.json, NULL, "prints the node's answer as JSON"},
+    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "any node of the cluster [" DEFAULT_ADDRESS "]"},
+};
+
+void sizes_help(void)
+{
+    cli_options_help(option_table, ARRAY_COUNT(option_table));
+    printf("\nExample: cairn sizes --project shop\n");
+}
+
+static const char *text_of(const json_t *object, const char *field)
+{
+    const char *text = json_string_value(json_object_get(object, field));
+    return text != NULL ? text : "";
+}
+
+static void print_bytes(const json_t *object, const char *field)
+{
+    char shown[32];
+    printf("%10s  ", cli_bytes((uint64_t)json_integer_value(json_object_get(object, field)), shown));
+}
+
+static void print_name(const char *before, const char *name)
+{
+    if (*name != 0) printf("%s%s", before, name);
+}
+
+static void print_sizes(const json_t *answer)
+{
+    const json_t *projects = json_object_get(answer, "projects"), *objects = json_object_get(answer, "objects");
+    size_t count = json_array_size(objects), shown = options.all ? count : MIN(count, (size_t)SHOWN_OBJECTS);
+    printf("%10s  %10s  %10s  PROJECT\n", "LIVE", "HISTORY", "HELD");
+    for (size_t i = 0; i < json_array_size(projects); i++) {
+        const json_t *project = json_array_get(projects, i);
+        print_bytes(project, "live_bytes");
+        print_bytes(project, "history_bytes");
+        print_bytes(project, "held_bytes");
+        printf("%s\n", text_of(project, "name"));
+    }
+    if (count != 0) printf("\n%10s  %-16s  IN %s\n", "SIZE", "KIND", text_of(json_array_get(projects, 0), "name"));
+    for (size_t i = 0; i < shown; i++) {
+        const json_t *object = json_array_get(objects, i);
+        print_bytes(object, "bytes");
+        printf("%-16s ", text_of(object, "kind"));
+        print_name(" ", text_of(object, "name"));
+        print_name(" of ", text_of(object, "part_of"));
+        print_name(" in database ", text_of(object, "database"));
+        printf("\n");
+    }
+    if (shown < count) printf("and %zu smaller ones, which --all lists\n", count - shown);
+}
+
+int sizes_main(int argc, char **argv)
+{
+    char route[128] = "/api/sizes";
+    struct buf reply = {0};
+    struct error err = {0};
+    if (!cli_options(option_table, ARRAY_COUNT(option_table), &argc, argv, 0)) return EXIT_USAGE;
+    if (options.project != NULL && project_check_name(options.project, &err) != ST_OK) {
+        cli_error("%s", err.text);
+        return EXIT_USAGE;
+    }
+    if (options.project != NULL) snprintf(route, sizeof route, "/api/sizes?project=%s", options.project);
+    int status = cli_http(options.address, "GET", route, (struct bytes){0}, ANSWER_NS, &reply, &err);
+    json_t *answer = cli_page(buf_view(&reply));
+    bool done = status == 200 && answer != NULL;
+    if (!done) cli_refusal(options.address, status, buf_view(&reply), &err);
+    else if (options.json) fwrite(reply.p, 1, reply.n, stdout);
+    else print_sizes(answer);
+    json_decref(answer);
+    buf_deinit(&reply);
+    return done ? EXIT_OK : EXIT_FAILED;
+}

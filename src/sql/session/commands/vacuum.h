@@ -1,0 +1,14 @@
+/* vacuum.h - VACUUM and ANALYZE.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   old row versions go by themselves, so VACUUM has nothing to do but its ANALYZE. With cairn.locks = postgresql both also
+ *            take PostgreSQL's locks.
+ * Threading: the session's fiber. */
+#ifndef CAIRN_SQL_SESSION_COMMANDS_VACUUM_H
+#define CAIRN_SQL_SESSION_COMMANDS_VACUUM_H
+
+#include "sql/session/session_internal.h"
+
+bool vacuum_run(struct sql_txn *txn, const PgQuery__VacuumStmt *node, struct sql_error *err);
+
+#endif
