@@ -51,7 +51,8 @@ class Scripts(unittest.TestCase):
         self.assertEqual(sql("", "SELECT 1/0", code=1), ("", "cairn: ERROR 22012: division by zero\n"))
         sql("CREATE ROLE gone; GRANT ALL ON SCHEMA public TO gone; SELECT 1/0", code=1)
         self.assertEqual(one("SELECT count(*) FROM pg_roles WHERE rolname = 'gone'"), "0")
-        self.assertIn("without COMMIT", sql("BEGIN; CREATE TABLE kept (a int)")[1])
+        self.assertIn("without COMMIT", sql("BEGIN; CREATE TABLE kept (a int)", code=1)[1])
+        self.assertIn("without COMMIT", sql("BEGIN; CREATE TABLE kept (a int)", "--autocommit", code=1)[1])
         self.assertIn("began at line 2",
                       sql("BEGIN; COMMIT;\nBEGIN; SAVEPOINT s;\nROLLBACK TO s; SELECT 1/0", "--autocommit",
                           code=1)[1])
@@ -67,20 +68,22 @@ class Scripts(unittest.TestCase):
         inner.write_text("COMMIT;")
         rows = "COPY whole FROM stdin;\n1\n\\.\n"
         for rest in ["\\nonsense", "SELECT\n\\dt", "SELECT 1;\n\0", "\\echo hello\nSELECT 1/0", f"{rows}SELECT 1/0",
-                     "\\copy whole FROM STDIN\n1\n\\.\nSELECT 1/0",
+                     "\\copy whole FROM STDIN\n1\n\\.\nSELECT 1/0", "COMMIT; SELECT 1/0", "BEGIN; END; BEGIN",
+                     "COMMIT AND CHAIN; SELECT 1/0", f"\\i {inner}\nSELECT 1/0",
                      "ALTER TABLE whole ADD UNIQUE (a) INITIALLY DEFERRED; INSERT INTO whole VALUES (1), (1)"]:
             self.assertIn("rolled back", sql(f"CREATE TABLE whole (a int);\n{rest}", code=1)[1], rest)
             self.assertFalse(exists("whole"), rest)
         for rest in ["VACUUM", "CREATE DATABASE never", "CREATE INDEX CONCURRENTLY ON whole (a)", "\\c cairn",
-                     "COMMIT; SELECT 1", "BEGIN; END;\n\\copy whole TO STDOUT", "COMMIT AND CHAIN; COMMIT",
-                     "ROLLBACK; CREATE TABLE whole (a int)", f"\\i {inner}\nSELECT 1", "DO $$ BEGIN COMMIT; END $$"]:
+                     "BEGIN; ROLLBACK", "COMMIT; ROLLBACK", "BEGIN; SET LOCAL timezone = 'CET'; END; SELECT 1",
+                     "ROLLBACK; CREATE TABLE whole (a int)", "DO $$ BEGIN COMMIT; END $$"]:
             self.assertIn("--autocommit", sql(f"CREATE TABLE whole (a int);\n{rest}", code=1)[1], rest)
             self.assertFalse(exists("whole"), rest)
         self.assertEqual(sql("BEGIN; CREATE TABLE whole (a int); ROLLBACK"), ("BEGIN\nCREATE TABLE\nROLLBACK\n", ""))
         self.assertEqual(sql(f"CREATE TABLE whole (a int); BEGIN; {rows}COMMIT; -- end\n\\echo done\n", "--csv"),
                          ("done\n", ""))
         sql(f"{rows}\\q\nSELECT 1/0")
-        self.assertEqual(one("SELECT count(*) FROM whole"), "2")
+        sql(f"BEGIN; {rows}COMMIT;\nBEGIN; {rows}END;\n{rows}")  # as pg_dump writes large objects
+        self.assertEqual(one("SELECT count(*) FROM whole"), "5")
         self.assertIn("serializable", sql("BEGIN ISOLATION LEVEL SERIALIZABLE; SHOW transaction_isolation; END")[0])
         self.assertEqual(sql("-- alone\nVACUUM; ; /* still */\n")[0], "VACUUM\n")
         sql("DROP TABLE whole")

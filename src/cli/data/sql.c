@@ -25,7 +25,7 @@ void sql_help(void)
     printf(
         "\nAt a terminal it is a shell, in which \\? lists the commands. Otherwise it runs its argument, or a script from\n"
         "standard input. A script is one transaction: at its first error it stops, keeps nothing, and exits with 1. Give\n"
-        "--autocommit to one that can't be, because it has CREATE DATABASE or VACUUM, or goes on after COMMIT. With an\n"
+        "--autocommit to one that can't be, because it has CREATE DATABASE or VACUUM, for example. With an\n"
         "argument, COPY … FROM STDIN reads its rows from standard input. Example: cairn sql 'SELECT version()'\n");
 }
 

@@ -62,7 +62,7 @@ static bool run_copy(struct shell *shell, const struct copy_line *line)
     const char *sql = (const char *)line->sql.p, *path = (const char *)line->path.p, *home = getenv("HOME");
     uint64_t number = shell->input->lines.number;
     struct error err = {0};
-    if (!script_admit(shell)) return false;
+    if (!script_admit(shell, SPLIT_NO_CONTROL)) return false;
     if (path == NULL) return report(shell, shell_send(shell, sql, &err), &err, sql, number);
     if (home == NULL || strncmp(path, "~/", 2) != 0) return copy_file(shell, line, path);
     struct buf expanded = {0};

@@ -30,10 +30,27 @@ static bool send_own(struct shell *shell, const char *sql)
     return false;
 }
 
-bool script_admit(struct shell *shell)
+static bool go_on_after_commit(struct shell *shell)
 {
     struct shell_script *script = &shell->script;
-    if (script->state == SCRIPT_ENDED) return shell_fail(shell, "a statement follows COMMIT or ROLLBACK: " SCRIPT_HINT);
+    if (script->commit.text.n == 0) return shell_fail(shell, "a statement follows ROLLBACK: " SCRIPT_HINT);
+    if (script->has_local_setting) return shell_fail(shell, "SET LOCAL would outlast its COMMIT: " SCRIPT_HINT);
+    splitter_reset(&script->commit);
+    *script = (struct shell_script){SCRIPT_OPEN, .has_work = script->has_work, .has_earlier_work = script->has_work};
+    return true;
+}
+
+bool script_admit(struct shell *shell, enum split_control control)
+{
+    struct shell_script *script = &shell->script;
+    if (script->state == SCRIPT_AUTOCOMMIT) return true;
+    if (script->state == SCRIPT_ENDED && !go_on_after_commit(shell)) return false;
+    if (control == SPLIT_ROLLS_BACK && script->has_earlier_work)
+        return shell_fail(shell, "ROLLBACK would also undo the statements before its block: " SCRIPT_HINT);
+    if (control == SPLIT_BEGINS && !script->has_own_begin) script->has_earlier_work = script->has_work;
+    script->has_own_begin |= control == SPLIT_BEGINS;
+    script->has_work |= control != SPLIT_BEGINS;
+    script->has_local_setting |= control == SPLIT_SETS_LOCALLY;
     if (script->state != SCRIPT_NOT_BEGUN) return true;
     script->state = SCRIPT_OPEN;
     return send_own(shell, "BEGIN");
@@ -43,7 +60,6 @@ bool script_holds_back(struct shell_script *script, struct splitter *statement)
 {
     if (script->state != SCRIPT_OPEN) return false;
     enum split_control control = splitter_control(statement);
-    script->has_own_begin |= control == SPLIT_BEGINS;
     if (control == SPLIT_COMMITS || control == SPLIT_ROLLS_BACK) script->state = SCRIPT_ENDED;
     if (control != SPLIT_COMMITS) return false;
     script->commit = *statement;
@@ -61,15 +77,20 @@ static bool commit(struct shell *shell)
     return shell_run_statement(shell);
 }
 
+/* A script that was cut off must not look like a success. */
+static bool check_ended(struct shell *shell)
+{
+    if (sql_client_state(shell->client) == SQL_CLIENT_IDLE) return true;
+    output_complain("the script ends without COMMIT");
+    return false;
+}
+
 /* Shell invariant 3. */
-static void report_outcome(struct shell *shell, bool ok)
+static void report_failure(struct shell *shell)
 {
     enum sql_client_state state = sql_client_state(shell->client);
     unsigned long long line = shell->transaction_line;
-    if (ok) {
-        if (state != SQL_CLIENT_IDLE)
-            output_complain("WARNING: the script ends without COMMIT, so its open transaction is rolled back");
-    } else if (line == 0) {
+    if (line == 0) {
         if (shell->has_committed) output_complain("the script has stopped; what it did before the error is kept");
     } else if (state == SQL_CLIENT_LOST || strcmp(sql_client_sqlstate(shell->client), "40003") == 0) {
         output_complain("it is not known whether the transaction that began at line %llu was committed", line);
@@ -90,8 +111,8 @@ bool shell_run_script(struct shell *shell, struct shell_input *input, bool autoc
     shell->input = NULL; /* a failure to connect has no line */
     if (!ok || !shell_connect(shell, shell->database)) return false;
     shell->input = input;
-    ok = shell_run_each(shell, input) && commit(shell);
-    report_outcome(shell, ok);
+    ok = shell_run_each(shell, input) && commit(shell) && check_ended(shell);
+    if (!ok) report_failure(shell);
     splitter_reset(&shell->script.commit);
     shell->input = NULL;
     return ok;

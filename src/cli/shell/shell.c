@@ -208,7 +208,7 @@ bool shell_run_statement(struct shell *shell)
     struct splitter *statement = &shell->input->splitter;
     struct error err = {0};
     if (!splitter_finish(statement)) return true;
-    if (!script_admit(shell)) return false;
+    if (!script_admit(shell, splitter_control(statement))) return false;
     if (script_holds_back(&shell->script, statement)) return true;
     if (shell->input->kind == INPUT_TERMINAL) {
         buf_clear(&shell->last_typed);

@@ -135,5 +135,5 @@ enum split_control splitter_control(const struct splitter *splitter)
     if (looks_like(splitter, "commit *") || looks_like(splitter, "end *")) return SPLIT_COMMITS;
     if (looks_like(splitter, "abort *") || (looks_like(splitter, "rollback *") && !looks_like(splitter, "* to *")))
         return SPLIT_ROLLS_BACK;
-    return SPLIT_NO_CONTROL;
+    return looks_like(splitter, "set local *") ? SPLIT_SETS_LOCALLY : SPLIT_NO_CONTROL;
 }

@@ -34,7 +34,7 @@ bool splitter_finish(struct splitter *splitter);
 void splitter_reset(struct splitter *splitter);
 
 /* What the statement that has ended does to a transaction block. */
-enum split_control { SPLIT_NO_CONTROL, SPLIT_BEGINS, SPLIT_COMMITS, SPLIT_ROLLS_BACK };
+enum split_control { SPLIT_NO_CONTROL, SPLIT_BEGINS, SPLIT_COMMITS, SPLIT_ROLLS_BACK, SPLIT_SETS_LOCALLY };
 enum split_control splitter_control(const struct splitter *splitter);
 
 #endif
