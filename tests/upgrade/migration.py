@@ -3,6 +3,7 @@
 import contextlib
 import hashlib
 import json
+import subprocess
 import time
 
 from opened import Reads, check_reads, check_split, start_all, wait_for_newest_version
@@ -58,6 +59,8 @@ def refused(cluster: Cluster, reads: Reads) -> None:
     before = contents(first), contents(second)
     first.start()
     await_reason(first, "waits for node 2 (no answer), node 3 (no answer):")
+    shown = subprocess.run([first.binary, "upgrade", "--address", first.address], capture_output=True, text=True)
+    assert shown.returncode == 1 and "waits for node 2" in shown.stderr and not shown.stdout, shown
     second.start()
     for node in first, second:
         await_reason(node, "waits for node 3 (no answer):")

@@ -40,8 +40,11 @@ static json_t *state_of(const json_t *status)
                      "upgrade_held", json_is_true(json_object_get(status, "upgrade_held")), "waiting_for", waiting);
 }
 
+static bool knows_version(const json_t *status) { return num(status, "catalog_epoch") != 0; }
+
 void upgrade_print_version(const json_t *status)
 {
+    if (!knows_version(status)) return;
     json_t *state = state_of(status), *waiting = json_object_get(state, "waiting_for"), *id;
     uint64_t version = num(state, "cluster_version"), newest = num(state, "newest_version");
     size_t i;
@@ -63,7 +66,11 @@ static int show(void)
     struct cluster c = {0};
     int code = load_cluster(options.address, &c);
     if (code != EXIT_OK) return code;
-    if (options.json) {
+    if (!knows_version(c.seen)) {
+        cli_error("%s does not know the cluster's version yet: %s", options.address,
+                  text(json_object_get(c.seen, "health"), "reason"));
+        code = EXIT_FAILED;
+    } else if (options.json) {
         json_t *state = state_of(c.seen);
         json_dumpf(state, stdout, JSON_INDENT(2));
         printf("\n");
@@ -72,7 +79,7 @@ static int show(void)
         upgrade_print_version(c.seen);
     }
     free_cluster(&c);
-    return EXIT_OK;
+    return code;
 }
 
 static int change(const char *verb)
