@@ -15,7 +15,8 @@ struct column_sum {
 
 bool csv_has_total_label(const struct csv_row *row)
 {
-    static const char *const labels[] = {"total", "totals", "grand total", "subtotal", "sum", "summe", "gesamt"};
+    static const char *const labels[] = {"total", "totals", "grand total", "subtotal",      "sum",
+                                         "summe", "gesamt", "ergebnis",    "gesamtergebnis"};
     size_t first = 0;
     while (first + 1 < row->count && row->fields[first].value.n == 0) first++;
     struct bytes label = text_trim_blanks(row->fields[first].value);
