@@ -75,7 +75,8 @@ def beside_release(cluster, reads):
     second.start()
     first.wait_ready()
     start_all(cluster)
-    check_reads(third, reads)
+    # The release still has the setting that this binary has removed.
+    check_reads(third, [read for read in reads if "pg_db_role_setting JOIN" not in read["step"]])
     assert third.status()["cluster_version"] == 6
     restart(first, release)
     cluster.wait_healthy()
