@@ -220,7 +220,7 @@ static const struct order *give_order(enum order_verb verb, const char *branch, 
     *order = (struct order){verb, .status = ST_OUTCOME_UNKNOWN};
     snprintf(order->branch, sizeof order->branch, "%s", branch);
     ASSERT(strlen(sql) < sizeof order->sql);
-    strcpy(order->sql, sql);
+    snprintf(order->sql, sizeof order->sql, "%s", sql);
     if (!server->gone && server->node != NULL && server->ready) order->data = server->node->shards[0].data;
     order->is_done = order->data == NULL || data_stopping(order->data);
     if (order->is_done) order->status = error_set(&order->err, ST_UNAVAILABLE, "the node does not serve");

@@ -62,7 +62,7 @@ void decoder_deinit(struct decoder *decoder)
 {
     ucnv_close(decoder->converter);
     decoder->converter = NULL;
-    if (decoder->units.n != 0) explicit_bzero(decoder->units.p, decoder->units.n); /* the file may hold a key */
+    if (decoder->units.p != NULL) explicit_bzero(decoder->units.p, decoder->units.n); /* the file may hold a key */
     buf_deinit(&decoder->units);
 }
 

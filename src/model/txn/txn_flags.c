@@ -16,12 +16,14 @@ enum { TXN_OP_RECORD = OPCODE_TXN, TXN_OP_EVERY_OP = OPCODE_TXN + 0x100, TXN_OP_
 #define IS(name) ((int)op == TXN_OP_##name || ((int)TXN_OP_##name == TXN_OP_EVERY_OP && (int)op != TXN_OP_RECORD))
 #define IS_AMONG_8(a, b, c, d, e, f, g, h, ...) (IS(a) || IS(b) || IS(c) || IS(d) || IS(e) || IS(f) || IS(g) || IS(h))
 #define IS_AMONG(...)                IS_AMONG_8(__VA_ARGS__, NONE, NONE, NONE, NONE, NONE, NONE, NONE, NONE)
+/* NOLINTBEGIN(bugprone-macro-parentheses): each is one term of a sum or a union */
 #define PLUS_IF_READ(name, bit, ...) + ((uint64_t)IS_AMONG(__VA_ARGS__) << (bit))
 #define OR_IF_READ(name, bit, ...)   | ((uint64_t)IS_AMONG(__VA_ARGS__) << (bit))
 
 #define PLUS(name, ...) + (uint64_t)(name)
 #define OR(name, ...)   | (uint64_t)(name)
 #define PLUS_ONE(...)   + 1
+/* NOLINTEND(bugprone-macro-parentheses) */
 #define ALL_FLAGS(X)    TXN_FIRST_WORD_FLAGS(X) TXN_SECOND_WORD_FLAGS(X)
 
 _Static_assert((0 TXN_FIRST_WORD_FLAGS(PLUS_ONE)) == 43 && (0 TXN_FIRST_WORD_FLAGS(OR)) == UINT32_MAX,

@@ -303,13 +303,15 @@ static enum status compare_collection(struct comparison *c, struct documents *d,
         found[i] = collection_open(&d->contexts[i], d->tables[i], database, collection, false);
         if (!doc_ok(&d->contexts[i])) return doc_status(&d->contexts[i], c->err);
         exists[i] = found[i]->exists;
-        if (exists[i])
+        if (!exists[i]) found[i] = NULL;
+        else
             sides[i].reader = (struct export_reader){.table = d->tables[i],
                                                      .prefix = collection_documents_prefix(found[i])};
     }
     if (listed_by == DIFF_BRANCH && exists[DIFF_PARENT]) return ST_OK;
     diff_report_presence(report, "collection", name, exists);
-    if (exists[DIFF_PARENT] && exists[DIFF_BRANCH] && !is_defined_alike(found[DIFF_PARENT], found[DIFF_BRANCH]))
+    if (found[DIFF_PARENT] != NULL && found[DIFF_BRANCH] != NULL &&
+        !is_defined_alike(found[DIFF_PARENT], found[DIFF_BRANCH]))
         report->definition(report->ctx, DIFF_BRANCH, arena_printf(c->arena, "collection %s", name),
                            "other indexes or options");
     return count_changes(c, sides, "collection", name);
