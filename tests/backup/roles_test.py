@@ -49,8 +49,9 @@ with Cluster(sys.argv[1], 1) as source, Cluster(sys.argv[1], 1) as target:
     cairn(new, "backup", "restore", "--from", place)
     compare(old, new, "shop", OF_DATABASE + OF_CLUSTER)
     sql(new, "CREATE DATABASE again", "GRANT CONNECT ON DATABASE again TO stranger", "DROP DATABASE again")
+    assert "again" in cairn(new, "user", "list")
     cairn(new, "backup", "restore", "--from", place, "--database", "shop", "--as", "again")
-    assert sql(new, "SELECT has_database_privilege('stranger', 'again', 'CONNECT')") == [(False,)]
+    assert "again" not in cairn(new, "user", "list"), "the grants of the dropped database have stayed"
     compare(old, new, "again", OF_DATABASE)
     for database in "shop", "again":
         assert sql(new, "SELECT has_schema_privilege('stranger', 'books', 'USAGE')", database=database) == [(False,)]
