@@ -84,7 +84,7 @@ static bool find_token(const char *text, struct bytes *out)
 static bool use_token_file(void)
 {
     struct buf text = {0};
-    struct bytes token;
+    struct bytes token = {0};
     struct error err;
     if (text_file_read(token_file, 2 * (size_t)TOKEN_BYTES_MAX, &text, &err) != ST_OK)
         cli_error("--token-file: %s", err.text);

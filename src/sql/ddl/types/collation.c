@@ -33,10 +33,10 @@ bool ddl_find_collation(struct ddl *ddl, const PgQuery__List *names, bool missin
     return sql_fail(ddl->err, "2BP01", "collation \"%s\" is required by the database system", name);
 }
 
-static bool use_collation(struct ddl *ddl, uint32_t *oid)
+static bool use_collation(struct ddl *ddl, uint32_t oid)
 {
-    if (*oid == 0 || *oid == COLLATION_DEFAULT) return true;
-    const struct relation *object = ddl_object(ddl, *oid);
+    if (oid == 0 || oid == COLLATION_DEFAULT) return true;
+    const struct relation *object = ddl_object(ddl, oid);
     return object == NULL || catalog_lock(ddl->txn, object, DATA_SHARE, ddl->err);
 }
 
@@ -49,7 +49,7 @@ bool ddl_collation_named(struct ddl *ddl, PgQuery__Node *const *names, size_t co
     if (!type_is_collatable(type))
         return sql_fail(ddl->err, "42804", "collations are not supported by type %s", type_format(&context, type, -1));
     if (*out == COLLATION_DEFAULT) *out = 0;
-    return use_collation(ddl, out);
+    return use_collation(ddl, *out);
 }
 
 bool column_take_collation(struct ddl *ddl, struct column *column, uint32_t collation)
@@ -59,7 +59,7 @@ bool column_take_collation(struct ddl *ddl, struct column *column, uint32_t coll
         return sql_fail(ddl->err, "42P22", "no collation was derived for column \"%s\"", column->name);
     bool is_usual = collation == COLLATION_DEFAULT || (column->type == TYPE_NAME && collation == COLLATION_C);
     column->collation = is_usual ? 0 : collation;
-    return use_collation(ddl, &column->collation);
+    return use_collation(ddl, column->collation);
 }
 
 bool collation_find_recipe(struct ddl *ddl, uint32_t type, uint32_t collation, enum key_use use, const char **out)
