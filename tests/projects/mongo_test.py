@@ -214,6 +214,7 @@ with ThreadPoolExecutor(8) as pool, Cluster(sys.argv[1], 3, ["--shards", "3", *P
         for command in commands:
             run(command, database)
         test.check_others()
-    test.finish(names_in("wire/mongo/mongo_command.c", "} kinds[]") + names_in("document/language/pipeline.c", "} stage_kinds[]")
+    test.finish(names_in("wire/mongo/mongo_command.c", "} kinds[]")
+                + names_in("document/language/pipeline.c", "} stage_kinds[]")
                 + source_between("wire/mongo/mongo_read.c", 'SERVER_SOURCES "', '"').split() + ["$changeStream"])
     check_drop()
