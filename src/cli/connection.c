@@ -84,13 +84,17 @@ static bool find_token(const char *text, struct bytes *out)
 static bool use_token_file(void)
 {
     struct buf text = {0};
-    struct bytes token = {0};
+    struct bytes token;
     struct error err;
+    bool ok = false;
     if (text_file_read(token_file, 2 * (size_t)TOKEN_BYTES_MAX, &text, &err) != ST_OK)
         cli_error("--token-file: %s", err.text);
-    else if (find_token((const char *)text.p, &token)) has_token = true;
-    else cli_error("--token-file must hold one signed token (JWT), and nothing else");
-    bool ok = has_token && use_secret(token);
+    else if (!find_token((const char *)text.p, &token))
+        cli_error("--token-file must hold one signed token (JWT), and nothing else");
+    else {
+        has_token = true;
+        ok = use_secret(token);
+    }
     buf_deinit(&text);
     return ok;
 }
