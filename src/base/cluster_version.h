@@ -44,6 +44,12 @@ enum cluster_feature {
     FEATURE_CLOSED_DATABASES = CLUSTER_VERSION_7, /* a revoked CONNECT stays revoked (CONNECT_ONLY_BY_GRANT) */
     FEATURE_TOTAL_ROWS = CLUSTER_VERSION_7,       /* a scan of CSV can refuse, skip or keep rows of totals */
     FEATURE_JOURNALED_DROPS = CLUSTER_VERSION_7,  /* a journal has the definition of a dropped table */
+    FEATURE_SHARED_COMMITS = CLUSTER_VERSION_7,   /* small commits across partitions share their ops */
+    FEATURE_PROMISED_LOCKS = CLUSTER_VERSION_7,   /* a partition that a commit only checks logs nothing */
+    FEATURE_FIRST_READS = CLUSTER_VERSION_7,      /* a statement's first read takes its snapshot, in any table */
+    FEATURE_CARRIED_FORGETS = CLUSTER_VERSION_7,  /* a COMMIT drops the decisions of earlier ones */
+    FEATURE_STORE_REQUESTS = CLUSTER_VERSION_7,   /* one request asks all partitions that a store leads */
+    FEATURE_DEMAND_REPORTS = CLUSTER_VERSION_7,   /* leaders report what keeps a saturated partition whole */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */
