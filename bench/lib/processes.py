@@ -20,6 +20,15 @@ def own_cpu_seconds(pid: int) -> float:
     return time.clock_gettime(~pid << 3 | 2)  # Linux's id of a process's clock
 
 
+def threads_cpu_seconds(pid: int) -> dict[int, float]:
+    """By the ids of its threads."""
+    used = {}
+    for thread in os.listdir(f"/proc/{pid}/task"):
+        with contextlib.suppress(OSError):  # it has ended
+            used[int(thread)] = int(Path(f"/proc/{pid}/task/{thread}/schedstat").read_text().split()[0]) / 1e9
+    return used
+
+
 def with_descendants(roots: Sequence[int]) -> list[int]:
     """A parent comes before its children."""
     children = defaultdict(list)

@@ -5,7 +5,7 @@ import os
 import shutil
 import subprocess
 import tempfile
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Iterator, Mapping, Sequence
@@ -17,6 +17,7 @@ from rounds import Failed, Stopwatch, System, binary
 from slow_disk import SlowDisks
 
 PERIOD_US = 10_000  # of a control group's quota
+WEIGHT = 20  # of a control group, in usual processes
 
 
 def output(*command: object, text: str = "", may_fail: bool = False, **options: Any) -> str:
@@ -60,7 +61,9 @@ def server(command: Sequence[object], variables: Mapping[str, str] | None = None
 
 @contextmanager
 def capped_group(name: str, percent: int, of_threads: bool) -> Iterator[Path]:
-    """A control group that gets so much of a core. Yields the file that takes its members. That needs root."""
+    """A control group that gets so much of a core, before other programs get theirs.
+
+    Yields the file that takes its members. That needs root."""
     is_version_1 = Path("/sys/fs/cgroup/cpu").is_dir()
     root = Path("/sys/fs/cgroup/cpu" if is_version_1 else "/sys/fs/cgroup")
     group, quota_us = root / f"cairn-bench-{name}", PERIOD_US * percent // 100
@@ -70,14 +73,17 @@ def capped_group(name: str, percent: int, of_threads: bool) -> Iterator[Path]:
         if is_version_1:
             (group / "cpu.cfs_period_us").write_text(str(PERIOD_US))
             (group / "cpu.cfs_quota_us").write_text(str(quota_us))
+            (group / "cpu.shares").write_text(str(1024 * WEIGHT))
         else:
             if of_threads:
                 (group / "cgroup.type").write_text("threaded")
             (group / "cpu.max").write_text(f"{quota_us} {PERIOD_US}")
+            (group / "cpu.weight").write_text(str(100 * WEIGHT))
         yield group / members
     finally:
         for member in (group / members).read_text().split():
-            (root / members).write_text(member)
+            with suppress(ProcessLookupError):  # it has ended
+                (root / members).write_text(member)
         group.rmdir()
 
 
@@ -87,6 +93,11 @@ def confined(pid: int, percent: int) -> Iterator[None]:
     with capped_group(str(pid), percent, of_threads=False) as members:
         members.write_text(str(pid))
         yield
+
+
+def favoured() -> AbstractContextManager[None]:
+    """The benchmark, and the load generators that it starts, get the cores before other programs do."""
+    return confined(os.getpid(), 100 * len(os.sched_getaffinity(0)))
 
 
 @contextmanager
@@ -157,8 +168,8 @@ def generator_command(system: System, seconds: float, *options: object) -> list[
             "--quiet", *options]
 
 
-def generate(system: System, seconds: float, *options: object) -> Sample:
+def generate(system: System, seconds: float, *options: object, rests: bool = True) -> Sample:
     """Runs `cairn bench` against all addresses of a system that speaks Redis's protocol."""
-    with Stopwatch(system) as watch:
+    with Stopwatch(system, rests) as watch:
         report = output(*generator_command(system, seconds, *options))
     return generator_sample(watch, json.loads(report))

@@ -114,6 +114,14 @@ def pgbench_totals(report: str) -> tuple[float, int]:
     return float(rate[1]), int(count[1])
 
 
+def progress_of(line: str) -> tuple[float, float]:
+    """The time and the rate in a line of pgbench's --progress. Any other line is an error."""
+    progress = re.fullmatch(r"progress: ([\d.]+) s, ([\d.]+) tps, .*, 0 failed\n", line)
+    if progress is None:
+        raise Failed(f"transactions failed: {line}")
+    return float(progress[1]), float(progress[2])
+
+
 def pgbench(system: System, ports: Sequence[int], clients: int, *words: object, script: str = "",
             to_end: bool = False, rests: bool = True) -> Sample:
     """A pgbench with prepared statements for each port. `script` is for `-f -`.

@@ -6,13 +6,13 @@ starts a process for each client, whose first transactions are slow.
 """
 # SPDX-License-Identifier: Apache-2.0
 # bench-packages: postgresql-15
-import re
 import subprocess
 from contextlib import ExitStack, contextmanager
 from itertools import islice
 from typing import Iterable, Iterator, NamedTuple
 
-from databases import add_slow_disk, counted, database_arguments, databases, shares, slow_down, tool, variant
+from databases import (add_slow_disk, counted, database_arguments, databases, progress_of, shares, slow_down, tool,
+                       variant)
 from figures import Sample, Work
 from postgres import BIN
 from rounds import Failed, Run, Stopwatch, System, geometric_mean, positive
@@ -31,11 +31,9 @@ def intervals(lines: Iterable[str]) -> Iterator[Interval]:
     """One for each line of pgbench's --progress. A busy pgbench skips lines, so their lengths can differ."""
     before = 0.0
     for line in lines:
-        progress = re.fullmatch(r"progress: ([\d.]+) s, ([\d.]+) tps, .*, 0 failed\n", line)
-        if progress is None:
-            raise Failed(f"transactions failed: {line}")
-        seconds, before = float(progress[1]) - before, float(progress[1])
-        yield Interval(seconds, seconds * float(progress[2]))
+        now, rate = progress_of(line)
+        seconds, before = now - before, now
+        yield Interval(seconds, seconds * rate)
     raise Failed("pgbench ended before its turn")
 
 

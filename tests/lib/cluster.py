@@ -205,12 +205,18 @@ class Node:
             return {}
         return dict(json.loads(body)) if code == 200 else {}
 
-    def metric(self, name: str) -> float:
-        """The sum of a metric over its labels."""
+    def metrics(self, *names: str) -> list[float]:
+        """The sum of each metric over its labels."""
+        def total(name: str) -> float:
+            values = [float(line.split()[-1]) for line in lines if line.startswith((name + " ", name + "{"))]
+            assert values, f"there is no metric {name}"
+            return sum(values)
+
         lines = self.http("GET", "/metrics")[1].decode().splitlines()
-        values = [float(line.split()[-1]) for line in lines if line.startswith((name + " ", name + "{"))]
-        assert values, f"there is no metric {name}"
-        return sum(values)
+        return list(map(total, names))
+
+    def metric(self, name: str) -> float:
+        return self.metrics(name)[0]
 
     def resident_mib(self) -> float:
         """0 while it does not run."""

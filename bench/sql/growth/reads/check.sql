@@ -1,0 +1,1 @@
+SELECT 'likes', sum(likes) FROM articles HAVING sum(likes) <> :liked;

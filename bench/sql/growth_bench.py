@@ -1,0 +1,258 @@
+"""One application that gives no hints, on more and more nodes.
+
+Each node has one shard, --percent of a core and --clients connections; the caps need root. Cairn is told nothing. The
+load runs under the caps until the partitions have stayed as they are for --quiet-seconds, and then the turns begin.
+Every result is checked at the end. --only chooses among these, of which the first four are the default:
+
+  shop       serial ids, a foreign key and four secondary indexes; pages mixed with small transactions
+  reads      30 reads for a write
+  tenants    keys that begin with a tenant
+  inserts    inserts with rising keys
+  keys       GET and SET through Redis's protocol
+  documents  updates through MongoDB's protocol
+  tpcc       TPC-C as for sql/spread, unadvised and with scattered clients, on six nodes and on three
+  split      the shop's CPU time on three nodes, after its first split and before
+  clients    the CPU time of an insert across partitions, with 384 clients and with 24
+  shards     inserts on one node with four shards and with one; here each thread is capped
+
+--application measures your own: a folder with a schema.sql, a script of pgbench in NAME.pgbench for each transaction,
+and optionally a check.sql. bench/sql/application.py describes them, and bench/sql/growth has examples.
+"""
+# SPDX-License-Identifier: Apache-2.0
+# bench-packages: postgresql-15 iproute2:ip python3-pymongo
+import argparse
+import os
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+from statistics import median
+from typing import Iterator, Sequence
+
+import application
+import documents
+from figures import CPU_MICROSECONDS, PER_MINUTE, Pair, Sample, Work
+from layout import await_settled, force_ranges, partitions_of
+from network import NEEDS, ClusterOnHosts, Host, Network, is_possible
+from processes import own_cpu_seconds, threads_cpu_seconds
+from rounds import Failed, Run, System, arguments
+from servers import Cairn, cairn, cairn_of, confined, favoured, generate, threads_confined
+from spread_bench import Load, Preparer, warehouses
+
+FOLDERS = Path(__file__).with_name("growth")
+APPLICATIONS = {"shop": "The shop", "reads": "30 reads for a write", "tenants": "Keys that begin with a tenant",
+                "inserts": "Inserts with rising keys"}
+TARGET_FOR_EACH_NODE = 0.8  # of what one of the fewest nodes does
+REPLICAS = 3
+KEYS, DOCUMENTS = 30_000, 30_000
+COUNTS = {"logged ops": "cairn_ops_applied_total", "entries": "cairn_proposals_total",
+          "messages": "cairn_peer_sent_frames_total", "syncs": "cairn_log_batches_total"}
+
+
+@dataclass(frozen=True)
+class Side:
+    """A cluster of a comparison."""
+    name: str
+    nodes: int
+    clients: int  # on all nodes together
+    ranges: int = 1  # into which its database is cut by hand
+    shards: int = 1
+
+
+@dataclass(frozen=True)
+class Comparison:
+    work: Work
+    sides: Sequence[Side]
+    prepare: Preparer  # gets the options with the side's `clients` and `ranges`
+    settles: bool = True
+    by_threads: bool = False  # each thread is capped, and not each node
+
+
+# ---- the workloads ----
+
+@contextmanager
+def from_folder(folder: Path, system: System, options: argparse.Namespace) -> Iterator[Load]:
+    assert isinstance(system, Cairn)
+    application.create(system, folder)
+    force_ranges(system, options.ranges)
+    with application.clients_of(system, folder, options.clients) as load:
+        yield load
+
+
+@contextmanager
+def keys(system: System, options: argparse.Namespace) -> Iterator[Load]:
+    generate(system, 0.1, "--keys", KEYS, "--fill", "--pipeline", 16)
+    yield lambda seconds: replace(generate(system, seconds, "--keys", KEYS, "--clients", options.clients, rests=False),
+                                  medians={})
+
+
+@contextmanager
+def updated_documents(system: System, options: argparse.Namespace) -> Iterator[Load]:
+    def load(seconds: int) -> Sample:
+        samples.append(documents.requests(system, "update", ids, options.clients, seconds, rests=False))
+        return samples[-1]
+
+    ids, samples = documents.keys_of("update", DOCUMENTS), list[Sample]()
+    documents.fill(system, DOCUMENTS)
+    yield load
+    if (found := documents.updates(system)) != (answered := sum(sample.operations for sample in samples)):
+        raise Failed(f"{system.name} answered {answered:,} updates, and its documents show {found:,}")
+
+
+@contextmanager
+def tpcc(system: System, _: argparse.Namespace) -> Iterator[Load]:
+    with warehouses(system, argparse.Namespace(warehouses=12, clients=8, shrink=10, scattered=True)) as load:
+        yield load
+
+
+def comparisons(options: argparse.Namespace) -> dict[str, Comparison]:
+    def by_nodes(name: str, prepare: Preparer, table: str = "", counts: Sequence[int] = options.nodes) -> Comparison:
+        least, *_ = sides = [Side(f"{n} nodes", n, n * options.clients, options.ranges) for n in sorted(counts)]
+        pairs = tuple(Pair(side.name, least.name, TARGET_FOR_EACH_NODE * side.nodes / least.nodes)
+                      for side in sides[1:])
+        return Comparison(Work(name, pairs=pairs, table=table), sides, prepare)
+
+    def cost(name: str, folder: str, target: float, ours: Side, theirs: Side) -> Comparison:
+        work = Work(name, CPU_MICROSECONDS, pairs=(Pair(ours.name, theirs.name, target),), table="costs")
+        return Comparison(work, (ours, theirs), partial(from_folder, FOLDERS / folder), settles=False)
+
+    clients = 3 * options.clients
+    return {
+        **{name: by_nodes(title, partial(from_folder, FOLDERS / name)) for name, title in APPLICATIONS.items()},
+        **{str(folder): by_nodes(folder.resolve().name, partial(from_folder, folder), "applications")
+           for folder in options.application},
+        "keys": by_nodes("Redis's GET and SET", keys, "protocols"),
+        "documents": by_nodes("Updates of documents", updated_documents, "protocols"),
+        "tpcc": replace(by_nodes("", tpcc, counts=(3, 6)), work=Work(
+            "TPC-C's new orders", PER_MINUTE, pairs=(Pair("6 nodes", "3 nodes", 1.7),), table="tpcc")),
+        "split": cost("The shop on three nodes", "shop", 1 / 1.25,
+                      Side("after its first split", 3, clients, ranges=2), Side("before", 3, clients)),
+        "clients": cost("An insert across partitions", "inserts", 1 / 1.1,
+                        Side("384 clients", 3, 384, ranges=4), Side("24 clients", 3, 24, ranges=4)),
+        "shards": Comparison(Work("Inserts on one node", pairs=(Pair("4 shards", "1 shard"),), table="shards"),
+                             (Side("4 shards", 1, 4 * options.clients, options.ranges, shards=4),
+                              Side("1 shard", 1, options.clients)),
+                             partial(from_folder, FOLDERS / "inserts"), by_threads=True),
+    }
+
+
+# ---- measuring ----
+
+def counts_of(system: Cairn) -> dict[str, float]:
+    with ThreadPoolExecutor(len(system.ports)) as pool:
+        of_nodes = list(pool.map(lambda node: node.metrics(*COUNTS.values()), system.cluster.nodes))
+    counts = dict(zip(COUNTS, map(sum, zip(*of_nodes))))
+    counts["logged ops"] /= min(REPLICAS, len(system.ports))  # each replica applies them
+    return counts
+
+
+def turn(system: Cairn, load: Load, comparison: Comparison, options: argparse.Namespace) -> Sample:
+    def cpu_times() -> dict[int, float]:
+        if comparison.by_threads:
+            return threads_cpu_seconds(system.pids()[0])
+        return {pid: own_cpu_seconds(pid) for pid in system.pids()}
+
+    counts = counts_of(system) if options.counts else {}
+    before, began = cpu_times(), time.monotonic()
+    sample = load(options.seconds)
+    seconds = time.monotonic() - began
+    used = [now - before.get(who, 0) for who, now in cpu_times().items()]
+    if options.counts:
+        each_second = sample.figure / (60 if comparison.work.unit == PER_MINUTE else 1)
+        for name, count in counts_of(system).items():
+            sample.medians[f"{name} for each"] = (count - counts[name]) / seconds / each_second
+        sample.medians["busiest, % of its cap"] = 1e4 * max(used) / seconds / options.percent
+    if comparison.by_threads:
+        sample.medians["all CPU time over the busiest thread's"] = sum(used) / max(used)
+    elif comparison.settles:
+        sample.medians["busiest node over the median"] = max(used) / median(used)
+    sample.medians["partitions"] = len(partitions_of(system))
+    if comparison.work.unit == CPU_MICROSECONDS and sample.cpu_us is not None:
+        sample.figure, sample.cpu_us = sample.cpu_us, None
+    return sample
+
+
+@contextmanager
+def started(side: Side, hosts: Sequence[Host], options: argparse.Namespace) -> Iterator[Cairn]:
+    settings = ("--shards", str(side.shards), "--idle-poll", "0s")  # polling would use up a part of a core
+    if hosts:
+        with ClusterOnHosts(options.cairn, hosts[:side.nodes], settings) as cluster:
+            yield cairn_of(cluster, side.name)
+    else:
+        with cairn(side.nodes, settings, side.name) as system:
+            yield system
+
+
+def compare(run: Run, comparison: Comparison, hosts: Sequence[Host], options: argparse.Namespace) -> None:
+    def measure(system: Cairn) -> Sample:
+        return turn(system, loads[system.name], comparison, options)
+
+    with ExitStack() as stack:
+        systems = [stack.enter_context(started(side, hosts, options)) for side in comparison.sides]
+        loads = {side.name: stack.enter_context(comparison.prepare(system, argparse.Namespace(**vars(side))))
+                 for side, system in zip(comparison.sides, systems)}
+        for pid in (pid for system in systems for pid in system.pids()):
+            stack.enter_context((threads_confined if comparison.by_threads else confined)(pid, options.percent))
+        quiet_seconds = options.quiet_seconds if comparison.settles else 0
+        with ThreadPoolExecutor(len(systems)) as pool:
+            list(pool.map(lambda system: await_settled(system, loads[system.name], quiet_seconds), systems))
+        if options.counts:
+            for system in systems:
+                print(f"{system.name}: pids", *system.pids(), "and ports", *system.ports, file=sys.stderr)
+                print(*partitions_of(system), sep="\n", file=sys.stderr, flush=True)
+        if options.beside_others:
+            for system in run.turns(systems):
+                run.record(comparison.work, system.name, measure(system))
+        else:
+            run.compare(comparison.work, systems, measure)
+
+
+def parse() -> argparse.Namespace:
+    parser = arguments(__doc__, rounds=3, seconds=4, percent=10, clients=64, quiet_seconds=70)
+    parser.add_argument("--nodes", type=lambda text: list(map(int, text.split(","))), default=[3, 6, 9, 12],
+                        metavar="N,…", help="the others are compared with the least [3,6,9,12]")
+    parser.add_argument("--only", nargs="+", default=[], metavar="NAME",
+                        choices=(*APPLICATIONS, "keys", "documents", "tpcc", "split", "clients", "shards"))
+    parser.add_argument("--application", type=Path, nargs="+", default=[], metavar="FOLDER")
+    parser.add_argument("--delay-us", type=int, default=0, metavar="N", help="of each packet, as for sql/delay")
+    parser.add_argument("--ranges", type=int, default=1, metavar="N", help="first cuts each database into so many")
+    parser.add_argument("--counts", action="store_true",
+                        help="adds the logged ops, messages and syncs of a transaction, and lists the partitions")
+    parser.add_argument("--beside-others", action="store_true", help="also counts turns that were disturbed")
+    parser.add_argument("--once", action="store_true", help="--rounds 1 --quiet-seconds 0 --counts --beside-others")
+    options = parser.parse_args()
+    if options.once:
+        vars(options).update(rounds=1, quiet_seconds=0, counts=True, beside_others=True)
+    if options.write and (options.beside_others or options.ranges > 1):
+        parser.error("--write is not for disturbed turns, or ranges that were cut by hand")
+    if options.delay_us and {"tpcc", "documents"} & set(options.only):
+        parser.error("tpcc and documents do not run with --delay-us")
+    return options
+
+
+def main() -> None:
+    options = parse()
+    with Run(options, "delay" * bool(options.delay_us)) as run, ExitStack() as stack:
+        if os.geteuid() != 0:
+            raise Failed("control groups need root")
+        stack.enter_context(favoured())
+        names = [*options.only, *map(str, options.application)] or list(APPLICATIONS)
+        chosen = [comparisons(options)[name] for name in names]
+        hosts: Sequence[Host] = ()
+        if options.delay_us:
+            if not is_possible():
+                raise Failed(NEEDS)
+            most = max(side.nodes for comparison in chosen for side in comparison.sides)
+            network = stack.enter_context(Network(most, options.delay_us))
+            hosts = network.hosts
+            run.note(f"A round trip took {network.round_trip_ms():.2f} ms.")
+        for comparison in chosen:
+            run.note(f"Each {'thread' if comparison.by_threads else 'node'} has {options.percent} % of a core.")
+            compare(run, comparison, hosts, options)
+
+
+if __name__ == "__main__":
+    main()
