@@ -375,7 +375,7 @@ static struct txn_header header_for(const struct commit *c, const struct partici
     header.flags |= tuples_flag_for(&p->table);
     if (frees_space(c->txn)) header.flags |= TXN_FLAG_FREES_SPACE;
     if (c->txn->locks.need_confirming) header.flags |= TXN_FLAG_CONFIRMS;
-    header.flags |= TXN_FLAG_OWN_ROW;
+    header.flags |= gate_has_feature(c->txn->data->gate, FEATURE_SHARED_COMMITS) ? TXN_FLAG_INDEXED : TXN_FLAG_OWN_ROW;
     journal_fill_header(c->txn, &header);
     return header;
 }

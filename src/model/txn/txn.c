@@ -93,7 +93,8 @@ static enum status dispatch_with_options(struct txn_run *run, uint16_t opcode)
 {
     struct txn_read_options options = txn_read_options_get(opcode, run->header.flags, &run->kv.body);
     if (!options.follows) run->fields = options.fields;
-    enum status st = dispatch_noting(run, opcode);
+    enum status st = txn_forget_carried(run);
+    if (txn_going(run, st)) st = dispatch_noting(run, opcode);
     if (options.follows && txn_going(run, st)) txn_follow_entries(run, &options);
     return st;
 }
@@ -159,25 +160,14 @@ struct bytes txn_items_of(uint16_t opcode, struct reader body, bool *out_makes_r
 static struct bytes next_piece(struct op_view *view, const struct txn_header *header, uint32_t earlier, struct buf *row,
                                op_reads_each each, void *ctx)
 {
-    uint64_t attempt = header->attempt;
     struct bytes value;
     struct txn_record record;
-    for (uint32_t number = 0; number < TXN_RECORDS_MAX; number++) {
-        buf_clear(row);
-        txn_directory_row(view, number, row);
-        each(ctx, buf_view(row), (struct bytes){0}, true);
-        if (view->get(view->ctx, buf_view(row), &value) != ST_OK) break;
-        for (struct reader in = reader_of(value); txn_record_get(&in, &record);) {
-            if (record.attempt != attempt) continue;
-            bool commits = record.state == RECORD_COMMITTED || (record.state == RECORD_PREPARED && header->above != 0);
-            if (!commits || record.pieces - record.pieces_resolved <= earlier) return (struct bytes){0};
-            buf_clear(row);
-            txn_piece_row(view, attempt, record.pieces_resolved + earlier, row);
-            each(ctx, buf_view(row), (struct bytes){0}, true);
-            return view->get(view->ctx, buf_view(row), &value) == ST_OK ? value : (struct bytes){0};
-        }
-    }
-    return (struct bytes){0};
+    if (!txn_directory_peek(view, header->attempt, each, ctx, &record)) return (struct bytes){0};
+    bool commits = record.state == RECORD_COMMITTED || (record.state == RECORD_PREPARED && header->above != 0);
+    if (!commits || record.pieces - record.pieces_resolved <= earlier) return (struct bytes){0};
+    txn_piece_row(view, &record, record.pieces_resolved + earlier, row);
+    each(ctx, buf_view(row), (struct bytes){0}, true);
+    return view->get(view->ctx, buf_view(row), &value) == ST_OK ? value : (struct bytes){0};
 }
 
 uint64_t txn_bulk_attempt(const struct op *op)

@@ -17,26 +17,26 @@
 
 #define DROPPED_MAX 64u /* pieces of an aborted record with TXN_FLAG_EXACT, by one RESOLVE */
 
-static struct txn_record new_record(const struct txn_run *run)
+static struct txn_record new_record(const struct txn_run *run, const struct txn_directory *d)
 {
     const struct txn_header *h = &run->header;
-    return (struct txn_record){
-        .attempt = h->attempt,
-        .owner = h->owner,
-        .priority = h->priority,
-        .state = RECORD_PREPARED,
-        .flags = h->flags & (TXN_FLAG_NO_FEED | TXN_FLAG_CROSS_TABLE | TXN_FLAG_JOURNALED | TXN_FLAG_TUPLES),
-        .prepare_ts = run->kv.view->ts};
+    return (struct txn_record){.attempt = h->attempt,
+                               .owner = h->owner,
+                               .priority = h->priority,
+                               .state = RECORD_PREPARED,
+                               .flags = h->flags & (TXN_FLAG_NO_FEED | TXN_FLAG_CROSS_TABLE | TXN_FLAG_JOURNALED |
+                                                    TXN_FLAG_TUPLES | TXN_FLAG_INDEXED),
+                               .prepare_ts = run->kv.view->ts,
+                               .seat = d->free_seat};
 }
 
 /* Runs a step with the attempt's record at hand. */
-static enum status with_directory(struct txn_run *run,
-                                  enum status (*step)(struct txn_run *run, const struct txn_directory *d))
+static enum status with_directory(struct txn_run *run, uint64_t attempt,
+                                  enum status (*step)(struct txn_run *run, struct txn_directory *d))
 {
     struct txn_directory directory;
-    if (run->header.attempt == 0) return txn_malformed(run);
-    enum status st = txn_directory_open(run->kv.view, run->header.attempt, (run->header.flags & TXN_FLAG_OWN_ROW) != 0,
-                                        &directory);
+    if (attempt == 0) return txn_malformed(run);
+    enum status st = txn_directory_open(run->kv.view, attempt, run->header.flags, &directory);
     if (st == ST_OK) st = step(run, &directory);
     txn_directory_close(&directory);
     return st;
@@ -47,10 +47,10 @@ static bool has_room(const struct txn_run *run, const struct txn_directory *d)
     return d->found || run->kv.view->counters->transactions < TXN_RECORDS_MAX;
 }
 
-static struct bytes piece_row(struct txn_run *run, uint32_t number)
+static struct bytes piece_row(struct txn_run *run, const struct txn_record *record, uint32_t number)
 {
     struct buf *row = kv_temp(&run->kv);
-    txn_piece_row(run->kv.view, run->header.attempt, number, row);
+    txn_piece_row(run->kv.view, record, number, row);
     return buf_view(row);
 }
 
@@ -72,6 +72,28 @@ static enum status list_intents(struct txn_run *run, struct txn_record *record, 
     return st;
 }
 
+/* Leaves none in run->intents, unless the tree is full. */
+static enum status index_intents(struct txn_run *run, struct txn_directory *d, struct txn_record *record)
+{
+    static const struct intent_tree_limits usual = {.leaf_bytes = 4 << 10, .bytes = 4 << 20};
+    static const struct intent_tree_limits few = {.leaf_bytes = 96, .bytes = 512};
+    bool added = false;
+    enum status st = txn_directory_add_intents(run->kv.view, d, record, buf_view(&run->intents.encoded),
+                                               run->header.flags & TXN_FLAG_FEW_INTENTS ? &few : &usual, &added);
+    if (added) buf_clear(&run->intents.encoded);
+    return st;
+}
+
+/* The record itself takes those that have found no other place. */
+static void keep_intents(struct txn_run *run, struct txn_record *record)
+{
+    struct buf *intents = kv_temp(&run->kv);
+    buf_put_bytes(&run->intents.encoded, record->intents);
+    intents_condense(buf_view(&run->intents.encoded),
+                     run->header.flags & TXN_FLAG_FEW_INTENTS ? TXN_INTENTS_FEW : TXN_INTENTS_MAX, intents);
+    record->intents = buf_view(intents);
+}
+
 static struct bytes writes_among(struct txn_run *run, struct bytes items)
 {
     struct buf *writes = kv_temp(&run->kv);
@@ -82,7 +104,7 @@ static struct bytes writes_among(struct txn_run *run, struct bytes items)
     return buf_view(writes);
 }
 
-static enum status prepare(struct txn_run *run, const struct txn_directory *d)
+static enum status prepare(struct txn_run *run, struct txn_directory *d)
 {
     struct op_view *view = run->kv.view;
     struct reader *body = &run->kv.body;
@@ -90,7 +112,7 @@ static enum status prepare(struct txn_run *run, const struct txn_directory *d)
     struct piece_summary piece;
     const uint8_t *decider = body->p;
     if (!txn_address_get(body, &address)) return txn_malformed(run);
-    struct txn_record record = d->found ? d->record : new_record(run);
+    struct txn_record record = d->found ? d->record : new_record(run, d);
     record.decider = bytes_of(decider, (size_t)(body->p - decider));
     struct bytes items = reader_bytes(body, reader_left(body));
     if (record.state != RECORD_PREPARED) return txn_verdict(run, VERDICT_ABORTED, view->ts);
@@ -98,13 +120,10 @@ static enum status prepare(struct txn_run *run, const struct txn_directory *d)
     enum status st = txn_piece_validate(run, items, &piece);
     bool listed = false;
     if (txn_going(run, st) && run->header.flags & TXN_FLAG_EXACT) st = list_intents(run, &record, &listed);
+    else if (txn_going(run, st) && d->is_indexed && run->intents.encoded.n != 0) st = index_intents(run, d, &record);
     if (!txn_going(run, st)) return st;
 
-    struct buf *intents = kv_temp(&run->kv);
-    buf_put_bytes(&run->intents.encoded, record.intents);
-    intents_condense(buf_view(&run->intents.encoded),
-                     run->header.flags & TXN_FLAG_FEW_INTENTS ? TXN_INTENTS_FEW : TXN_INTENTS_MAX, intents);
-    record.intents = buf_view(intents);
+    if (run->intents.encoded.n != 0 || record.intents.n != 0) keep_intents(run, &record);
     if (piece.guarded) record.flags |= TXN_FLAG_GUARDED;
     /* Without this flag, the piece's incarnations were counted without those of its tuples. */
     if (!(run->header.flags & TXN_FLAG_TUPLES)) record.flags &= ~(uint64_t)TXN_FLAG_TUPLES;
@@ -113,14 +132,13 @@ static enum status prepare(struct txn_run *run, const struct txn_directory *d)
         items = writes_among(run, items);
     }
     if (piece.writes || listed) /* a list goes with its piece */
-        view->put(view->ctx, piece_row(run, record.pieces++), piece.writes ? items : BYTES_LIT(""));
-    txn_directory_store(view, d, &record);
+        view->put(view->ctx, piece_row(run, &record, record.pieces++), piece.writes ? items : BYTES_LIT(""));
     run->number = view->ts;
     buf_put_varint(&run->rest, record.prepare_ts);
-    return ST_OK;
+    return txn_directory_store(view, d, &record);
 }
 
-enum status txn_op_prepare(struct txn_run *run) { return with_directory(run, prepare); }
+enum status txn_op_prepare(struct txn_run *run) { return with_directory(run, run->header.attempt, prepare); }
 
 /* ---- deciding ---- */
 
@@ -128,6 +146,7 @@ static void clear_intents(struct txn_record *record)
 {
     record->intents = (struct bytes){0};
     record->span = (struct intent_span){0};
+    record->is_in_tree = false;
 }
 
 static void mark_committed(struct op_view *view, struct txn_record *record, hlc_t commit_ts)
@@ -154,7 +173,7 @@ static bool may_commit(const struct txn_run *run, const struct txn_directory *d,
     return not_after == 0 || run->kv.view->ts <= not_after;
 }
 
-static enum status commit(struct txn_run *run, const struct txn_directory *d)
+static enum status commit(struct txn_run *run, struct txn_directory *d)
 {
     struct op_view *view = run->kv.view;
     struct reader *body = &run->kv.body;
@@ -170,32 +189,30 @@ static enum status commit(struct txn_run *run, const struct txn_directory *d)
     if (txn_going(run, st) && piece.writes) st = txn_piece_apply(run, items, view->ts, run->header.flags);
     if (!txn_going(run, st)) return st;
 
-    struct txn_record record = d->found ? d->record : new_record(run);
+    struct txn_record record = d->found ? d->record : new_record(run, d);
     if (piece.guarded) record.flags |= TXN_FLAG_GUARDED;
     mark_committed(view, &record, view->ts);
     record.is_decision = true;
     record.participants = participants;
-    if (keeps_record) txn_directory_store(view, d, &record);
     run->number = view->ts;
-    return ST_OK;
+    return keeps_record ? txn_directory_store(view, d, &record) : ST_OK;
 }
 
-enum status txn_op_commit(struct txn_run *run) { return with_directory(run, commit); }
+enum status txn_op_commit(struct txn_run *run) { return with_directory(run, run->header.attempt, commit); }
 
-static enum status settle(struct txn_run *run, const struct txn_directory *d)
+static enum status settle(struct txn_run *run, struct txn_directory *d)
 {
     hlc_t remember_until = reader_varint(&run->kv.body);
     if (!reader_done(&run->kv.body)) return txn_malformed(run);
-    struct txn_record record = d->found ? d->record : new_record(run);
+    struct txn_record record = d->found ? d->record : new_record(run, d);
     if (record.state == RECORD_COMMITTED) return txn_verdict(run, VERDICT_OK, record.commit_ts);
     mark_aborted(&record);
     record.is_decision = true;
     record.commit_ts = MAX(record.commit_ts, remember_until);
-    txn_directory_store(run->kv.view, d, &record);
-    return txn_verdict(run, VERDICT_OK, 0);
+    return txn_directory_store(run->kv.view, d, &record);
 }
 
-enum status txn_op_settle(struct txn_run *run) { return with_directory(run, settle); }
+enum status txn_op_settle(struct txn_run *run) { return with_directory(run, run->header.attempt, settle); }
 
 /* ---- finishing ---- */
 
@@ -204,7 +221,7 @@ static enum status resolve_piece(struct txn_run *run, struct txn_record *record)
     struct op_view *view = run->kv.view;
     ASSERT(record->state != RECORD_PREPARED); /* model/txn invariant 2 */
     ASSERT(record->pieces_resolved < record->pieces);
-    struct bytes row = piece_row(run, record->pieces_resolved++), stored;
+    struct bytes row = piece_row(run, record, record->pieces_resolved++), stored;
     if (record->state == RECORD_COMMITTED) {
         struct buf *items = kv_temp(&run->kv);
         enum status st = view->get(view->ctx, row, &stored);
@@ -227,7 +244,7 @@ static enum status resolve_piece(struct txn_run *run, struct txn_record *record)
 }
 
 /* Writes one piece, or drops many. A record that knows its outcome already keeps it. */
-static enum status resolve(struct txn_run *run, const struct txn_directory *d)
+static enum status resolve(struct txn_run *run, struct txn_directory *d)
 {
     struct txn_record record = d->record;
     enum status st = ST_OK;
@@ -242,19 +259,27 @@ static enum status resolve(struct txn_run *run, const struct txn_directory *d)
     if (st != ST_OK) return st;
     uint32_t left = record.pieces - record.pieces_resolved;
     if (left == 0) clear_intents(&record);
-    txn_directory_store(run->kv.view, d, left != 0 || record.is_decision ? &record : NULL);
-    return txn_verdict(run, VERDICT_OK, left);
+    run->number = left;
+    return txn_directory_store(run->kv.view, d, left != 0 || record.is_decision ? &record : NULL);
 }
 
-enum status txn_op_resolve(struct txn_run *run) { return with_directory(run, resolve); }
+enum status txn_op_resolve(struct txn_run *run) { return with_directory(run, run->header.attempt, resolve); }
 
-static enum status forget(struct txn_run *run, const struct txn_directory *d)
+static enum status forget(struct txn_run *run, struct txn_directory *d)
 {
     const struct txn_record *record = &d->record;
     if (!d->found || !record->is_decision || record->pieces_resolved != record->pieces) return ST_OK;
-    if (record->state == RECORD_COMMITTED || run->kv.view->ts > record->commit_ts)
-        txn_directory_store(run->kv.view, d, NULL);
-    return ST_OK;
+    bool may_go = record->state == RECORD_COMMITTED || run->kv.view->ts > record->commit_ts;
+    return may_go ? txn_directory_store(run->kv.view, d, NULL) : ST_OK;
 }
 
-enum status txn_op_forget(struct txn_run *run) { return with_directory(run, forget); }
+enum status txn_op_forget(struct txn_run *run) { return with_directory(run, run->header.attempt, forget); }
+
+enum status txn_forget_carried(struct txn_run *run)
+{
+    struct reader in = reader_of(run->header.forgets);
+    enum status st = ST_OK;
+    if (run->header.forgets.n > TXN_FORGETS_MAX * sizeof(uint64_t)) return txn_malformed(run);
+    while (txn_going(run, st) && reader_left(&in) != 0) st = with_directory(run, reader_u64(&in), forget);
+    return st;
+}

@@ -1,25 +1,24 @@
 /* txn_directory.c - a partition's records of transactions that are being committed, and their intents.
  * SPDX-License-Identifier: Apache-2.0
  *
- * From cluster version 3, further records lie under the attempt 0, and a record can have lock intents (modes 4 to 7). A
- * piece can then name locks: in the value of a version or existence check (mode u8, timestamp varint), or as items of
- * the kinds 10 (a range) and 11 (a key). The record of a commit that writes history blocks has the flag 2^27, and its
- * pieces hold only writes.
- *
- * Each record is a row, and the rows of a partition are numbered without gaps. So an op checks every intent with one
- * look-up in memory for each record, and with none while a counter says that there are no records; a scan would have to
- * step over the tombstones of earlier records. Before cluster version 3, all records share the first row. */
+ * The index consists of rows, and nothing of it is kept in memory of its own. So it is undone with an entry that has to run again,
+ * moves with a snapshot, and is as safe to read from another shard as any row. All of it is found by look-ups: a scan would have
+ * to step over the tombstones of earlier records. */
 #include "model/txn/txn_directory.h"
 
-#include <stdlib.h>
-
 #include "base/buf_array.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "model/txn/txn_exact.h"
 
+#define BUCKETS       64u
+#define INDEX_KEY_MAX (2 * POINT_UNIT_MAX + 32) /* each byte of the point may be escaped */
+#define INDEX_NUMBER  UINT32_MAX                /* in place of a numbered row's, in the keys of the index */
+
 /* attempt u64 | owner u64 | priority u64 | prepare_ts u64 | commit_ts u64 | state u8 | is_decision u8 | flags varint |
  * pieces varint | pieces_resolved varint | decider lp | participants lp | intents lp |
+ * with TXN_FLAG_INDEXED: seat varint | is_in_tree u8 |
  * with TXN_FLAG_EXACT: the span's modes u8 | first lp | last lp */
 void txn_record_put(const struct txn_record *record, struct buf *out)
 {
@@ -36,6 +35,10 @@ void txn_record_put(const struct txn_record *record, struct buf *out)
     buf_put_lp(out, record->decider);
     buf_put_lp(out, record->participants);
     buf_put_lp(out, record->intents);
+    if (record->flags & TXN_FLAG_INDEXED) {
+        buf_put_varint(out, record->seat);
+        buf_put_u8(out, record->is_in_tree);
+    }
     if (!(record->flags & TXN_FLAG_EXACT)) return;
     buf_put_u8(out, record->span.modes);
     buf_put_lp(out, record->span.first);
@@ -59,6 +62,8 @@ bool txn_record_get(struct reader *in, struct txn_record *out)
     out->decider = reader_lp(in);
     out->participants = reader_lp(in);
     out->intents = reader_lp(in);
+    out->seat = out->flags & TXN_FLAG_INDEXED ? (uint32_t)reader_varint(in) : 0;
+    out->is_in_tree = out->flags & TXN_FLAG_INDEXED && reader_u8(in) != 0;
     out->span = (struct intent_span){0};
     if (out->flags & TXN_FLAG_EXACT) {
         out->span.modes = reader_u8(in);
@@ -69,146 +74,199 @@ bool txn_record_get(struct reader *in, struct txn_record *out)
     return !in->failed;
 }
 
-/* ---- intents ---- */
+/* ---- rows ---- */
 
-static void intent_put(struct intent intent, struct buf *out)
+void txn_attempt_row(const struct op_view *view, uint64_t attempt, uint32_t number, struct buf *out)
 {
-    buf_put_u8(out, (uint8_t)intent.mode);
-    buf_put_lp(out, intent.lo);
-    buf_put_lp(out, intent.hi);
+    row_prefix(out, view->table, view->lo, SPACE_TRANSACTION);
+    buf_put_be64(out, attempt);
+    buf_put_be32(out, number);
 }
 
-bool intent_get(struct reader *in, struct intent *out)
+static void index_row(const struct op_view *view, enum txn_index_row kind, uint32_t number, struct buf *out)
 {
-    if (reader_left(in) == 0) return false;
-    out->mode = (enum intent_mode)reader_u8(in);
-    out->lo = reader_lp(in);
-    out->hi = reader_lp(in);
-    return !in->failed;
+    txn_attempt_row(view, 0, INDEX_NUMBER, out);
+    buf_put_u8(out, (uint8_t)kind);
+    buf_put_be32(out, number);
 }
 
-void intents_add(struct intents *set, struct intent intent)
+static void numbered_row(const struct op_view *view, uint32_t number, struct buf *out)
 {
-    intent_put(intent, &set->encoded);
-    set->count++;
+    if (number == 0) row_prefix(out, view->table, view->lo, SPACE_TRANSACTION);
+    else txn_attempt_row(view, 0, number, out);
 }
 
-void intents_add_key(struct intents *set, const struct op_view *view, struct bytes key, enum intent_mode mode)
+static uint32_t bucket_of(uint64_t attempt) { return (uint32_t)(hash_u64(attempt) % BUCKETS); }
+static uint64_t bucket_bit(uint32_t bucket) { return UINT64_C(1) << bucket; }
+static uint32_t own_number(const struct txn_record *record)
 {
-    uint8_t space[256];
-    bool fits = 16 + 2 * key.n <=
-                sizeof space; /* a row has at most 13 bytes besides the key's, each of which may be escaped */
-    struct buf row = fits ? (struct buf){.p = space, .cap = sizeof space} : (struct buf){0};
-    row_head(&row, view->table, view->by, key);
-    intents_add(set, (struct intent){.mode = mode, .lo = buf_view(&row)});
-    if (!fits) buf_deinit(&row);
+    return record->seat * BUCKETS + bucket_of(record->attempt);
 }
 
-/* A total order, so that every replica sorts alike. */
-static int compare_intents(const void *left, const void *right)
+void txn_piece_row(const struct op_view *view, const struct txn_record *record, uint32_t number, struct buf *out)
 {
-    const struct intent *a = left, *b = right;
-    int order = bytes_compare(a->lo, b->lo);
-    if (order == 0) order = bytes_compare(a->hi, b->hi);
-    return order != 0 ? order : (int)a->mode - (int)b->mode;
+    if (record->flags & TXN_FLAG_INDEXED && number == 0) index_row(view, INDEX_FIRST_PIECE, own_number(record), out);
+    else txn_attempt_row(view, record->attempt, number, out);
 }
 
-/* The caller frees the array. */
-static struct intent *decode_sorted(struct bytes encoded, size_t *out_count)
+enum status txn_index_get(struct op_view *view, enum txn_index_row kind, uint32_t number, struct bytes *out)
 {
-    struct intent one;
-    size_t count = 0;
-    for (struct reader in = reader_of(encoded); intent_get(&in, &one);) count++;
-    struct intent *all = mem_alloc((count + 1) * sizeof *all);
-    struct reader in = reader_of(encoded);
-    bool sorted = true;
-    for (size_t i = 0; i < count; i++) {
-        intent_get(&in, &all[i]);
-        sorted = sorted && (i == 0 || compare_intents(&all[i - 1], &all[i]) <= 0);
+    uint8_t space[INDEX_KEY_MAX];
+    struct buf row = {.p = space, .cap = sizeof space};
+    index_row(view, kind, number, &row);
+    enum status st = view->get(view->ctx, buf_view(&row), out);
+    return st == ST_NOT_FOUND && kind != INDEX_SUMMARY ? ST_CORRUPT : st;
+}
+
+static void put_or_delete(struct op_view *view, struct bytes row, struct bytes value)
+{
+    if (value.n != 0) view->put(view->ctx, row, value);
+    else view->del(view->ctx, row);
+}
+
+void txn_index_put(struct op_view *view, enum txn_index_row kind, uint32_t number, struct bytes value)
+{
+    uint8_t space[INDEX_KEY_MAX];
+    struct buf row = {.p = space, .cap = sizeof space};
+    index_row(view, kind, number, &row);
+    put_or_delete(view, buf_view(&row), value);
+}
+
+/* records varint | cross_table varint | buckets u64 | the tree's leaves varint | its bytes varint | broad, to the end */
+static void write_summary(struct op_view *view, const struct txn_summary *summary)
+{
+    struct buf value = {0};
+    ASSERT((summary->records == 0) == (summary->buckets == 0)); /* model/txn invariant 5 */
+    ASSERT(summary->records != 0 || (summary->tree.leaves == 0 && summary->broad.n == 0 && summary->cross_table == 0));
+    if (summary->records != 0) {
+        buf_put_varint(&value, summary->records);
+        buf_put_varint(&value, summary->cross_table);
+        buf_put_u64(&value, summary->buckets);
+        buf_put_varint(&value, summary->tree.leaves);
+        buf_put_varint(&value, summary->tree.bytes);
+        buf_put_bytes(&value, buf_view(&summary->broad));
     }
-    if (!sorted) qsort(all, count, sizeof *all, compare_intents);
-    *out_count = count;
-    return all;
+    txn_index_put(view, INDEX_SUMMARY, 0, buf_view(&value));
+    buf_deinit(&value);
 }
 
-/* Sorted intents are cut into groups where neighbours share fewer than this many bytes: the longest such length that makes no
- * more than count_max groups. Keys of different relations or slots then stay apart for as long as possible. */
-static size_t grouping_prefix(const struct intent *all, size_t count, size_t count_max)
+/* The caller deinits out->broad. */
+static enum status read_summary(struct op_view *view, struct txn_summary *out)
 {
-    enum { PREFIX_MAX = 128 };
-    size_t cuts_at[PREFIX_MAX + 1] = {0}, groups = 1, prefix = 0;
-    for (size_t i = 1; i < count; i++) cuts_at[MIN(bytes_common_prefix(all[i - 1].lo, all[i].lo), PREFIX_MAX)]++;
-    while (prefix < PREFIX_MAX && groups + cuts_at[prefix] <= count_max) groups += cuts_at[prefix++];
-    return prefix;
+    struct bytes value;
+    *out = (struct txn_summary){0};
+    enum status st = view->counters->transactions != 0 ? txn_index_get(view, INDEX_SUMMARY, 0, &value) : ST_NOT_FOUND;
+    if (st != ST_OK) return st == ST_NOT_FOUND ? ST_OK : st;
+    struct reader in = reader_of(value);
+    out->records = reader_varint(&in);
+    out->cross_table = reader_varint(&in);
+    out->buckets = reader_u64(&in);
+    out->tree.leaves = (uint32_t)reader_varint(&in);
+    out->tree.bytes = reader_varint(&in);
+    buf_put_bytes(&out->broad, reader_bytes(&in, reader_left(&in)));
+    return in.failed || out->records > view->counters->transactions ? ST_CORRUPT : ST_OK;
 }
 
-static void put_covering(const struct intent *group, size_t count, struct buf *out)
+static bool find_among(struct bytes records, uint64_t attempt, struct txn_record *out)
 {
-    struct intent cover = group[0];
-    struct buf end = {0}, candidate = {0};
-    for (size_t i = 0; count > 1 && i < count; i++) {
-        cover.mode = MAX(cover.mode, group[i].mode);
-        buf_clear(&candidate);
-        buf_put_bytes(&candidate, group[i].hi.n != 0 ? group[i].hi : group[i].lo);
-        if (group[i].hi.n == 0 && !MUTATION("txn_widened_intent_misses_last_key")) buf_put_u8(&candidate, 0);
-        if (bytes_compare(buf_view(&candidate), buf_view(&end)) <= 0) continue;
-        buf_clear(&end);
-        buf_put_bytes(&end, buf_view(&candidate));
-        cover.hi = buf_view(&end);
-    }
-    intent_put(cover, out);
-    buf_deinit(&end);
-    buf_deinit(&candidate);
-}
-
-static void condense_family(const struct intent *all, size_t count, size_t count_max, struct buf *out)
-{
-    size_t prefix = count > count_max ? grouping_prefix(all, count, count_max) : SIZE_MAX, groups = 0;
-    for (size_t first = 0, end; first < count; first = end) {
-        for (end = first + 1; end < count && bytes_common_prefix(all[end - 1].lo, all[end].lo) >= prefix;) end++;
-        put_covering(all + first, end - first, out);
-        groups++;
-    }
-    ASSERT(groups <= count_max); /* model/txn invariant 6 */
-}
-
-static bool is_lock(enum intent_mode mode) { return mode > INTENT_DELETE; }
-
-void intents_condense(struct bytes encoded, size_t count_max, struct buf *out)
-{
-    size_t count, lock_count = 0, other_count = 0;
-    ASSERT(count_max != 0);
-    struct intent *all = decode_sorted(encoded, &count), *locks = mem_alloc((count + 1) * sizeof *locks);
-    for (size_t i = 0; i < count; i++) {
-        if (is_lock(all[i].mode)) locks[lock_count++] = all[i];
-        else all[other_count++] = all[i];
-    }
-    condense_family(all, other_count, count_max, out);
-    condense_family(locks, lock_count, count_max, out);
-    mem_free(locks);
-    mem_free(all);
-}
-
-/* The lock that an intent stands for, or that its write needs. */
-static enum lock_mode lock_of(enum intent_mode mode)
-{
-    if (is_lock(mode)) return (enum lock_mode)(mode - INTENT_DELETE);
-    return mode == INTENT_DELETE ? LOCK_EXCLUSIVE : mode == INTENT_WRITE ? LOCK_UPDATE : LOCK_NONE;
-}
-
-static bool modes_conflict(enum intent_mode a, enum intent_mode b)
-{
-    enum intent_mode stronger = MAX(a, b), weaker = MIN(a, b);
-    if (is_lock(stronger)) return lock_modes_conflict(lock_of(a), lock_of(b));
-    return stronger == INTENT_DELETE || (stronger == INTENT_WRITE && weaker != INTENT_EXISTS);
-}
-
-bool intent_modes_conflict(enum intent_mode mode, uint8_t other_bits)
-{
-    for (enum intent_mode other = INTENT_EXISTS; other <= INTENT_LOCK_EXCLUSIVE; other++)
-        if (other_bits & intent_bit(other) && modes_conflict(mode, other)) return true;
+    for (struct reader in = reader_of(records); txn_record_get(&in, out);)
+        if (out->attempt == attempt) return true;
     return false;
 }
+
+/* The record has to exist. It is borrowed from the view. */
+static enum status read_indexed(struct op_view *view, uint64_t attempt, struct txn_record *out)
+{
+    struct bytes bucket;
+    enum status st = txn_index_get(view, INDEX_BUCKET, bucket_of(attempt), &bucket);
+    return st == ST_OK && !find_among(bucket, attempt, out) ? ST_CORRUPT : st;
+}
+
+/* Goes through the numbered rows. What it gives is borrowed until the view's next call, which only `walk_next` may make. */
+struct walk {
+    struct op_view *view;
+    uint64_t records_left;
+    uint32_t rows_read;
+    struct buf key;
+    struct bytes row;
+    struct reader in; /* the rest of row */
+    enum status status;
+};
+
+static struct walk walk_of(struct op_view *view, const struct txn_summary *summary)
+{
+    return (struct walk){.view = view, .records_left = view->counters->transactions - summary->records};
+}
+
+static bool walk_next(struct walk *w, struct txn_record *out)
+{
+    if (w->records_left == 0) return false;
+    if (w->rows_read == 0 || reader_left(&w->in) == 0) {
+        if (w->rows_read < 2) {
+            buf_clear(&w->key);
+            numbered_row(w->view, w->rows_read, &w->key);
+        } else {
+            put_be32(w->key.p + w->key.n - 4, w->rows_read);
+        }
+        w->rows_read++;
+        w->status = w->view->get(w->view->ctx, buf_view(&w->key), &w->row);
+        if (w->status != ST_OK) return false;
+        w->in = reader_of(w->row);
+    }
+    w->records_left--;
+    if (!txn_record_get(&w->in, out)) w->status = ST_CORRUPT;
+    return w->status == ST_OK;
+}
+
+static enum status walk_end(struct walk *w)
+{
+    buf_deinit(&w->key);
+    if (w->status != ST_NOT_FOUND) return w->status;
+    return w->view->as_of ? ST_OK : ST_CORRUPT; /* a view of the past shows heads and elements only */
+}
+
+static enum status list_indexed(struct op_view *view, const struct txn_summary *summary, struct buf *out)
+{
+    enum status st = ST_OK;
+    for (uint64_t left = summary->buckets; left != 0 && st == ST_OK; left &= left - 1) {
+        struct bytes bucket;
+        st = txn_index_get(view, INDEX_BUCKET, (uint32_t)__builtin_ctzll(left), &bucket);
+        if (st == ST_OK) buf_put_bytes(out, bucket);
+    }
+    return st;
+}
+
+enum status txn_directory_list(struct op_view *view, struct buf *out)
+{
+    struct txn_summary summary;
+    enum status st = read_summary(view, &summary);
+    if (st == ST_OK) st = list_indexed(view, &summary, out);
+    buf_deinit(&summary.broad);
+    if (st != ST_OK) return st;
+    struct walk w = walk_of(view, &summary);
+    for (struct txn_record record; walk_next(&w, &record);) txn_record_put(&record, out);
+    return walk_end(&w);
+}
+
+bool txn_directory_peek(struct op_view *view, uint64_t attempt, op_reads_each each, void *ctx, struct txn_record *out)
+{
+    struct buf row = {0};
+    struct bytes records;
+    index_row(view, INDEX_BUCKET, bucket_of(attempt), &row);
+    each(ctx, buf_view(&row), (struct bytes){0}, true);
+    bool found = view->get(view->ctx, buf_view(&row), &records) == ST_OK && find_among(records, attempt, out);
+    for (uint32_t number = 0; !found && number < TXN_RECORDS_MAX; number++) {
+        buf_clear(&row);
+        numbered_row(view, number, &row);
+        each(ctx, buf_view(&row), (struct bytes){0}, true);
+        if (view->get(view->ctx, buf_view(&row), &records) != ST_OK) break;
+        found = find_among(records, attempt, out);
+    }
+    buf_deinit(&row);
+    return found;
+}
+
+/* ---- what blocks an op ---- */
 
 /* A query's intents: single rows in order for a binary search, and the few ranges after them. */
 struct searchable {
@@ -219,7 +277,7 @@ struct searchable {
 static struct searchable searchable_of(struct bytes encoded)
 {
     struct searchable s = {0};
-    s.all = decode_sorted(encoded, &s.count);
+    s.all = intents_decode_sorted(encoded, &s.count);
     for (size_t i = 0; i < s.count; i++) {
         if (s.all[i].hi.n != 0) continue;
         struct intent row = s.all[i];
@@ -244,79 +302,14 @@ static size_t rows_below(const struct searchable *s, struct bytes row)
 static bool conflicts_with(const struct searchable *s, const struct intent *theirs)
 {
     for (size_t i = rows_below(s, theirs->lo); i < s->rows && intent_ends_after(theirs, s->all[i].lo); i++)
-        if (modes_conflict(s->all[i].mode, theirs->mode)) return true;
+        if (intent_mode_conflicts(s->all[i].mode, theirs->mode)) return true;
     for (size_t i = s->rows; i < s->count; i++) {
         const struct intent *ours = &s->all[i];
-        if (modes_conflict(ours->mode, theirs->mode) && intent_ends_after(ours, theirs->lo) &&
+        if (intent_mode_conflicts(ours->mode, theirs->mode) && intent_ends_after(ours, theirs->lo) &&
             intent_ends_after(theirs, ours->lo))
             return true;
     }
     return false;
-}
-
-/* ---- the directory ---- */
-
-void txn_piece_row(const struct op_view *view, uint64_t attempt, uint32_t number, struct buf *out)
-{
-    row_prefix(out, view->table, view->lo, SPACE_TRANSACTION);
-    buf_put_be64(out, attempt);
-    buf_put_be32(out, number);
-}
-
-void txn_directory_row(const struct op_view *view, uint32_t number, struct buf *out)
-{
-    if (number == 0) row_prefix(out, view->table, view->lo, SPACE_TRANSACTION);
-    else txn_piece_row(view, 0, number, out);
-}
-
-/* Goes through the records. What it gives is borrowed until the view's next call, which only `walk_next` may make. */
-struct walk {
-    struct op_view *view;
-    uint64_t records_left;
-    uint32_t rows_read;
-    struct buf key;
-    struct bytes row;
-    struct reader in; /* the rest of row */
-    enum status status;
-};
-
-static struct walk walk_of(struct op_view *view)
-{
-    return (struct walk){.view = view, .records_left = view->counters->transactions};
-}
-
-static bool walk_next(struct walk *w, struct txn_record *out)
-{
-    if (w->records_left == 0) return false;
-    if (w->rows_read == 0 || reader_left(&w->in) == 0) {
-        if (w->rows_read < 2) {
-            buf_clear(&w->key);
-            txn_directory_row(w->view, w->rows_read, &w->key);
-        } else {
-            put_be32(w->key.p + w->key.n - 4, w->rows_read);
-        }
-        w->rows_read++;
-        w->status = w->view->get(w->view->ctx, buf_view(&w->key), &w->row);
-        if (w->status != ST_OK) return false;
-        w->in = reader_of(w->row);
-    }
-    w->records_left--;
-    if (!txn_record_get(&w->in, out)) w->status = ST_CORRUPT;
-    return w->status == ST_OK;
-}
-
-static enum status walk_end(struct walk *w)
-{
-    buf_deinit(&w->key);
-    if (w->status != ST_NOT_FOUND) return w->status;
-    return w->view->as_of ? ST_OK : ST_CORRUPT; /* a view of the past shows heads and elements only */
-}
-
-enum status txn_directory_list(struct op_view *view, struct buf *out)
-{
-    struct walk w = walk_of(view);
-    for (struct txn_record record; walk_next(&w, &record);) txn_record_put(&record, out);
-    return walk_end(&w);
 }
 
 /* Lock intents count only until the decision. */
@@ -360,44 +353,106 @@ static void note_suspects(const struct txn_record *record, const struct searchab
     }
 }
 
-enum status txn_directory_blocks(struct op_view *view, const struct intent_query *query, uint64_t *out_priority)
+struct check {
+    struct op_view *view;
+    const struct intent_query *query;
+    struct searchable ours; /* made when a record needs it */
+    struct buf suspects;
+    uint64_t priority; /* with ST_LOCKED */
+};
+
+/* Looks at the record's flags and at the intents that it has itself. It does not call the view. */
+static enum status check_record(struct check *c, const struct txn_record *record)
 {
-    struct walk w = walk_of(view);
-    struct txn_record record;
-    struct searchable ours = {0};
-    struct buf suspects = {0};
-    bool blocked = false;
-    while (!blocked && walk_next(&w, &record)) {
-        if (record.attempt == query->attempt || record.prepare_ts > query->prepared_up_to) continue;
-        blocked = record.state == RECORD_PREPARED && (record.flags & query->any_of_flags) != 0;
-        if (!blocked && (record.intents.n != 0 || record.span.modes != 0)) {
-            if (ours.all == NULL) ours = searchable_of(query->intents);
-            blocked = record_blocks(&record, &ours);
-            note_suspects(&record, &ours, &suspects);
-        }
-        if (blocked) *out_priority = record.priority;
+    const struct intent_query *query = c->query;
+    if (record->attempt == query->attempt || record->prepare_ts > query->prepared_up_to) return ST_OK;
+    bool blocks = record->state == RECORD_PREPARED && (record->flags & query->any_of_flags) != 0;
+    if (!blocks && (record->intents.n != 0 || record->span.modes != 0)) {
+        if (c->ours.all == NULL) c->ours = searchable_of(query->intents);
+        blocks = record_blocks(record, &c->ours);
+        note_suspects(record, &c->ours, &c->suspects);
     }
-    enum status st = walk_end(&w);
-    if (st == ST_OK && blocked) st = ST_LOCKED;
-    for (size_t i = 0; st == ST_OK && i < BUF_COUNT(suspects, struct suspect); i++) {
-        const struct suspect *s = &BUF_ITEMS(suspects, struct suspect)[i];
-        st = txn_exact_blocks(view, s->attempt, s->modes, ours.all + s->first, s->count);
-        if (st == ST_LOCKED) *out_priority = s->priority;
+    if (blocks) c->priority = record->priority;
+    return blocks ? ST_LOCKED : ST_OK;
+}
+
+static enum status check_numbered(struct check *c, const struct txn_summary *summary)
+{
+    struct walk w = walk_of(c->view, summary);
+    enum status st = ST_OK;
+    for (struct txn_record record; st == ST_OK && walk_next(&w, &record);) st = check_record(c, &record);
+    enum status walked = walk_end(&w);
+    return walked != ST_OK ? walked : st;
+}
+
+static enum status check_broad(struct check *c, const struct txn_summary *summary)
+{
+    enum status st = ST_OK;
+    for (struct reader in = reader_of(buf_view(&summary->broad)); st == ST_OK && reader_left(&in) != 0;) {
+        struct txn_record record;
+        st = read_indexed(c->view, reader_u64(&in), &record);
+        if (st == ST_OK) st = check_record(c, &record);
     }
-    mem_free(ours.all);
-    buf_deinit(&suspects);
     return st;
 }
 
-enum status txn_directory_open(struct op_view *view, uint64_t attempt, bool own_row, struct txn_directory *out)
+static enum status check_all_indexed(struct check *c, const struct txn_summary *summary)
 {
-    struct walk w = walk_of(view);
+    struct buf all = {0};
     struct txn_record record;
-    *out = (struct txn_directory){0};
+    enum status st = list_indexed(c->view, summary, &all);
+    for (struct reader in = reader_of(buf_view(&all)); st == ST_OK && txn_record_get(&in, &record);)
+        st = check_record(c, &record);
+    buf_deinit(&all);
+    return st;
+}
+
+static enum status check_holder(void *check, struct intent_holder holder, enum intent_mode mode)
+{
+    struct check *c = check;
+    struct txn_record record;
+    if (holder.attempt == c->query->attempt || holder.prepare_ts > c->query->prepared_up_to) return ST_OK;
+    enum status st = read_indexed(c->view, holder.attempt, &record);
+    if (st != ST_OK || !(modes_in_force(&record) & intent_bit(mode))) return st;
+    c->priority = record.priority;
+    return ST_LOCKED;
+}
+
+enum status txn_directory_blocks(struct op_view *view, const struct intent_query *query, uint64_t *out_priority)
+{
+    struct check c = {.view = view, .query = query};
+    struct txn_summary summary;
+    ASSERT((query->any_of_flags & ~(uint64_t)(TXN_FLAG_GUARDED | TXN_FLAG_CROSS_TABLE)) == 0);
+    if (view->counters->transactions == 0) return ST_OK;
+    enum status st = read_summary(view, &summary);
+    bool needs_all = query->any_of_flags & TXN_FLAG_CROSS_TABLE && summary.cross_table != 0;
+    if (st == ST_OK) st = check_numbered(&c, &summary);
+    if (st == ST_OK) st = (needs_all ? check_all_indexed : check_broad)(&c, &summary);
+    if (st == ST_OK) st = intent_tree_find_conflicts(view, &summary.tree, query->intents, check_holder, &c);
+    for (size_t i = 0; st == ST_OK && i < BUF_COUNT(c.suspects, struct suspect); i++) {
+        const struct suspect *s = &BUF_ITEMS(c.suspects, struct suspect)[i];
+        st = txn_exact_blocks(view, s->attempt, s->modes, c.ours.all + s->first, s->count);
+        c.priority = s->priority;
+    }
+    if (st == ST_LOCKED) *out_priority = c.priority;
+    mem_free(c.ours.all);
+    buf_deinit(&c.suspects);
+    buf_deinit(&summary.broad);
+    return st;
+}
+
+/* ---- changing a record ---- */
+
+static enum status open_numbered(struct op_view *view, uint64_t attempt, bool own_row, struct txn_directory *out)
+{
+    struct walk w = walk_of(view, &out->summary);
+    struct txn_record record;
     for (size_t at = 0; walk_next(&w, &record); at = reader_left(&w.in) != 0 ? w.row.n - reader_left(&w.in) : 0) {
         if (record.attempt != attempt || out->found) continue;
-        *out = (struct txn_directory){
-            .found = true, .number = w.rows_read - 1, .record_at = at, .record_end = w.row.n - reader_left(&w.in)};
+        out->found = true;
+        out->number = w.rows_read - 1;
+        out->record_at = at;
+        out->record_end = w.row.n - reader_left(&w.in);
         buf_put_bytes(&out->row, w.row);
     }
     if (w.status != ST_OK) return walk_end(&w);
@@ -416,13 +471,102 @@ enum status txn_directory_open(struct op_view *view, uint64_t attempt, bool own_
     return walk_end(&w);
 }
 
+static enum status open_bucket(struct op_view *view, uint64_t attempt, struct txn_directory *out)
+{
+    struct bytes bucket = {0};
+    struct txn_record record;
+    uint64_t low_seats = 0;
+    uint32_t last_seat = 0;
+    out->is_indexed = true;
+    out->number = bucket_of(attempt);
+    enum status st = out->summary.buckets & bucket_bit(out->number)
+                         ? txn_index_get(view, INDEX_BUCKET, out->number, &bucket)
+                         : ST_OK;
+    if (st != ST_OK) return st;
+    buf_put_bytes(&out->row, bucket);
+    out->record_at = out->record_end = bucket.n;
+    struct reader in = reader_of(buf_view(&out->row));
+    for (size_t at = 0; !out->found && txn_record_get(&in, &record); at = bucket.n - reader_left(&in)) {
+        if (record.seat < 64) low_seats |= UINT64_C(1) << record.seat;
+        last_seat = MAX(last_seat, record.seat);
+        if (record.attempt != attempt) continue;
+        out->found = true;
+        out->record = record;
+        out->record_at = at;
+        out->record_end = bucket.n - reader_left(&in);
+    }
+    out->free_seat = low_seats != UINT64_MAX ? (uint32_t)__builtin_ctzll(~low_seats) : last_seat + 1;
+    if (MUTATION("txn_records_share_a_seat")) out->free_seat = 0;
+    return in.failed ? ST_CORRUPT : ST_OK;
+}
+
+static void forget_rows(struct txn_directory *d)
+{
+    buf_deinit(&d->row);
+    buf_deinit(&d->last_row);
+    *d = (struct txn_directory){.summary = d->summary};
+}
+
+/* While the cluster's version rises, the ops of one attempt may differ in their flags. So both places are searched. */
+enum status txn_directory_open(struct op_view *view, uint64_t attempt, uint64_t flags, struct txn_directory *out)
+{
+    bool own_row = (flags & TXN_FLAG_OWN_ROW) != 0, wants_index = (flags & TXN_FLAG_INDEXED) != 0;
+    *out = (struct txn_directory){0};
+    enum status st = read_summary(view, &out->summary);
+    if (st == ST_OK) st = wants_index ? open_numbered(view, attempt, true, out) : open_bucket(view, attempt, out);
+    if (st != ST_OK || out->found) return st;
+    forget_rows(out);
+    return wants_index ? open_bucket(view, attempt, out) : open_numbered(view, attempt, own_row, out);
+}
+
+static struct intent_holder holder_of(const struct txn_record *record)
+{
+    return (struct intent_holder){record->attempt, record->prepare_ts};
+}
+
+static enum status copy_intents(struct op_view *view, const struct txn_record *record, struct buf *out)
+{
+    struct bytes stored;
+    enum status st = txn_index_get(view, INDEX_INTENTS, own_number(record), &stored);
+    if (st == ST_OK) buf_put_bytes(out, stored);
+    return st;
+}
+
+enum status txn_directory_add_intents(struct op_view *view, struct txn_directory *d, struct txn_record *record,
+                                      struct bytes intents, const struct intent_tree_limits *limits, bool *out_added)
+{
+    struct buf all = {0};
+    ASSERT(d->is_indexed && record->state == RECORD_PREPARED && intents.n != 0);
+    enum status st = intent_tree_add(view, &d->summary.tree, intents, holder_of(record), limits, out_added);
+    if (st != ST_OK || !*out_added) return st;
+    if (record->is_in_tree) {
+        st = copy_intents(view, record, &all);
+        buf_put_bytes(&all, intents);
+        intents = buf_view(&all);
+    }
+    txn_index_put(view, INDEX_INTENTS, own_number(record), intents);
+    record->is_in_tree = true;
+    buf_deinit(&all);
+    return st;
+}
+
+static enum status remove_intents(struct op_view *view, struct txn_directory *d)
+{
+    struct buf intents = {0};
+    enum status st = copy_intents(view, &d->record, &intents);
+    if (st == ST_OK) st = intent_tree_remove(view, &d->summary.tree, buf_view(&intents), d->record.attempt);
+    txn_index_put(view, INDEX_INTENTS, own_number(&d->record), (struct bytes){0});
+    buf_deinit(&intents);
+    return st;
+}
+
 /* Every change of a record passes here. The numbers are those of the invariants in README.md. */
 static void check_change(const struct txn_record *before, const struct txn_record *after)
 {
     ASSERT(before != NULL || after != NULL);
     if (after == NULL) return;
     bool prepared = after->state == RECORD_PREPARED;
-    bool has_intents = after->intents.n != 0 || after->span.modes != 0;
+    bool has_intents = after->intents.n != 0 || after->span.modes != 0 || after->is_in_tree;
     ASSERT(after->attempt != 0);
     ASSERT(after->pieces_resolved <= after->pieces);                                  /* 2 */
     ASSERT(!prepared || after->pieces_resolved == 0);                                 /* 2 */
@@ -440,34 +584,81 @@ static void check_change(const struct txn_record *before, const struct txn_recor
     ASSERT(after->is_decision || !before->is_decision);                                 /* 3 */
 }
 
-static void write_row(struct op_view *view, uint32_t number, struct bytes records)
+static void write_numbered(struct op_view *view, uint32_t number, struct bytes records)
 {
     struct buf row = {0};
-    txn_directory_row(view, number, &row);
-    if (records.n != 0) view->put(view->ctx, buf_view(&row), records);
-    else view->del(view->ctx, buf_view(&row));
+    numbered_row(view, number, &row);
+    put_or_delete(view, buf_view(&row), records);
     buf_deinit(&row);
 }
 
-void txn_directory_store(struct op_view *view, const struct txn_directory *d, const struct txn_record *record)
+static void store_numbered(struct op_view *view, const struct txn_directory *d, struct bytes records)
+{
+    bool leaves_gap = records.n == 0 && d->last_row.n != 0, is_last = records.n == 0 && d->row_count == 1;
+    ASSERT((view->counters->transactions == d->summary.records) == is_last); /* model/txn invariant 5 */
+    write_numbered(view, d->number, leaves_gap ? buf_view(&d->last_row) : records);
+    if (leaves_gap) write_numbered(view, d->row_count - 1, (struct bytes){0});
+}
+
+static bool is_prepared_with(const struct txn_record *record, uint64_t flag)
+{
+    return record != NULL && record->state == RECORD_PREPARED && (record->flags & flag) != 0;
+}
+
+static bool is_broad(const struct txn_record *record)
+{
+    if (record != NULL && record->span.modes != 0) return true;
+    if (record != NULL && record->intents.n != 0) return !MUTATION("txn_widened_record_not_broad");
+    return is_prepared_with(record, TXN_FLAG_GUARDED);
+}
+
+static void drop_broad(struct buf *broad, uint64_t attempt)
+{
+    for (size_t at = 0; at + sizeof attempt <= broad->n; at += sizeof attempt) {
+        if (get_u64(broad->p + at) != attempt) continue;
+        broad->n -= sizeof attempt;
+        put_u64(broad->p + at, get_u64(broad->p + broad->n));
+    }
+}
+
+static void store_indexed(struct op_view *view, struct txn_directory *d, const struct txn_record *after,
+                          struct bytes records)
+{
+    struct txn_summary *summary = &d->summary;
+    const struct txn_record *before = d->found ? &d->record : NULL;
+    summary->records += (uint64_t)(after != NULL) - (before != NULL);
+    summary->cross_table += (uint64_t)is_prepared_with(after, TXN_FLAG_CROSS_TABLE) -
+                            is_prepared_with(before, TXN_FLAG_CROSS_TABLE);
+    if (records.n != 0) summary->buckets |= bucket_bit(d->number);
+    else summary->buckets &= ~bucket_bit(d->number);
+    if (is_broad(before) && !is_broad(after)) drop_broad(&summary->broad, before->attempt);
+    if (is_broad(after) && !is_broad(before)) buf_put_u64(&summary->broad, after->attempt);
+    txn_index_put(view, INDEX_BUCKET, d->number, records);
+    write_summary(view, summary);
+}
+
+enum status txn_directory_store(struct op_view *view, struct txn_directory *d, const struct txn_record *record)
 {
     struct buf value = {0};
     check_change(d->found ? &d->record : NULL, record);
+    ASSERT(record == NULL || d->is_indexed == ((record->flags & TXN_FLAG_INDEXED) != 0));
+    bool leaves_tree = d->found && d->record.is_in_tree && (record == NULL || !record->is_in_tree);
+    enum status st = leaves_tree ? remove_intents(view, d) : ST_OK;
+    if (st != ST_OK) return st;
     buf_reserve(&value, d->row.n + 256);
     buf_put(&value, d->row.p, d->record_at);
     if (record != NULL) txn_record_put(record, &value);
     if (d->record_end < d->row.n) buf_put(&value, d->row.p + d->record_end, d->row.n - d->record_end);
     if (!d->found) view->counters->transactions++;
     if (record == NULL) view->counters->transactions--;
-    bool leaves_gap = value.n == 0 && d->last_row.n != 0;
-    ASSERT((view->counters->transactions == 0) == (value.n == 0 && d->row_count == 1)); /* model/txn invariant 5 */
-    write_row(view, d->number, buf_view(leaves_gap ? &d->last_row : &value));
-    if (leaves_gap) write_row(view, d->row_count - 1, (struct bytes){0});
+    if (d->is_indexed) store_indexed(view, d, record, buf_view(&value));
+    else store_numbered(view, d, buf_view(&value));
     buf_deinit(&value);
+    return ST_OK;
 }
 
 void txn_directory_close(struct txn_directory *d)
 {
-    buf_deinit(&d->row);
-    buf_deinit(&d->last_row);
+    forget_rows(d);
+    buf_deinit(&d->summary.broad);
 }

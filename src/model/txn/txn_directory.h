@@ -1,20 +1,25 @@
 /* txn_directory.h - a partition's records of transactions that are being committed, and their intents.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    replicated state of two-phase commit. The records lie in rows that are numbered without gaps, so that an op finds
- *             them all by look-ups and a step rewrites only its own. op_counters.transactions counts them; while it is 0 there
- *             is no row. A record that is made without TXN_FLAG_OWN_ROW joins the last row, so before cluster version 3 there
- *             is only the first. The last row takes the place of one that has become empty.
- * Rows:       all lie at the partition's first point, in SPACE_TRANSACTION; numbers are big-endian. A partition is not split or
- *             merged away while it has records.
- *               (nothing)                  the directory's row 0: txn_record, to the end
- *               0 u64 | number u32         its other rows
- *               attempt u64 | number u32   a prepared piece: txn_item, to the end
+ * Purpose:    replicated state of two-phase commit. An op finds a record by its attempt, and an intent by its row, with a few
+ *             look-ups however many records there are. op_counters.transactions counts the records; while it is 0 there is no row.
+ * Records:    one that is made with TXN_FLAG_INDEXED lies in one of 64 buckets, by the hash of its attempt. The others, of cluster
+ *             version 6, lie in rows that are numbered without gaps, and every op reads them all. One that is made without
+ *             TXN_FLAG_OWN_ROW joins the last such row. The last row takes the place of one that has become empty.
+ * Intents:    those of an indexed record lie in the partition's tree (txn_intent_tree.h). A record is *broad* if it also has others,
+ *             which every op has to look at: it is large (txn_exact.h), changes guarded keys, or has found the tree full.
+ * Rows:       all lie at the partition's first point, in SPACE_TRANSACTION; numbers in keys are big-endian. A partition is not split
+ *             or merged away while it has records.
+ *               (nothing)                                     numbered row 0: txn_record, to the end
+ *               0 u64 | number u32                            the other numbered rows
+ *               0 u64 | 0xffffffff u32 | kind u8 | number u32   see enum txn_index_row
+ *               attempt u64 | number u32                      a prepared piece: txn_item, to the end
  *             txn_exact.h has two more.
  * Threading:  pure. */
 #ifndef CAIRN_MODEL_TXN_DIRECTORY_H
 #define CAIRN_MODEL_TXN_DIRECTORY_H
 
+#include "model/txn/txn_intent_tree.h"
 #include "model/txn/txn_op.h"
 
 #define TXN_RECORDS_MAX 4096u /* of one partition */
@@ -44,58 +49,15 @@ struct txn_record {
     uint32_t pieces, pieces_resolved;
     struct bytes decider;      /* a txn_address; empty if it was never prepared */
     struct bytes participants; /* of a committed decision: txn_address, to the end */
-    struct bytes intents;      /* to the end: mode u8, lo lp, hi lp */
+    struct bytes intents;      /* those that are neither in the tree nor listed: intent_put, to the end */
     struct intent_span span;   /* with TXN_FLAG_EXACT */
+    /* With TXN_FLAG_INDEXED. */
+    uint32_t seat; /* no other record of its bucket has it, so it names the record's own rows */
+    bool is_in_tree;
 };
 void txn_record_put(const struct txn_record *record, struct buf *out);
 /* False at the end, and if it is malformed: then in->failed is set. */
 bool txn_record_get(struct reader *in, struct txn_record *out);
-
-/* Two families, each weakest first. Two of the first four conflict if one writes and the other does more than INTENT_EXISTS, or if
- * one deletes. The others stand for confirmed locks until the transaction is decided. They conflict with locks and writes as the
- * locks themselves do, and never with reads. */
-enum intent_mode {
-    INTENT_EXISTS,
-    INTENT_READ,
-    INTENT_WRITE,
-    INTENT_DELETE,
-    INTENT_LOCK_KEY_SHARE,
-    INTENT_LOCK_SHARE,
-    INTENT_LOCK_UPDATE,
-    INTENT_LOCK_EXCLUSIVE,
-};
-static inline enum intent_mode intent_of_lock(enum lock_mode mode)
-{
-    return (enum intent_mode)(INTENT_DELETE + lock_row_mode(mode));
-}
-static inline uint8_t intent_bit(enum intent_mode mode) { return (uint8_t)(1u << mode); }
-bool intent_modes_conflict(enum intent_mode mode, uint8_t other_bits);
-
-/* The head rows that an op or a record reads and writes. */
-struct intent {
-    enum intent_mode mode;
-    struct bytes lo, hi; /* [lo, hi); with an empty hi, the row lo alone */
-};
-bool intent_get(struct reader *in, struct intent *out); /* as txn_record_get */
-static inline bool intent_ends_after(const struct intent *intent, struct bytes row)
-{
-    return intent->hi.n != 0 ? bytes_compare(row, intent->hi) < 0 : bytes_compare(row, intent->lo) <= 0;
-}
-static inline size_t bytes_common_prefix(struct bytes a, struct bytes b)
-{
-    size_t n = 0;
-    while (n < a.n && n < b.n && a.p[n] == b.p[n]) n++;
-    return n;
-}
-
-struct intents {
-    struct buf encoded; /* as in txn_record.intents */
-    size_t count;
-};
-void intents_add(struct intents *set, struct intent intent);
-void intents_add_key(struct intents *set, const struct op_view *view, struct bytes key, enum intent_mode mode);
-/* Appends encoded intents that cover all the given ones: at most count_max of each family. */
-void intents_condense(struct bytes encoded, size_t count_max, struct buf *out);
 
 /* Who asks, and which records may block it. */
 struct intent_query {
@@ -110,21 +72,56 @@ enum status txn_directory_blocks(struct op_view *view, const struct intent_query
 /* Appends all records. */
 enum status txn_directory_list(struct op_view *view, struct buf *out);
 
-void txn_directory_row(const struct op_view *view, uint32_t number, struct buf *out);
-void txn_piece_row(const struct op_view *view, uint64_t attempt, uint32_t number, struct buf *out);
+/* For those who fetch rows: finds a record without the partition's counters, and tells `each` the rows that it reads. The record is
+ * borrowed from the view. False also if a row is not in memory. */
+bool txn_directory_peek(struct op_view *view, uint64_t attempt, op_reads_each each, void *ctx, struct txn_record *out);
+
+/* The keys of these rows come back again and again, so the row cache knows them, and few tombstones pile up. */
+enum txn_index_row {
+    INDEX_SUMMARY, /* struct txn_summary */
+    INDEX_BUCKET,  /* txn_record, to the end */
+    INDEX_ROOT,    /* these two: txn_intent_tree.h */
+    INDEX_LEAF,
+    INDEX_INTENTS,     /* by seat and bucket: those that the record has in the tree */
+    INDEX_FIRST_PIECE, /* by seat and bucket */
+};
+/* The row has to exist, unless it is the summary. */
+enum status txn_index_get(struct op_view *view, enum txn_index_row kind, uint32_t number, struct bytes *out);
+void txn_index_put(struct op_view *view, enum txn_index_row kind, uint32_t number,
+                   struct bytes value); /* empty: deletes it */
+
+/* These append a row's key. */
+void txn_attempt_row(const struct op_view *view, uint64_t attempt, uint32_t number, struct buf *out);
+void txn_piece_row(const struct op_view *view, const struct txn_record *record, uint32_t number, struct buf *out);
+
+/* Of the indexed records. */
+struct txn_summary {
+    uint64_t records;
+    uint64_t cross_table; /* how many are prepared, and have TXN_FLAG_CROSS_TABLE */
+    uint64_t buckets;     /* a bit for each that is not empty */
+    struct intent_tree tree;
+    struct buf broad; /* their attempts, u64 each */
+};
 
 /* The directory, opened to change the record of one attempt. */
 struct txn_directory {
-    uint32_t row_count, number;   /* of the row that has the record */
-    struct buf row, last_row;     /* copies of that one, and of the last one if that is another */
+    struct txn_summary summary;
+    bool is_indexed;              /* the record lies in a bucket, or will */
+    uint32_t row_count;           /* of the numbered rows */
+    uint32_t number;              /* of the bucket or the numbered row that has the record */
+    uint32_t free_seat;           /* of that bucket */
+    struct buf row, last_row;     /* copies of that row, and of the last numbered one if that is another */
     size_t record_at, record_end; /* in row */
     bool found;
     struct txn_record record; /* if found; it points into row */
 };
-/* `own_row` says where the record goes if it is new. */
-enum status txn_directory_open(struct op_view *view, uint64_t attempt, bool own_row, struct txn_directory *out);
-/* Writes `record` in place of the one that was found; NULL removes that. */
-void txn_directory_store(struct op_view *view, const struct txn_directory *d, const struct txn_record *record);
+/* The op's flags say where the record goes if it is new. */
+enum status txn_directory_open(struct op_view *view, uint64_t attempt, uint64_t flags, struct txn_directory *out);
+/* Puts sorted intents of an indexed record into the tree, unless that is full. txn_directory_store has to follow. */
+enum status txn_directory_add_intents(struct op_view *view, struct txn_directory *d, struct txn_record *record,
+                                      struct bytes intents, const struct intent_tree_limits *limits, bool *out_added);
+/* Writes `record` in place of the one that was found; NULL removes that. Its intents leave the tree if it no longer says is_in_tree. */
+enum status txn_directory_store(struct op_view *view, struct txn_directory *d, const struct txn_record *record);
 void txn_directory_close(struct txn_directory *d);
 
 #endif

@@ -11,14 +11,14 @@
 static void list_row(const struct op_view *view, uint64_t attempt, struct bytes last, struct buf *out)
 {
     buf_clear(out);
-    txn_piece_row(view, attempt, LISTS_NUMBER, out);
+    txn_attempt_row(view, attempt, LISTS_NUMBER, out);
     buf_put_bytes(out, last);
 }
 
 static void link_row(const struct op_view *view, uint64_t attempt, uint32_t piece, struct buf *out)
 {
     buf_clear(out);
-    txn_piece_row(view, attempt, piece, out);
+    txn_attempt_row(view, attempt, piece, out);
     buf_put_u8(out, 0);
 }
 

@@ -123,7 +123,11 @@
     X(TXN_FLAG_STATEMENT,       31, EVERY_OP)
 
 /* Rows as above, from bit 32 on. */
-#define TXN_SECOND_WORD_FLAGS(X)
+#define TXN_SECOND_WORD_FLAGS(X) \
+    /* A new record goes into a bucket, and its intents into the tree: see txn_directory.h. */ \
+    X(TXN_FLAG_INDEXED,         32, PREPARE, COMMIT, SETTLE, RECORD) \
+    /* The header has `forgets`. */ \
+    X(TXN_FLAG_FORGETS,         33, PREPARE, COMMIT, RESOLVE, FORGET)
 
 /* clang-format on */
 

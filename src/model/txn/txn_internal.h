@@ -76,6 +76,7 @@ enum status txn_op_commit(struct txn_run *run);
 enum status txn_op_resolve(struct txn_run *run);
 enum status txn_op_settle(struct txn_run *run);
 enum status txn_op_forget(struct txn_run *run);
+enum status txn_forget_carried(struct txn_run *run); /* the decisions that the header names */
 enum status txn_op_erase(struct txn_run *run);
 enum status txn_op_erase_history(struct txn_run *run);
 enum status txn_op_run(struct txn_run *run);

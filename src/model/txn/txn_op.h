@@ -77,6 +77,8 @@ static inline bool txn_is_op(uint16_t opcode) { return (opcode & 0xff00) == OPCO
 /* A commit whose decider has no prepared record must be logged this soon after its first PREPARE. */
 #define TXN_COMMIT_WINDOW_MS   10000u
 
+#define TXN_FORGETS_MAX        64u /* of one op */
+
 /* A leader holds a request for a lock so long before it answers VERDICT_LOCKED. */
 #define TXN_LOCK_POLL_MS       250u
 
@@ -104,6 +106,7 @@ struct txn_header {
     uint64_t unfollowed_at; /* not 0: it lacks a journal, as no stream followed it in the catalog of this epoch */
     uint64_t changes;       /* how many its streams get at most: see txn_versions.h */
     struct txn_statement_info statement;
+    struct bytes forgets; /* attempts, u64 each. The op first does their FORGETs, whatever its own verdict */
 };
 void txn_header_put(const struct txn_header *h, struct buf *out);
 bool txn_header_get(struct reader *in, struct txn_header *out);

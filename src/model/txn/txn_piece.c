@@ -96,7 +96,8 @@ static enum status survey(struct txn_run *run, struct bytes items, struct piece_
         out->guarded = out->guarded || item.kind == ITEM_GUARDED;
         bool written_next = prepares && !txn_item_writes(item.kind) && !txn_item_is_range(item.kind) &&
                             next_writes_key(in, item.key);
-        if (needs_intents && !(written_next && run->header.flags & TXN_FLAG_EXACT)) add_intent(run, &item);
+        if (needs_intents && !(written_next && run->header.flags & (TXN_FLAG_EXACT | TXN_FLAG_INDEXED)))
+            add_intent(run, &item);
         /* A COMMIT is the decision, so its locks have done their work. */
         if (prepares) add_lock_intent(run, &item, written_next);
     }
@@ -231,6 +232,8 @@ enum status txn_piece_validate(struct txn_run *run, struct bytes items, struct p
 {
     *out = (struct piece_summary){0};
     enum status st = survey(run, items, out);
+    if (txn_going(run, st) && run->header.flags & TXN_FLAG_INDEXED && run->intents.count > 1)
+        intents_simplify(&run->intents);
     if (txn_going(run, st)) st = txn_check_others(run, UINT64_MAX);
     if (txn_going(run, st)) st = (run->header.flags & TXN_FLAG_BULK ? validate_in_bulk : validate_items)(run, items);
     if (MUTATION("txn_read_intents_left_out")) keep_write_intents_only(run, items);

@@ -30,6 +30,7 @@ static enum status memory_get(void *ctx, struct bytes row, struct bytes *out)
     if (not_ready(m)) return ST_NOT_READY;
     const struct row_node *n = row_tree_find(&m->rows, row);
     if (n == NULL) return ST_NOT_FOUND;
+    m->got_bytes += n->value.n;
     m->lent = mem_copy(n->value.p, n->value.n);
     *out = bytes_of(m->lent, n->value.n);
     return ST_OK;

@@ -26,7 +26,8 @@ struct memory_view {
     unsigned not_ready_run;    /* answers given in this run: bounded, so that a run ends */
     struct op_parts *parts;    /* given to ops that write; NULL: all at once */
     uint64_t parts_run;        /* that were not the last of their op */
-    uint64_t not_ready_count, gets, scans, puts, dels, put_bytes; /* puts and dels: of rows, once a run is kept */
+    uint64_t not_ready_count, gets, got_bytes, scans, puts, dels,
+        put_bytes; /* puts and dels: of rows, once a run is kept */
 };
 
 void memory_view_init(struct memory_view *m, uint32_t table, uint32_t slot_lo, uint32_t slot_hi);
