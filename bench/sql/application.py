@@ -3,6 +3,8 @@
   schema.sql    creates and fills the tables; psql runs it, so it can include other files with \\ir
   NAME.pgbench  a transaction, as a script of pgbench. A line `-- weight N` makes it N times as frequent
   check.sql     optional; queries that must return no row at the end. `:NAME` is how often that script has run
+
+Each node has its own pgbench. In a script, `:first_client + :client_id` numbers the clients of all of them.
 """
 # SPDX-License-Identifier: Apache-2.0
 import re
@@ -46,9 +48,9 @@ def create(system: System, folder: Path) -> None:
 class Pgbench(subprocess.Popen[str]):
     """The clients of one node."""
 
-    def __init__(self, host: str, port: int, clients: int, scripts: list[Path]) -> None:
+    def __init__(self, host: str, port: int, clients: int, scripts: list[Path], *words: str) -> None:
         command = [BIN / "pgbench", "-h", host, "-p", port, "-U", "cairn", "-n", "-M", "prepared", "-c", clients,
-                   "-T", LONGEST_RUN_SECONDS, "--progress", 1, "--progress-timestamp",
+                   "-T", LONGEST_RUN_SECONDS, "--progress", 1, "--progress-timestamp", *words,
                    *(f"--file={script}@{weight_of(script)}" for script in scripts), "cairn"]
         super().__init__(list(map(str, command)), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         self.reported = 0.0  # the time of its last report
@@ -76,8 +78,8 @@ class Pgbench(subprocess.Popen[str]):
 
 
 @contextmanager
-def clients_of(system: System, folder: Path, clients: int) -> Iterator[Callable[[int], Sample]]:
-    """Yields a function that lets them work for so many seconds. The results are checked at the end.
+def clients_of(system: System, folder: Path, clients: int, *words: str) -> Iterator[Callable[[int], Sample]]:
+    """Yields a function that lets them work for so many seconds, and checks the results. `words` are for pgbench.
 
     They stay connected, and are suspended between turns: logging in to a saturated node would take most of a turn."""
     def tell(number: signal.Signals) -> None:
@@ -97,9 +99,12 @@ def clients_of(system: System, folder: Path, clients: int) -> Iterator[Callable[
 
     scripts, running = scripts_of(folder), list[Pgbench]()
     with ExitStack() as stack:
+        first = 0
         for port, share in shares(system.ports, clients):
-            running.append(stack.enter_context(Pgbench(system.host_of(port), port, share, scripts)))
+            running.append(stack.enter_context(Pgbench(system.host_of(port), port, share, scripts, *words,
+                                                       f"-Dfirst_client={first}")))
             stack.callback(running[-1].kill)
+            first += share
         for each in running:
             each.next_rate()  # which it reports once all its clients have connected
         tell(signal.SIGSTOP)

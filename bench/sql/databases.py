@@ -116,7 +116,7 @@ def pgbench_totals(report: str) -> tuple[float, int]:
 
 def progress_of(line: str) -> tuple[float, float]:
     """The time and the rate in a line of pgbench's --progress. Any other line is an error."""
-    progress = re.fullmatch(r"progress: ([\d.]+) s, ([\d.]+) tps, .*, 0 failed\n", line)
+    progress = re.fullmatch(r"progress: ([\d.]+) s, ([\d.]+) tps, .*, 0 failed(, \d+ retried, \d+ retries)?\n", line)
     if progress is None:
         raise Failed(f"transactions failed: {line}")
     return float(progress[1]), float(progress[2])

@@ -10,7 +10,7 @@ Every result is checked at the end. --only chooses among these, of which the fir
   inserts    inserts with rising keys
   keys       GET and SET through Redis's protocol
   documents  updates through MongoDB's protocol
-  tpcc       TPC-C as for sql/spread, unadvised and with scattered clients, on six nodes and on three
+  tpcc       TPC-C, unadvised, on six nodes and on three; each node has 16 clients, of all warehouses
   split      the shop's CPU time on three nodes, after its first split and before
   clients    the CPU time of an insert across partitions, with 384 clients and with 24
   shards     inserts on one node with four shards and with one; here each thread is capped
@@ -25,31 +25,33 @@ import os
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from statistics import median
-from typing import Iterator, Sequence
+from typing import Callable, Iterator, Sequence
 
 import application
 import documents
-from figures import CPU_MICROSECONDS, PER_MINUTE, Pair, Sample, Work
+import tpcc_bench as tpcc
+from figures import CPU_MICROSECONDS, Pair, Sample, Work
 from layout import await_settled, force_ranges, partitions_of
 from network import NEEDS, ClusterOnHosts, Host, Network, is_possible
 from processes import own_cpu_seconds, threads_cpu_seconds
-from rounds import Failed, Run, System, arguments
-from servers import Cairn, cairn, cairn_of, confined, favoured, generate, threads_confined
-from spread_bench import Load, Preparer, warehouses
+from rounds import Failed, Run, arguments
+from servers import Cairn, cairn, cairn_of, confined, favoured, generate, scratch, threads_confined
+from spread_bench import Load
 
 FOLDERS = Path(__file__).with_name("growth")
 APPLICATIONS = {"shop": "The shop", "reads": "30 reads for a write", "tenants": "Keys that begin with a tenant",
                 "inserts": "Inserts with rising keys"}
 TARGET_FOR_EACH_NODE = 0.8  # of what one of the fewest nodes does
-REPLICAS = 3
+TPCC_SIZE, TPCC_CLIENTS = tpcc.Size(warehouses=12, items=10_000, customers=300), 16  # clients on each node
+MERGE_SECONDS = 10
 KEYS, DOCUMENTS = 30_000, 30_000
-COUNTS = {"logged ops": "cairn_ops_applied_total", "entries": "cairn_proposals_total",
-          "messages": "cairn_peer_sent_frames_total", "syncs": "cairn_log_batches_total"}
+COUNTS = {"logged ops": "cairn_proposals_total", "syncs": "cairn_log_batches_total",
+          "messages": "cairn_peer_sent_frames_total"}
 
 
 @dataclass(frozen=True)
@@ -62,11 +64,14 @@ class Side:
     shards: int = 1
 
 
+Preparer = Callable[[Cairn, Side], AbstractContextManager[Load]]
+
+
 @dataclass(frozen=True)
 class Comparison:
     work: Work
     sides: Sequence[Side]
-    prepare: Preparer  # gets the options with the side's `clients` and `ranges`
+    prepare: Preparer
     settles: bool = True
     by_threads: bool = False  # each thread is capped, and not each node
 
@@ -74,25 +79,26 @@ class Comparison:
 # ---- the workloads ----
 
 @contextmanager
-def from_folder(folder: Path, system: System, options: argparse.Namespace) -> Iterator[Load]:
-    assert isinstance(system, Cairn)
+def from_folder(folder: Path, system: Cairn, side: Side, *words: str) -> Iterator[Load]:
     application.create(system, folder)
-    force_ranges(system, options.ranges)
-    with application.clients_of(system, folder, options.clients) as load:
+    if len(partitions_of(system)) > 1:  # a large load has left its boundaries, whose merges a cap would drag out
+        await_settled(system, time.sleep, MERGE_SECONDS)
+    force_ranges(system, side.ranges)
+    with application.clients_of(system, folder, side.clients, *words) as load:
         yield load
 
 
 @contextmanager
-def keys(system: System, options: argparse.Namespace) -> Iterator[Load]:
+def keys(system: Cairn, side: Side) -> Iterator[Load]:
     generate(system, 0.1, "--keys", KEYS, "--fill", "--pipeline", 16)
-    yield lambda seconds: replace(generate(system, seconds, "--keys", KEYS, "--clients", options.clients, rests=False),
+    yield lambda seconds: replace(generate(system, seconds, "--keys", KEYS, "--clients", side.clients, rests=False),
                                   medians={})
 
 
 @contextmanager
-def updated_documents(system: System, options: argparse.Namespace) -> Iterator[Load]:
+def updated_documents(system: Cairn, side: Side) -> Iterator[Load]:
     def load(seconds: int) -> Sample:
-        samples.append(documents.requests(system, "update", ids, options.clients, seconds, rests=False))
+        samples.append(documents.requests(system, "update", ids, side.clients, seconds, rests=False))
         return samples[-1]
 
     ids, samples = documents.keys_of("update", DOCUMENTS), list[Sample]()
@@ -103,14 +109,20 @@ def updated_documents(system: System, options: argparse.Namespace) -> Iterator[L
 
 
 @contextmanager
-def tpcc(system: System, _: argparse.Namespace) -> Iterator[Load]:
-    with warehouses(system, argparse.Namespace(warehouses=12, clients=8, shrink=10, scattered=True)) as load:
-        yield load
+def warehouses(system: Cairn, side: Side) -> Iterator[Load]:
+    with scratch() as folder:
+        (folder / "schema.sql").write_text(tpcc.SCHEMA + tpcc.population(TPCC_SIZE))
+        (folder / "check.sql").write_text("".join(f"SELECT 'condition {number}' FROM {rows} LIMIT 1;\n"
+                                                  for number, rows in tpcc.CONDITIONS.items()))
+        for script, weight in tpcc.MIX:
+            (folder / f"{script.__name__}.pgbench").write_text(f"-- weight {weight}\n{script(TPCC_SIZE)}")
+        with from_folder(folder, system, side, *tpcc.REPEATS, "-Dneighbours=1") as load:
+            yield load
 
 
 def comparisons(options: argparse.Namespace) -> dict[str, Comparison]:
-    def by_nodes(name: str, prepare: Preparer, table: str = "", counts: Sequence[int] = options.nodes) -> Comparison:
-        least, *_ = sides = [Side(f"{n} nodes", n, n * options.clients, options.ranges) for n in sorted(counts)]
+    def by_nodes(name: str, prepare: Preparer, table: str = "") -> Comparison:
+        least, *_ = sides = [Side(f"{n} nodes", n, n * options.clients, options.ranges) for n in sorted(options.nodes)]
         pairs = tuple(Pair(side.name, least.name, TARGET_FOR_EACH_NODE * side.nodes / least.nodes)
                       for side in sides[1:])
         return Comparison(Work(name, pairs=pairs, table=table), sides, prepare)
@@ -126,8 +138,8 @@ def comparisons(options: argparse.Namespace) -> dict[str, Comparison]:
            for folder in options.application},
         "keys": by_nodes("Redis's GET and SET", keys, "protocols"),
         "documents": by_nodes("Updates of documents", updated_documents, "protocols"),
-        "tpcc": replace(by_nodes("", tpcc, counts=(3, 6)), work=Work(
-            "TPC-C's new orders", PER_MINUTE, pairs=(Pair("6 nodes", "3 nodes", 1.7),), table="tpcc")),
+        "tpcc": Comparison(Work("TPC-C's five transactions", pairs=(Pair("6 nodes", "3 nodes", 1.7),), table="tpcc"),
+                           [Side(f"{n} nodes", n, n * TPCC_CLIENTS, options.ranges) for n in (3, 6)], warehouses),
         "split": cost("The shop on three nodes", "shop", 1 / 1.25,
                       Side("after its first split", 3, clients, ranges=2), Side("before", 3, clients)),
         "clients": cost("An insert across partitions", "inserts", 1 / 1.1,
@@ -142,11 +154,10 @@ def comparisons(options: argparse.Namespace) -> dict[str, Comparison]:
 # ---- measuring ----
 
 def counts_of(system: Cairn) -> dict[str, float]:
+    names = [name for name in COUNTS if name != "messages" or len(system.ports) > 1]
     with ThreadPoolExecutor(len(system.ports)) as pool:
-        of_nodes = list(pool.map(lambda node: node.metrics(*COUNTS.values()), system.cluster.nodes))
-    counts = dict(zip(COUNTS, map(sum, zip(*of_nodes))))
-    counts["logged ops"] /= min(REPLICAS, len(system.ports))  # each replica applies them
-    return counts
+        of_nodes = pool.map(lambda node: node.metrics(*(COUNTS[name] for name in names)), system.cluster.nodes)
+        return dict(zip(names, map(sum, zip(*of_nodes))))
 
 
 def turn(system: Cairn, load: Load, comparison: Comparison, options: argparse.Namespace) -> Sample:
@@ -161,9 +172,8 @@ def turn(system: Cairn, load: Load, comparison: Comparison, options: argparse.Na
     seconds = time.monotonic() - began
     used = [now - before.get(who, 0) for who, now in cpu_times().items()]
     if options.counts:
-        each_second = sample.figure / (60 if comparison.work.unit == PER_MINUTE else 1)
         for name, count in counts_of(system).items():
-            sample.medians[f"{name} for each"] = (count - counts[name]) / seconds / each_second
+            sample.medians[f"{name} for each"] = (count - counts[name]) / seconds / sample.figure
         sample.medians["busiest, % of its cap"] = 1e4 * max(used) / seconds / options.percent
     if comparison.by_threads:
         sample.medians["all CPU time over the busiest thread's"] = sum(used) / max(used)
@@ -192,7 +202,7 @@ def compare(run: Run, comparison: Comparison, hosts: Sequence[Host], options: ar
 
     with ExitStack() as stack:
         systems = [stack.enter_context(started(side, hosts, options)) for side in comparison.sides]
-        loads = {side.name: stack.enter_context(comparison.prepare(system, argparse.Namespace(**vars(side))))
+        loads = {side.name: stack.enter_context(comparison.prepare(system, side))
                  for side, system in zip(comparison.sides, systems)}
         for pid in (pid for system in systems for pid in system.pids()):
             stack.enter_context((threads_confined if comparison.by_threads else confined)(pid, options.percent))
@@ -228,8 +238,8 @@ def parse() -> argparse.Namespace:
         vars(options).update(rounds=1, quiet_seconds=0, counts=True, beside_others=True)
     if options.write and (options.beside_others or options.ranges > 1):
         parser.error("--write is not for disturbed turns, or ranges that were cut by hand")
-    if options.delay_us and {"tpcc", "documents"} & set(options.only):
-        parser.error("tpcc and documents do not run with --delay-us")
+    if options.delay_us and "documents" in options.only:
+        parser.error("documents do not run with --delay-us")
     return options
 
 

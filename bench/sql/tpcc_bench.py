@@ -254,6 +254,7 @@ SELECT count(DISTINCT s_i_id) FROM order_line, stock WHERE ol_w_id = :w AND ol_d
 
 
 MIX = ((new_order, 45), (payment, 43), (order_status, 4), (delivery, 4), (stock_level, 4))
+REPEATS = ("--max-tries", "20")  # pgbench repeats a transaction that was the victim of a deadlock
 
 # ---- the consistency conditions (clause 3.3.2), as the rows that break them; the 11th holds only before a run ----
 
@@ -304,8 +305,8 @@ def size_of(options: argparse.Namespace) -> Size:
 
 
 def start_clients(ports: Sequence[int], size: Size, scripts: Path, clients: Clients) -> list[subprocess.Popen[str]]:
-    """A pgbench for each port. It repeats a transaction that was the victim of a deadlock."""
-    command = [str(BIN / "pgbench"), "-h", "127.0.0.1", "-U", "cairn", "-n", "-M", "prepared", "--max-tries", "20",
+    """A pgbench for each port."""
+    command = [str(BIN / "pgbench"), "-h", "127.0.0.1", "-U", "cairn", "-n", "-M", "prepared", *REPEATS,
                "-T", str(clients.seconds), f"-Dneighbours={clients.neighbours}"]
     for script, weight in MIX:
         (scripts / script.__name__).write_text(script(size))
