@@ -10,6 +10,7 @@
 struct lane {
     struct batch_lane name;
     struct data *data;
+    size_t committing_members;
     struct list waiting, committing; /* struct batch, oldest first. The last that waits is the one that gathers */
 };
 
@@ -62,9 +63,7 @@ struct batch *batch_join(struct data *d, struct batch_lane lane, void *member, s
 /* A few clients should not wait for each other. But once batches have several members, larger ones save more than waiting costs. */
 static const struct batch *commit_ahead(struct lane *lane)
 {
-    struct batch *last = batch_of(list_last(&lane->committing));
-    if (last == NULL || member_count(last) >= lane->name.rules->overlap_below) return last;
-    return list_first(&lane->committing) != &last->link ? batch_of(last->link.prev) : NULL;
+    return lane->committing_members >= lane->name.rules->overlap_below ? batch_of(list_last(&lane->committing)) : NULL;
 }
 
 /* False: the commit ahead has outlasted its turn. */
@@ -96,7 +95,9 @@ void batch_run(void *batch)
     link_remove(&b->link);
     list_push_back(&lane->committing, &b->link);
     b->began_ns = env_now_ns(d->env);
+    lane->committing_members += member_count(b);
     lane->name.rules->commit(d, BUF_ITEMS(b->members, void *), member_count(b), is_overdue);
+    lane->committing_members -= member_count(b);
     link_remove(&b->link);
     buf_deinit(&b->members);
     mem_free(b);

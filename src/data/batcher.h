@@ -1,8 +1,8 @@
 /* batcher.h - what reaches a shard during one commit shares the next, so load makes commits larger and not more frequent.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    MSETs, transactions with deferred writes, and Kafka's producers each have their rules. Members that need the same
- *             partitions share a *lane*, so that a slow partition delays no others.
+ * Purpose:    MSETs, small transactions across partitions, and Kafka's producers each have their rules. Those sort the members
+ *             into *lanes*, so that a slow partition delays no others.
  * Invariants: 1. Each member is in one batch, in the order of arrival, and each batch is committed once.
  *             2. A batch takes no member once its commit has begun, or once it has reached its weight.
  *             3. In an ordered lane, a commit begins only when all earlier ones have ended.
@@ -21,7 +21,7 @@ struct batch_rules {
     void (*commit)(struct data *d, void **members, size_t count, bool is_overdue);
     /* For how long a commit holds up the next; a full batch does not wait. NULL: the lanes are ordered. */
     uint64_t (*turn_ns)(struct data *d, const void *first_waiting);
-    size_t overlap_below; /* a second commit may run beside one with fewer members than this */
+    size_t overlap_below; /* a commit does not wait while fewer members than this are committing */
     size_t members_max;   /* 0: only their weight counts */
 };
 

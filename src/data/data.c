@@ -115,6 +115,7 @@ static void free_shard(struct data_shard *shard)
     for (size_t i = 0; map_each(&shard->guarded, &i, &table, &ts);) mem_free(ts);
     rounds_free(shard->rounds);
     follower_reads_free(shard->follower_reads);
+    mem_free(shard->traffic);
     map_deinit(&shard->guarded);
     guards_read_clear(shard);
     map_deinit(&shard->followed.scopes);

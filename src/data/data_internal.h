@@ -32,6 +32,7 @@ struct data_shard {
     size_t packed_lock_bytes; /* of all transactions' grants */
     struct rounds *rounds;
     struct follower_reads *follower_reads;
+    struct partition_traffic *traffic; /* group_commit.c's; or NULL */
     uint64_t client_requests;
     struct {
         unsigned count;
@@ -464,11 +465,6 @@ enum status key_reads_validate_listings(struct data_session *s, struct error *er
 /* ST_CONFLICT if t->key_writes has found a key at another version than the transaction has read. */
 enum status key_reads_compare_versions(struct txn *t, struct error *err);
 void key_reads_free(struct txn *t);
-
-/* ---- group_commit.c ---- */
-
-enum status commit_in_group(struct data_session *s, struct error *err); /* if it can; otherwise … */
-enum status commit_alone(struct data_session *s, struct error *err);    /* … by this, which is txn.c's */
 
 /* ---- all_replicas.c ---- */
 

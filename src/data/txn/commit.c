@@ -32,6 +32,7 @@
 #include "data/shares.h"
 #include "data/txn/commit_writer.h"
 #include "data/txn/fences.h"
+#include "data/txn/group_commit.h"
 #include "data/txn/table_locks.h"
 #include "data/txn/waits.h"
 #include "model/txn/txn_new_key.h"
@@ -376,8 +377,16 @@ static struct txn_header header_for(const struct commit *c, const struct partici
     if (frees_space(c->txn)) header.flags |= TXN_FLAG_FREES_SPACE;
     if (c->txn->locks.need_confirming) header.flags |= TXN_FLAG_CONFIRMS;
     header.flags |= gate_has_feature(c->txn->data->gate, FEATURE_SHARED_COMMITS) ? TXN_FLAG_INDEXED : TXN_FLAG_OWN_ROW;
+    if (c->txn->commit.is_group && gate_has_feature(c->txn->data->gate, FEATURE_SHARED_COMMITS))
+        header.flags |= TXN_FLAG_SHARED;
     journal_fill_header(c->txn, &header);
     return header;
+}
+
+static void run_calls(const struct commit *c, struct call *calls, size_t count)
+{
+    if (c->txn->commit.is_group) group_calls_run(c->txn->commit.group, calls, count);
+    else session_calls_run(c->session, calls, count);
 }
 
 /* ---- preparing ---- */
@@ -442,7 +451,7 @@ static enum status prepare_pieces(struct commit *c, size_t count, struct error *
     enum status st = ST_OK;
     buf_consume(&c->pieces, count * sizeof *pieces);
     for (size_t i = 0; i < count; i++) (c->only_confirms ? build_confirm : build_prepare)(c, &pieces[i], &calls[i]);
-    session_calls_run(c->session, calls, count);
+    run_calls(c, calls, count);
     for (size_t i = 0; i < count; i++) {
         c->buffered -= pieces[i].items.n;
         c->prepared_bytes += pieces[i].items.n;
@@ -697,8 +706,11 @@ static enum status add_foreign_anchors(struct commit *c, struct error *err)
 static size_t choose_decider(const struct commit *c)
 {
     const struct txn *t = c->txn;
+    const struct txn_address *common = t->commit.is_group ? group_decider(t->commit.group) : NULL;
     size_t chosen = NONE;
-    if (t->beat.sites.n != 0) {
+    if (common != NULL) {
+        chosen = find_participant(c, common->table, &common->at);
+    } else if (t->beat.sites.n != 0) {
         const struct txn_address *last =
             &BUF_ITEMS(t->beat.sites, struct site)[BUF_COUNT(t->beat.sites, struct site) - 1].address;
         chosen = find_participant(c, last->table, &last->at);
@@ -776,7 +788,7 @@ static enum status decide(struct commit *c, struct error *err)
     enum status st = ST_OK;
     hlc_t deadline = choose_deadline(c, items.n);
     build_commit(c, buf_view(&items), deadline, &call);
-    session_calls_run(c->session, &call, 1);
+    run_calls(c, &call, 1);
     if (call.status == ST_OK && call.answer.verdict == VERDICT_OK) {
         ASSERT(call.answer.number > c->first_prepare); /* data invariant 3 */
         c->commit_ts = call.answer.number;

@@ -1,271 +1,236 @@
-/* group_commit.c - small transactions with deferred writes share one commit.
+/* group_commit.c - small transactions that write several partitions share one commit.
  * SPDX-License-Identifier: Apache-2.0
  *
- * A row and its event lie in two partitions, so their commit costs four logged ops where the row alone costs one. And transactions
+ * A commit costs two logged ops in each partition but its decider, where a commit in one partition costs one op in all. And transactions
  * that add to one list would take turns for its lock. So those that reach a shard while earlier ones are committing form a *group*.
  * Its first member copies the checks and writes of all into one new transaction, and commits that.
  *
- * Why that is right. No member writes a key that another has written, locked or validates, and deferred writes keep the order of the
- * members. So the result is that of committing them one after another. Members keep their locks, and lend them to the commit, which
- * has them confirmed. If it fails without effect, each member commits alone, so none gets the error of another.
+ * Why that is right. No member writes a key that another writes, or whose value another has locked or validates, and deferred writes keep
+ * the order of the members. So the result is that of committing them one after another. Members keep their locks, and lend them to the
+ * commit, which has them confirmed. If it fails without effect, those that may have caused that commit alone, and the others try
+ * again. So none gets the error of another.
+ *
+ * Why a failed partition fails only those that need it. Nobody but the decider can tell the outcome of a COMMIT, so that is a partition
+ * which every member writes: a member chooses it first, and gathers in its lane. Any other partition can be given up before the
+ * COMMIT is sent (group_calls.c).
  *
  * The members get one timestamp. Readers of changes would take them for one transaction, so what they follow joins no group. */
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/batcher.h"
-#include "data/changes/journal.h"
-#include "data/data_internal.h"
-#include "data/shares.h"
-#include "data/txn/fences.h"
+#include "data/txn/group_internal.h"
 
-#define TURN_NS (50 * NS_PER_MS) /* a commit that takes longer no longer holds up the next */
-#define PATIENCE_NS \
-    (250 * NS_PER_MS) /* of a group, for a lock; a deadlock through a member's lock would not be found */
+#define FIRST_TURN_NS (50 * NS_PER_MS) /* while the usual time of a commit is not known */
 
 enum {
-    BUSY_MEMBERS = 3,
+    BUSY_MEMBERS = 4, /* while fewer are committing in a lane, nobody waits */
     GROUP_WEIGHT_MAX = 256 << 10,
-    MEMBER_WEIGHT_MAX = 32 << 10,
-    KEY_WEIGHT = 128 /* a weight counts bytes, and so many for each key */
+    ATTEMPTS_MAX = 4, /* of a group */
+    JOINS_MAX = 3,    /* of a member */
+    TRAFFIC_SLOTS = 256,
 };
 
-/* It lies on the stack of its fiber. */
-struct member {
-    struct data_session *session;
-    struct fiber *fiber;
-    struct error *err;
-    enum { MEMBER_WAITS, MEMBER_ALONE, MEMBER_DONE } state;
-    enum status status; /* if it is done */
-    size_t weight;
-    struct buf partitions; /* uint64_t: the ids of those that its commit needs; only within may_join */
-    uint64_t lane_id;      /* a hash of that set */
-};
+/* ---- lanes ---- */
 
-struct group {
-    void **members;
-    size_t count;
-};
-
-static struct member *member_at(const struct group *g, size_t i) { return g->members[i]; }
-
-/* Calls `each` for the keys of a write set that has not spilled, until it returns false. Returns whether it never did. */
-static bool all_keys(struct txn *t,
-                     bool (*each)(void *ctx, const struct table_ref *table, struct bytes key,
-                                  const struct key_state *state),
-                     void *ctx)
+struct partition_traffic *traffic_of(struct data *d, uint64_t partition_id)
 {
-    struct key_state state;
-    struct table_ref table;
-    bool all = true;
-    if (t->writes == NULL) return true;
-    struct write_set_iterator *it = write_set_iterate(t->writes, BYTES_LIT(""), BYTES_LIT(""), false, UINT64_MAX);
-    while (all && write_set_next(it, &state, NULL) == ST_OK)
-        all = txn_table(t, get_be32(state.key.p), &table, NULL) == ST_OK &&
-              each(ctx, &table, bytes_of(state.key.p + TXN_KEY_PREFIX, state.key.n - TXN_KEY_PREFIX), &state);
-    write_set_iterator_free(it);
-    return all;
+    if (d->shard->traffic == NULL) d->shard->traffic = mem_zalloc(TRAFFIC_SLOTS * sizeof *d->shard->traffic);
+    return &d->shard->traffic[partition_id % TRAFFIC_SLOTS];
 }
 
-/* ---- who may join ---- */
-
-/* The fields that a member's transaction may have set. With any other, also one that is added later, it commits alone. */
-/* clang-format off */
-#define FIELD(name) {offsetof(struct txn, name), sizeof(__typeof__(((struct txn *)NULL)->name))}
-static const struct { size_t offset, size; } shareable_fields[] = {
-    /* What merge() carries over. */
-    FIELD(writes), FIELD(checks.guards), FIELD(deferred), FIELD(journal), FIELD(priority), FIELD(written),
-    FIELD(locks.need_confirming), FIELD(locks.unconfirmed), FIELD(beat),
-    /* What stays with the member, or is made anew by the group's commit. */
-    FIELD(data), FIELD(options), FIELD(optimistic), FIELD(owner), FIELD(attempt), FIELD(began_ns), FIELD(tables),
-    FIELD(sequence), FIELD(key), FIELD(key_writes), FIELD(appends), FIELD(commit.unresolved), FIELD(failure),
-    FIELD(locks.values), FIELD(locks.patch_bases), FIELD(locks.watch), FIELD(locks.grants),
-    /* What has served its statements. */
-    FIELD(reads), FIELD(locks.savepoint), FIELD(checks.validates_reads), FIELD(checks.read_guards),
-    FIELD(checks.accepts_until), FIELD(checks.guards_advanced), FIELD(checks.read_sequence),
-};
-/* clang-format on */
-
-/* Whether its commit consists of keys, guards and deferred writes alone. */
-static bool is_plain(const struct txn *t)
+static struct partition_traffic *traffic_of_lane(const struct member *m)
 {
-    static const uint8_t unset[sizeof *t];
-    uint8_t rest[sizeof *t];
-    memcpy(rest, t, sizeof rest); /* txn_begin has zeroed its padding */
-    for (size_t i = 0; i < ARRAY_COUNT(shareable_fields); i++)
-        memset(rest + shareable_fields[i].offset, 0, shareable_fields[i].size);
-    return memcmp(rest, unset, sizeof rest) == 0 && t->options.isolation != TXN_SERIALIZABLE &&
-           t->journal.entries == NULL && (t->writes == NULL || write_set_spilled_bytes(t->writes) == 0);
+    return traffic_of(m->session->data, (m->decider != NULL ? m->decider : need_at(m, 0))->partition_id);
 }
 
-/* A group may wait for a lock that only another member needs. That must not use up this one's time. */
-static bool has_time(const struct data_session *s)
+uint64_t usual_commit_ns(const struct member *m) { return traffic_of_lane(m)->usual_ns; }
+
+/* The partition that most others need too, so that groups are few and large. One that decides already is preferred, so members do not
+ * waver between two. On a quiet shard it is where the member has locked last, as that lock is the likeliest to be waited for. */
+static const struct need *choose_decider(const struct member *m)
 {
-    return (s->lock_timeout_ns == 0 || s->lock_timeout_ns >= PATIENCE_NS) &&
-           (s->deadline_ns == 0 || s->deadline_ns >= env_now_ns(s->data->env) + 2 * (TURN_NS + PATIENCE_NS));
-}
-
-static void note_partition(void *member, const struct table_ref *table, struct bytes key)
-{
-    struct member *m = member;
-    struct point at = table_point(table, key);
-    uint64_t id = table_partition(m->session->data, table, &at).id;
-    for (size_t i = 0; i < BUF_COUNT(m->partitions, uint64_t); i++)
-        if (BUF_ITEMS(m->partitions, uint64_t)[i] == id) return;
-    buf_put(&m->partitions, &id, sizeof id);
-    m->lane_id += hash_u64(id);
-}
-
-/* A lent lock can't be made stronger. */
-static bool weigh_key(void *ctx, const struct table_ref *table, struct bytes key, const struct key_state *state)
-{
-    struct member *m = ctx;
-    note_partition(m, table, key);
-    m->weight += KEY_WEIGHT + key.n + state->write.value.n;
-    if (state->write.kind == 0) return m->weight <= MEMBER_WEIGHT_MAX;
-    enum lock_mode needed = txn_item_lock(state->write.must_be_absent ? ITEM_INSERT : state->write.kind);
-    return m->weight <= MEMBER_WEIGHT_MAX && !table->global &&
-           (state->checks.lock == LOCK_NONE || state->checks.lock >= needed);
-}
-
-static bool may_join(struct member *m)
-{
-    struct data_session *s = m->session;
-    struct error ignored; /* its own commit reports it */
-    m->weight = deferred_weight(s->txn);
-    bool may = m->weight != 0 && m->weight <= MEMBER_WEIGHT_MAX && is_plain(s->txn) && has_time(s) &&
-               all_keys(s->txn, weigh_key, m) && deferred_each_key(s->txn, note_partition, m) &&
-               session_check(s, &ignored) == ST_OK && share_check_own_storage(s->data, m->weight, &ignored) == ST_OK;
-    buf_deinit(&m->partitions);
-    return may;
-}
-
-/* ---- merging ---- */
-
-static bool has_checks(const struct key_checks *c)
-{
-    return c->has_version || c->must_exist || c->unchanged_since != 0 || c->lock != LOCK_NONE;
-}
-
-static bool key_fits(void *merged, const struct table_ref *table, struct bytes key, const struct key_state *state)
-{
-    struct key_state known;
-    const struct key_checks *a = &state->checks, *b = &known.checks;
-    if (write_set_find(((struct txn *)merged)->writes, state->key, &known, NULL) != ST_OK) return false;
-    if (MUTATION("group_members_overlap") || (known.write.kind == 0 && !has_checks(b))) return true;
-    return known.write.kind == 0 && state->write.kind == 0 && a->has_version == b->has_version &&
-           a->version == b->version && a->must_exist == b->must_exist && a->unchanged_since == b->unchanged_since;
-}
-
-struct merging {
-    struct txn *into;
-    struct data_session *from;
-    struct arena *arena;
-};
-
-static bool merge_key(void *ctx, const struct table_ref *table, struct bytes key, const struct key_state *state)
-{
-    const struct merging *m = ctx;
-    struct key_checks checks = state->checks;
-    checks.locked_at = 0; /* the member has the lock */
-    if (has_checks(&checks) && txn_add_checks(m->into, table, key, &checks, NULL) != ST_OK) return false;
-    if (state->write.kind == 0) return true;
-    if (state->checks.locked_at != 0) {
-        struct txn_held held = {checks.lock, state->checks.locked_at, m->from->txn->owner};
-        bytes_map_add(&m->into->commit.lent_for_writes,
-                      bytes_of(arena_copy(m->arena, state->key.p, state->key.n), state->key.n),
-                      arena_copy(m->arena, &held, sizeof held));
+    const struct buf *sites = &m->session->txn->beat.sites;
+    uint64_t locked_last = sites->n != 0
+                               ? BUF_ITEMS(*sites, struct site)[BUF_COUNT(*sites, struct site) - 1].partition_id
+                               : 0;
+    const struct need *chosen = NULL;
+    unsigned best = 0;
+    for (size_t i = 0; i < need_count(m); i++) {
+        const struct need *need = need_at(m, i);
+        const struct partition_traffic *traffic = traffic_of(m->session->data, need->partition_id);
+        unsigned score = traffic->lags
+                             ? 1
+                             : 2 + 2 * (traffic->members + traffic->decides) + (need->partition_id == locked_last);
+        if (!need->has_rows || score <= best) continue;
+        chosen = need;
+        best = score;
     }
-    return txn_add_write(m->into, table, key, &state->write, NULL) == ST_OK;
+    return chosen;
 }
 
-static bool merge(struct data_session *s, struct data_session *from, struct arena *arena)
+/* Besides their decider, the members of a lane have in common the partitions of their deferred writes, of which one may have to decide.
+ * They also wait for the same regions and the same lagging partitions, so that none is held up by what only another needs. */
+static uint64_t hash_of_lane(const struct member *m)
 {
-    const struct txn *t = from->txn;
-    for (size_t i = 0; i < BUF_COUNT(t->checks.guards, struct guard); i++) {
-        const struct guard *guard = &BUF_ITEMS(t->checks.guards, struct guard)[i];
-        data_guard(s, guard->table, buf_view(&guard->key), guard->version, guard->read_at);
+    uint64_t hash = 0;
+    for (size_t i = 0; i < need_count(m); i++) {
+        const struct need *need = need_at(m, i);
+        size_t first = 0;
+        while (need_at(m, first)->region != need->region) first++;
+        if (first == i) hash += hash_u64(~(uint64_t)need->region);
+        if (need->is_deferred || traffic_of(m->session->data, need->partition_id)->lags)
+            hash += hash_u64(need->partition_id);
     }
-    for (size_t i = 0; i < BUF_COUNT(t->journal.scopes, struct journal_scope); i++)
-        if (journal_is_kept(s, BUF_ITEMS(t->journal.scopes, struct journal_scope)[i].table)) return false;
-    data_see(s, from->token);
-    txn_rely_on_locks(s, from);
-    fences_copy(s->txn, t);
-    s->txn->written.adds_data |= t->written.adds_data;
-    s->txn->written.note_bytes += t->written.note_bytes;
-    s->txn->priority = MIN(s->txn->priority, t->priority);
-    return all_keys(from->txn, merge_key, &(struct merging){s->txn, from, arena}) && deferred_copy(s, t) == ST_OK;
+    return hash;
 }
 
-/* Takes the members that do not fit out of the group. */
-static bool merge_all(struct data_session *s, struct group *g, struct arena *arena)
+static void count_member(const struct member *m, int change)
+{
+    for (size_t i = 0; i < need_count(m); i++) {
+        struct partition_traffic *traffic = traffic_of(m->session->data, need_at(m, i)->partition_id);
+        traffic->members += (unsigned)change;
+        if (need_at(m, i) == m->decider) traffic->decides += (unsigned)change;
+        if (m->state == MEMBER_DONE && m->status == ST_OK) traffic->lags = false;
+    }
+}
+
+/* A commit takes two rounds of replication, and the next one begins as it enters the second. */
+static uint64_t turn_ns(struct data *d, const void *first_waiting)
+{
+    uint64_t usual_ns = usual_commit_ns(first_waiting);
+    return usual_ns != 0 ? MIN(usual_ns / 2, GROUP_TURN_MAX_NS) : FIRST_TURN_NS;
+}
+
+/* ---- committing ---- */
+
+const struct txn_address *group_decider(const struct group *g)
+{
+    const struct need *decider = g->members[0]->decider;
+    return decider != NULL && !MUTATION("group_decides_anywhere") ? &decider->address : NULL;
+}
+
+static void dismiss(struct member *m, enum member_state state)
+{
+    ASSERT(m->state == MEMBER_WAITS && state != MEMBER_WAITS);
+    m->state = state;
+    if (m->fiber != fiber_current()) fiber_wake(m->fiber);
+}
+
+/* False: the transaction is spoilt. */
+static bool merge_all(struct group *g, struct arena *arena)
 {
     size_t kept = 0;
     bool ok = true;
     for (size_t i = 0; i < g->count; i++) {
-        struct member *m = member_at(g, i);
-        if (i == 0 || (ok && all_keys(m->session->txn, key_fits, s->txn))) {
-            g->members[kept++] = m;
-            ok = merge(s, m->session, arena);
-        } else {
-            m->state = MEMBER_ALONE;
-            fiber_wake(m->fiber);
+        struct member *m = g->members[i];
+        if (ok && !member_fits(m, g->session->txn)) {
+            buf_put(&g->misfits, (const void *)&m, sizeof(struct member *));
+            continue;
         }
+        g->members[kept++] = m;
+        ok = ok && member_merge(m, g->session, arena);
     }
     g->count = kept;
     return ok;
 }
 
-/* ---- committing ---- */
-
-static void commit_merged(struct data *d, struct group *g)
+static void hand_outcome(const struct group *g, struct member *m, enum status st, const struct error *err)
 {
-    struct data_session *s = data_session_open(d, PRINCIPAL_NODE);
+    m->status = st;
+    if (st == ST_OK) group_note_released(g, m);
+    else error_set(m->err, st, "%s", err->text);
+    data_see(m->session, g->session->token);
+    m->session->committed_at = g->session->committed_at;
+    m->session->commit_copies = g->session->commit_copies;
+    dismiss(m, MEMBER_DONE);
+}
+
+/* After a failure without effect. If no member is to blame, nothing says that another attempt would do better. */
+static void dismiss_blamed(struct group *g)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < g->count; i++) {
+        struct member *m = g->members[i];
+        if (m->if_failed == MEMBER_WAITS) g->members[kept++] = m;
+        else dismiss(m, m->if_failed);
+    }
+    if (kept == g->count)
+        while (kept != 0) dismiss(g->members[--kept], MEMBER_ALONE);
+    g->count = kept;
+}
+
+/* Leaves in the group those that are to try again. Returns whether it has committed. */
+static bool attempt(struct data *d, struct group *g)
+{
+    struct data_session *s = g->session = data_session_open(d, PRINCIPAL_NODE);
     struct arena arena = {0};
     struct error err = {0};
-    data_set_lock_timeout(s, PATIENCE_NS);
+    data_set_lock_timeout(s, GROUP_PATIENCE_NS);
     txn_begin(s, (struct txn_options){0});
     txn_will_write(s->txn);
     s->txn->commit.is_group = true;
+    s->txn->commit.group = g;
     s->txn->commit.lent_for_writes.seed = s->txn->owner;
-    enum status st = merge_all(s, g, &arena) ? txn_commit(s, &err) : ST_CONFLICT;
-    bool is_settled = st == ST_OK || (st == ST_OUTCOME_UNKNOWN && !MUTATION("group_repeats_unknown_commit"));
-    if (st == ST_OK) d->shard->stats.commits_grouped += g->count;
-    for (size_t i = 0; i < g->count; i++) {
-        struct member *m = member_at(g, i);
-        ASSERT(m->state == MEMBER_WAITS);
-        m->state = is_settled ? MEMBER_DONE : MEMBER_ALONE;
-        m->status = st;
-        if (st == ST_OUTCOME_UNKNOWN) error_set(m->err, st, "%s", err.text);
-        data_see(m->session, s->token);
-        m->session->committed_at = s->committed_at;
-        m->session->commit_copies = s->commit_copies;
-        if (i != 0) fiber_wake(m->fiber);
+    for (size_t i = 0; i < g->count; i++) g->members[i]->if_failed = MEMBER_WAITS;
+    enum status st = merge_all(g, &arena) ? txn_commit(s, &err) : ST_CONFLICT;
+    if (st == ST_OK || (st == ST_OUTCOME_UNKNOWN && !MUTATION("group_repeats_unknown_commit"))) {
+        if (st == ST_OK) d->shard->stats.commits_grouped += g->count;
+        for (size_t i = 0; i < g->count; i++) hand_outcome(g, g->members[i], st, &err);
+        g->count = 0;
+    } else {
+        dismiss_blamed(g);
     }
+    buf_deinit(&g->told);
     data_session_close(s);
     arena_deinit(&arena);
+    return st == ST_OK;
 }
 
 /* On the fiber of the first member. */
 static void commit_members(struct data *d, void **members, size_t count, bool is_overdue)
 {
+    struct group g = {.members = (struct member **)members, .count = count};
     struct member *first = members[0];
-    if (count > 1) {
-        commit_merged(d, &(struct group){members, count});
-    } else {
-        first->status = commit_alone(first->session, first->err);
+    struct partition_traffic *traffic = traffic_of_lane(first);
+    uint64_t began_ns = env_now_ns(d->env);
+    bool has_committed = false;
+    if (count == 1) {
+        first->status = first->alone(first->session, first->err);
         first->state = MEMBER_DONE;
+        has_committed = first->status == ST_OK;
+    } else {
+        for (unsigned i = 0; i < ATTEMPTS_MAX && g.count > 1; i++) has_committed = attempt(d, &g) && i == 0;
+        for (size_t i = 0; i < g.count; i++) dismiss(g.members[i], MEMBER_ALONE);
+        for (size_t i = 0; i < BUF_COUNT(g.misfits, struct member *); i++)
+            dismiss(BUF_ITEMS(g.misfits, struct member *)[i], MEMBER_AGAIN);
+        buf_deinit(&g.misfits);
     }
+    if (!has_committed) return;
+    uint64_t took_ns = MAX(env_now_ns(d->env) - began_ns, 1);
+    traffic->usual_ns = traffic->usual_ns != 0 ? (3 * traffic->usual_ns + took_ns) / 4 : took_ns;
 }
 
-static uint64_t turn_ns(struct data *d, const void *first_waiting) { return TURN_NS; }
-
-enum status commit_in_group(struct data_session *s, struct error *err)
+static void join(struct member *m)
 {
     static const struct batch_rules rules = {commit_members, turn_ns, .overlap_below = BUSY_MEMBERS};
-    struct member m = {s, fiber_current(), err};
-    if (s->txn->commit.is_group || !may_join(&m)) return commit_alone(s, err);
-    struct batch *begun = batch_join(s->data, (struct batch_lane){&rules, {m.lane_id}}, &m, m.weight, GROUP_WEIGHT_MAX);
+    m->state = MEMBER_WAITS;
+    m->decider = choose_decider(m);
+    struct batch_lane lane = {&rules, {m->decider != NULL ? m->decider->partition_id : 0, hash_of_lane(m)}};
+    count_member(m, 1);
+    struct batch *begun = batch_join(m->session->data, lane, m, m->weight, GROUP_WEIGHT_MAX);
     if (begun != NULL) batch_run(begun);
-    while (m.state == MEMBER_WAITS) fiber_suspend();
-    return m.state == MEMBER_DONE ? m.status : commit_alone(s, err);
+    uint64_t mark = fiber_wait_begin();
+    while (m->state == MEMBER_WAITS) fiber_suspend();
+    fiber_wait_end(mark, TIME_CONSENSUS);
+    count_member(m, -1);
+}
+
+enum status commit_in_group(struct data_session *s, enum status (*alone)(struct data_session *s, struct error *err),
+                            struct error *err)
+{
+    struct member m = {s, fiber_current(), alone, err, MEMBER_AGAIN};
+    if (s->txn->commit.is_group) return alone(s, err);
+    for (unsigned joins = 0; m.state == MEMBER_AGAIN && joins < JOINS_MAX && member_may_join(&m); joins++) join(&m);
+    buf_deinit(&m.needs);
+    return m.state == MEMBER_DONE ? m.status : alone(s, err);
 }

@@ -7,6 +7,7 @@
 #include "data/txn/compatible.h"
 #include "data/txn/deadlock.h"
 #include "data/txn/fences.h"
+#include "data/txn/group_commit.h"
 #include "data/txn/late_options.h"
 #include "data/txn/new_keys.h"
 #include "data/txn/patch_bases.h"
@@ -681,7 +682,7 @@ static enum status commit(struct data_session *s, struct error *err)
     restore_read_guards(t);
     bool spilled = t->writes != NULL && write_set_spilled_bytes(t->writes) != 0;
     if (t->written.has_any || (t->checks.validates_reads && (spilled || t->checks.ranges.n != 0)))
-        return commit_logged(s, err);
+        return deferred_weight(t) == 0 ? commit_in_group(s, commit_logged, err) : commit_logged(s, err);
     size_t visited;
     if (t->checks.validates_reads && t->writes != NULL) st = recheck_reads(s, false, &visited, err);
     if (st == ST_OK) st = fences_check_if_in_doubt(s, err);
@@ -690,7 +691,7 @@ static enum status commit(struct data_session *s, struct error *err)
     return st;
 }
 
-enum status commit_alone(struct data_session *s, struct error *err)
+static enum status commit_with_deferred(struct data_session *s, struct error *err)
 {
     enum status st = key_reads_validate_listings(s, err);
     if (st == ST_OK) st = deferred_write_all(s, err);
@@ -706,7 +707,9 @@ enum status txn_commit(struct data_session *s, struct error *err)
     if (s->txn->written.has_any) snapshot_share_time(s);
     uint64_t computed_ns = fiber_hurry_begin(); /* its intents hold up even readers */
     s->is_committing = true;
-    enum status st = commit_in_group(s, err);
+    /* Deferred writes are merged before they are made, and other writes once they are complete. */
+    enum status st = deferred_weight(s->txn) != 0 ? commit_in_group(s, commit_with_deferred, err)
+                                                  : commit_with_deferred(s, err);
     s->is_committing = false;
     fiber_hurry_end(computed_ns);
     if (st == ST_OK && s->txn->written.has_any) snapshot_share_time(s);

@@ -127,7 +127,9 @@
     /* A new record goes into a bucket, and its intents into the tree: see txn_directory.h. */ \
     X(TXN_FLAG_INDEXED,         32, PREPARE, COMMIT, SETTLE, RECORD) \
     /* The header has `forgets`. */ \
-    X(TXN_FLAG_FORGETS,         33, PREPARE, COMMIT, RESOLVE, FORGET)
+    X(TXN_FLAG_FORGETS,         33, PREPARE, COMMIT, RESOLVE, FORGET) \
+    /* The owners of the locks that it names end with this commit: see data/txn/group_commit.c. */ \
+    X(TXN_FLAG_SHARED,          39, PREPARE, COMMIT, CONFIRM)
 
 /* clang-format on */
 

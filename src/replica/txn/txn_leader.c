@@ -27,6 +27,7 @@
 #include "replica/txn/txn_leader.h"
 #include "model/txn/txn_versions.h"
 
+#include "base/buf_array.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "model/kv/kv_span.h"
@@ -113,16 +114,23 @@ static void wake_if_needed(struct txn_leader *l)
 
 static struct bytes items_of(const struct txn_ticket *t) { return txn_items_of(t->op.opcode, t->body, &(bool){false}); }
 
+static size_t lender_count(const struct txn_ticket *t) { return BUF_COUNT(t->lenders, uint64_t); }
+static uint64_t lender_at(const struct txn_ticket *t, size_t i) { return BUF_ITEMS(t->lenders, uint64_t)[i]; }
+/* How many of its lenders end with it. The lender of a session's advisory lock does not. */
+static size_t member_count(const struct txn_ticket *t)
+{
+    return t->header.flags & TXN_FLAG_SHARED ? lender_count(t) : 0;
+}
+
 /* Whether an op that is on its way through the log relies on the owner's locks. */
 bool is_committing(const struct txn_leader *l, uint64_t id)
 {
-    struct txn_item item;
     for (struct link *k = list_first(&l->logging); k != NULL; k = list_next(&l->logging, k)) {
         const struct txn_ticket *t = CONTAINER_OF(k, struct txn_ticket, link);
         if (!(t->header.flags & TXN_FLAG_CONFIRMS)) continue;
         if (t->header.owner == id) return true;
-        for (struct reader in = reader_of(t->names_others ? items_of(t) : BYTES_LIT("")); txn_item_get(&in, &item);)
-            if (item.kind == ITEM_LOCKED_KEY && item.number == id) return true;
+        for (size_t i = 0; i < lender_count(t); i++)
+            if (lender_at(t, i) == id) return true;
     }
     return false;
 }
@@ -171,6 +179,7 @@ static void ticket_free(struct txn_ticket *t)
     t->request->done = t->done;
     t->request->ticket = NULL;
     buf_deinit(&t->result);
+    buf_deinit(&t->lenders);
     mem_free(t);
 }
 
@@ -233,6 +242,8 @@ static void release_after(struct txn_ticket *t, const struct txn_answer *answer)
     struct holder *h = map_get(&l->holders, t->header.owner);
     bool succeeded = answer->verdict == VERDICT_OK;
     bool resolved = t->op.opcode == TXN_OP_RESOLVE && succeeded && answer->number == 0;
+    for (size_t i = 0; t->op.opcode == TXN_OP_COMMIT && succeeded && i < member_count(t); i++)
+        holder_release(l, lender_at(t, i));
     if (h == NULL) return;
     bool ends = resolved && !(t->header.flags & TXN_FLAG_KEEP_LOCKS);
     /* The pieces that a committed transaction has yet to write have their intents. */
@@ -478,17 +489,20 @@ static enum confirmation check_locks(struct txn_ticket *t)
     struct txn_item item;
     struct txn_held held;
     if (!(t->header.flags & TXN_FLAG_CONFIRMS) || MUTATION("txn_lost_lock_unnoticed")) return LOCKS_HELD;
+    buf_clear(&t->lenders);
     for (struct reader in = reader_of(items_of(t)); txn_item_get(&in, &item);) {
         if (!txn_item_held(&item, &held)) continue;
         uint64_t owner = held.owner != 0 ? held.owner : t->header.owner;
         const struct holder *h = map_get(&l->holders, owner);
         struct lock_request lock = {.key = item.key, .is_range = item.kind == ITEM_LOCKED_RANGE, .mode = held.mode};
         if (lock.is_range) lock.range_hi = item.value;
-        t->names_others = t->names_others || held.owner != 0;
+        if (held.owner != 0) buf_put(&t->lenders, &owner, sizeof owner);
         if (h == NULL || !lock_held_since(&l->locks, &h->locks, &lock,
                                           MUTATION("txn_lock_taken_again_counts") ? UINT64_MAX : held.since))
             return grace_expects(l, owner, &lock, held.since, t->came_ns) ? LOCKS_TO_BE_RECLAIMED : LOCKS_LOST;
     }
+    for (size_t i = 0; i < member_count(t) && !MUTATION("group_member_counts_as_open"); i++)
+        holder_note_ending(t->leader, lender_at(t, i));
     return LOCKS_HELD;
 }
 
@@ -558,13 +572,14 @@ static bool admit_piece(struct txn_ticket *t)
     if (confirmation != LOCKS_HELD) return admit_unconfirmed(t, confirmation);
     struct holder *h = holder_heard(l, t->header.owner);
     struct txn_item item, last_lock = {0};
-    uint64_t index = 0;
+    /* Each member of a group would have claimed all its keys. */
+    uint64_t index = 0, claimed = t->header.flags & TXN_FLAG_SHARED ? UINT64_MAX : CLAIMED_ITEMS;
     for (struct reader in = reader_of(items); txn_item_get(&in, &item); index++) {
         struct lock_request request = {.key = item.key,
                                        .mode = txn_item_lock(item.kind),
-                                       .keeping = index < CLAIMED_ITEMS ? LOCK_TEMPORARY : LOCK_TEST,
+                                       .keeping = index < claimed ? LOCK_TEMPORARY : LOCK_TEST,
                                        .now = partition_time(l->replica)};
-        if (item.kind == ITEM_LOCKED_KEY && t->names_others) last_lock = item;
+        if (item.kind == ITEM_LOCKED_KEY && lender_count(t) != 0) last_lock = item;
         if (!txn_item_writes(item.kind) || is_lent(&last_lock, &request)) continue;
         if (lock_acquire(&l->locks, &h->locks, &request, NULL)) continue;
         if (!serves_key(l->replica, item.key)) continue; /* the answer will be VERDICT_MOVED */

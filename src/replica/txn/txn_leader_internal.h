@@ -46,8 +46,8 @@ struct txn_ticket {
     struct reader body;       /* … and what follows it */
     struct lock_owner plain;  /* of any other */
     bool makes_record;
-    bool names_others; /* its items name locks of other owners */
-    bool held_back;    /* it waits for a drain, a hand-over, a reclaim, a roster or an ending holder, not for a lock */
+    struct buf lenders; /* uint64_t: the other owners whose locks its items name; one may be listed twice */
+    bool held_back;     /* it waits for a drain, a hand-over, a reclaim, a roster or an ending holder, not for a lock */
     uint64_t came_ns;
     enum status status;
     struct buf result;

@@ -17,6 +17,8 @@ void gate_allow_patience(struct gate *g);
 bool gate_has_patience(const struct gate *g);
 /* This request, which is under way, ends at its deadline after all. */
 void gate_end_patience(struct gate *g, struct request *r);
+/* This request, which is under way, ends now as if it had timed out: its `done` runs in this call. Its table must use Raft. */
+void gate_give_up(struct gate *g, struct request *r, const char *why);
 /* Is a majority of the voters of the table's first partition silent, and no leader known to answer? */
 bool gate_is_cut_off_from(const struct gate *g, uint32_t table);
 
