@@ -94,6 +94,15 @@ def check_rules(cairn):
     rows(cairn, 'DROP TABLE late; DROP SCHEMA "a.b" CASCADE')
 
 
+def check_a_distributed_query_reads_only_its_tables(cairn, other):
+    for changed, sqlstate in ("UPDATE shop SET sold = sold", None), ("UPDATE visit SET amount = amount", "40001"):
+        rows(cairn, "BEGIN ISOLATION LEVEL SERIALIZABLE; SET LOCAL cairn.distribute = always")
+        assert "Gather" in str(rows(cairn, "EXPLAIN SELECT sum(amount) FROM visit"))
+        rows(cairn, """SELECT sum(amount) FROM visit; UPDATE "Sale" SET note = note WHERE "shop, id" = 1 AND id = 0""")
+        rows(other, changed)
+        assert ask(cairn, "COMMIT").sqlstate == sqlstate, changed
+
+
 def check_tables_stay_apart(cairn, other):
     rows(other, "BEGIN; LOCK TABLE visit")
     rows(cairn, "SET lock_timeout = '200ms'; UPDATE shop SET sold = sold")
@@ -129,5 +138,6 @@ with Cluster(sys.argv[1], 3, WITHOUT_UNDO) as cluster:  # it waits for a group's
     clients = [connect(node.port) for node in cluster.nodes]
     check_advice(clients)
     check_rules(clients[1])
+    check_a_distributed_query_reads_only_its_tables(clients[1], clients[2])
     check_tables_stay_apart(clients[1], clients[2])
     check_the_group_outlasts_its_first_table(clients[2])

@@ -6,6 +6,7 @@
 #include "sql/catalog/grant_changes.h"
 #include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/placement/placement.h"
+#include "sql/catalog/placement/table_group.h"
 #include "sql/catalog/settings/spill_limit.h"
 #include "sql/catalog/txn/txn.h"
 #include "sql/distribute/service.h"
@@ -13,19 +14,29 @@
 
 struct query_service *sql_txn_service(struct sql_txn *txn) { return txn->engine->service; }
 
+/* A member of a table group shares only its own ranges, so that SERIALIZABLE does not count the other members as read. */
+static bool share_rows(struct sql_txn *txn, const struct relation *table, uint32_t rows_table, bool *out_shared,
+                       struct sql_error *err)
+{
+    enum status st = ST_OK;
+    for (uint32_t i = 0; st == ST_OK && *out_shared && i < rows_range_count(table); i++) {
+        struct rows_range_keys keys;
+        struct data_range rows = range_without_marker(table, rows_range(&keys, table, i));
+        st = txn_share_range(txn->data, rows_table, rows, out_shared, &txn->data_error);
+    }
+    return sql_txn_ok(txn, st, err);
+}
+
 static bool share_table(struct sql_txn *txn, const struct relation *table, bool *out_shared, struct sql_error *err)
 {
-    struct catalog_key key;
     uint32_t rows_table;
     bool own_rows_only; /* false, as a shared table is older than the snapshot */
     if (schema_object(&txn->names, table->oid) != table) return sql_txn_stale(txn, err);
     *out_shared = schema_view_object(txn->catalog.base, table->oid) == table &&
                   table->version <= txn_snapshot_time(txn->data);
-    struct data_range rows = range_without_marker(table, catalog_rows_range(&key, table));
     return !*out_shared ||
            (snapshot_check_table(txn, table, &own_rows_only, err) &&
-            table_attach_to_read(txn, table, &rows_table, err) &&
-            sql_txn_ok(txn, txn_share_range(txn->data, rows_table, rows, out_shared, &txn->data_error), err));
+            table_attach_to_read(txn, table, &rows_table, err) && share_rows(txn, table, rows_table, out_shared, err));
 }
 
 /* Workers have no catalog, so all checks of the tables are made here. They check no guards either: reading the schema after the
