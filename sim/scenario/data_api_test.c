@@ -434,6 +434,57 @@ static void test_a_commit_fails_only_if_its_own_guard_has_changed(void **state)
     finish(&g);
 }
 
+/* ---- the end of a decision ---- */
+
+enum { CROSSING_COMMITS = 200 };
+static bool keeps_committing;
+
+static void commit_across(struct actor *a)
+{
+    char key[16];
+    for (int i = 0; i < CROSSING_COMMITS || keeps_committing; i++) {
+        begin(a, TXN_READ_COMMITTED);
+        for (const char *initial = "az"; *initial != 0; initial++) {
+            snprintf(key, sizeof key, "%c%d", *initial, i);
+            put(a, key, "1");
+        }
+        OK(txn_commit(a->s, &a->err));
+    }
+}
+
+static uint64_t ops_applied(struct rig *g) { return host_of(g, 0)->stats.ops_applied; }
+
+static void test_a_forget_rides_on_the_next_commit(void **state)
+{
+    struct rig g;
+    start(&g, 11);
+    uint64_t before = ops_applied(&g);
+    actor_run(&g, 0, &(struct actor){0}, commit_across);
+    world_run(g.w, 500 * NS_PER_MS); /* too short for a leader to take the last decision for abandoned */
+    assert_int_equal(records(&g), 0);
+    assert_in_range(ops_applied(&g) - before, 3 * CROSSING_COMMITS, 3 * CROSSING_COMMITS + CROSSING_COMMITS / 10);
+    finish(&g);
+}
+
+/* The leader holds back the next commit until its records are gone, and so also the FORGETs that ride on that commit. */
+static void test_a_decider_is_split_while_commits_go_on(void **state)
+{
+    struct rig g;
+    struct actor a = {0};
+    uint64_t first = 0;
+    start(&g, 12);
+    keeps_committing = true;
+    actor_start(&g, 0, &a, commit_across);
+    world_run(g.w, 100 * NS_PER_MS);
+    partition_count(&g, a.table, &first);
+    admin_split_middle(g.c, first);
+    world_run(g.w, 5 * NS_PER_S);
+    assert_int_equal(partition_count(&g, a.table, &first), 3);
+    keeps_committing = false;
+    actor_wait(&a);
+    finish(&g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -447,6 +498,8 @@ int main(void)
         cmocka_unit_test(test_a_retry_leaves_no_record_of_its_last_attempt),
         cmocka_unit_test(test_a_commit_that_cannot_remove_its_record_makes_no_other_attempt),
         cmocka_unit_test(test_a_commit_fails_only_if_its_own_guard_has_changed),
+        cmocka_unit_test(test_a_forget_rides_on_the_next_commit),
+        cmocka_unit_test(test_a_decider_is_split_while_commits_go_on),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "data/data_internal.h"
 #include "data/txn/follower_reads.h"
+#include "data/txn/forgets.h"
 #include "model/catalog/catalog.h"
 #include "model/op_table.h"
 #include "model/result.h"
@@ -208,6 +209,7 @@ static void run_calls(struct data *d, struct data_session *s, struct call *calls
             c->status = error_set(&c->request.err, ST_NOT_FOUND, "the table was repartitioned");
             continue;
         }
+        if (c->request.kind == REQUEST_WRITE) forgets_attach(d, c);
         follower_read_begin(d, t, c);
         if (!follower_read_is_held(c)) submit(d, c, &group);
     }
@@ -220,6 +222,7 @@ static void run_calls(struct data *d, struct data_session *s, struct call *calls
             submit(d, c, &group);
             await_answers(s, &group, c, 1);
         }
+        if (c->request.kind == REQUEST_WRITE) forgets_note_answer(d, c);
         count_read(d, c);
     }
     if (group.last != NULL) fiber_wait_end(mark, call_time_kind(d, group.last));

@@ -11,6 +11,7 @@
 #include "data/shares.h"
 #include "data/spill_file.h"
 #include "data/txn/follower_reads.h"
+#include "data/txn/forgets.h"
 #include "data/txn/release.h"
 #include "data/txn/rounds.h"
 #include "env/fiber_away.h"
@@ -69,6 +70,7 @@ struct data *data_new(const struct data_options *options)
     rng_init(&d->shard->rng, env_random_u64(d->env));
     list_init(&d->shard->page_slots.waiters);
     env_timer_init(d->loop, &d->shard->stop_timer, on_stop_timer);
+    d->shard->forgets = forgets_new(d);
     heartbeat_init(d);
     d->shard->rounds = rounds_new(d);
     d->shard->follower_reads = follower_reads_new(d);
@@ -120,6 +122,7 @@ static void free_shard(struct data_shard *shard)
     guards_read_clear(shard);
     map_deinit(&shard->followed.scopes);
     map_deinit(&shard->watched);
+    forgets_free(shard->forgets);
     map_deinit(&shard->recovering);
     map_deinit(&shard->many_retired);
     for (size_t i = 0; map_each(&shard->unlocked, &i, &table, &ts);) mem_free(ts);

@@ -37,10 +37,11 @@ struct data_shard {
     struct {
         unsigned count;
         struct list waiters;
-    } page_slots;            /* memory_pressure.c's */
-    struct map guarded;      /* table → hlc_t: data_guarded_changed */
-    struct map guards_read;  /* guarded.c's */
-    struct map watched;      /* owner → struct txn: those whose locks are watched, until one is reported lost */
+    } page_slots;           /* memory_pressure.c's */
+    struct map guarded;     /* table → hlc_t: data_guarded_changed */
+    struct map guards_read; /* guarded.c's */
+    struct map watched;     /* owner → struct txn: those whose locks are watched, until one is reported lost */
+    struct forgets *forgets;
     struct map recovering;   /* hashes of the records that data_recover is working on */
     struct map many_retired; /* hashes of retired keys that are too many for transactions (erase.c) */
     struct map unlocked; /* reserve.c: hashes of garbage records → uint64_t: since when they are known to be unlocked */

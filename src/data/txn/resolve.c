@@ -8,7 +8,9 @@
  * that another table has yet to learn. If the table has no majority, the drop waits instead until no table that has one
  * holds a prepared record that names it as the decider. */
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "data/data_internal.h"
+#include "data/txn/forgets.h"
 #include "model/catalog/catalog.h"
 #include "model/txn/txn_directory.h"
 #include "model/txn/txn_sorted.h"
@@ -50,12 +52,13 @@ bool resolution_run(struct resolution *r)
 {
     bool reached = true;
     ASSERT(r->attempt != 0 || r->participants.n == 0);
+    if (r->has_decision && MUTATION("txn_forget_before_resolve")) forgets_add(r->data, &r->decider, r->attempt);
     while (r->participants.n != 0) reached = resolve_round(r) && reached;
     buf_deinit(&r->participants);
     if (!r->has_decision || !reached) return reached;
-    struct call forget;
-    call_init(&forget, &r->decider, TXN_OP_FORGET, header_of(r));
-    call_send(r->data, &forget);
+    /* A drop or a split may be waiting for the end of a large commit, or of a recovery. */
+    bool is_urgent = (r->flags & (TXN_FLAG_BULK | TXN_FLAG_KEEP_LOCKS)) != 0;
+    (is_urgent ? forgets_send_now : forgets_add)(r->data, &r->decider, r->attempt);
     return reached;
 }
 

@@ -72,14 +72,20 @@ static enum status list_intents(struct txn_run *run, struct txn_record *record, 
     return st;
 }
 
+/* In the simulator, leaves are split at once, and every other attempt finds the tree full. */
+static struct intent_tree_limits tree_limits(const struct txn_header *h)
+{
+    if (!(h->flags & TXN_FLAG_FEW_INTENTS)) return (struct intent_tree_limits){.leaf_bytes = 4 << 10, .bytes = 4 << 20};
+    return (struct intent_tree_limits){.leaf_bytes = 32, .bytes = h->attempt & 2 ? 0 : 1 << 10};
+}
+
 /* Leaves none in run->intents, unless the tree is full. */
 static enum status index_intents(struct txn_run *run, struct txn_directory *d, struct txn_record *record)
 {
-    static const struct intent_tree_limits usual = {.leaf_bytes = 4 << 10, .bytes = 4 << 20};
-    static const struct intent_tree_limits few = {.leaf_bytes = 96, .bytes = 512};
+    struct intent_tree_limits limits = tree_limits(&run->header);
     bool added = false;
-    enum status st = txn_directory_add_intents(run->kv.view, d, record, buf_view(&run->intents.encoded),
-                                               run->header.flags & TXN_FLAG_FEW_INTENTS ? &few : &usual, &added);
+    enum status st = txn_directory_add_intents(run->kv.view, d, record, buf_view(&run->intents.encoded), &limits,
+                                               &added);
     if (added) buf_clear(&run->intents.encoded);
     return st;
 }
