@@ -168,6 +168,16 @@ static void run_until_recorded(struct rig *g, uint32_t table)
 
 static void end_leadership_state(void *replica) { txn_leader_end(replica); }
 
+/* The lock's partition is prepared, as the transaction writes there, but has begun to lock elsewhere since. */
+static void begin_to_write_both(struct actor *a)
+{
+    struct bytes key = K("last");
+    struct data_value v;
+    begin_increment(a);
+    put(a, "n", "1");
+    OK(data_get(a->s, tables[1], &key, 1, DATA_UPDATE, 0, &v, &a->err));
+}
+
 static void try_guard(struct actor *a)
 {
     data_set_lock_timeout(a->s, 100 * NS_PER_MS);
@@ -187,7 +197,7 @@ static bool intents_keep_locks(uint64_t seed)
         unsigned leader;
         start(&g, seed);
         struct replica *r = leading(&g, tables[0], &leader);
-        actor_run(&g, (leader + 1) % 3, &first, begin_increment);
+        actor_run(&g, (leader + 1) % 3, &first, begin_to_write_both);
         actor_start(&g, (leader + 1) % 3, &first, commit_it);
         run_until_recorded(&g, tables[0]);
         world_pause(machine(&g, (leader + 1) % 3), NS_PER_S);

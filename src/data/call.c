@@ -5,9 +5,11 @@
 #include "data/data_internal.h"
 #include "data/txn/follower_reads.h"
 #include "data/txn/forgets.h"
+#include "data/txn/promises.h"
 #include "model/catalog/catalog.h"
 #include "model/op_table.h"
 #include "model/result.h"
+#include "model/txn/txn_promise.h"
 #include "router/gate/gate_patience.h"
 #include "router/gate/gate_writer.h"
 
@@ -100,12 +102,15 @@ static void decode_answer(struct call *c)
     }
 }
 
+static bool asks_for_locks(const struct request *r)
+{
+    return r->opcode == TXN_OP_LOCK || r->opcode == TXN_OP_LOCK_RANGE || r->opcode == TXN_OP_LOCK_FREE;
+}
+
 enum time_kind call_time_kind(struct data *d, const struct call *c)
 {
     const struct request *r = &c->request;
-    if (r->opcode == TXN_OP_LOCK || r->opcode == TXN_OP_LOCK_RANGE || r->opcode == TXN_OP_LOCK_FREE ||
-        c->answer.verdict == VERDICT_BLOCKED)
-        return TIME_LOCKS;
+    if (asks_for_locks(r) || c->answer.verdict == VERDICT_BLOCKED) return TIME_LOCKS;
     if (r->kind == REQUEST_WRITE) return TIME_CONSENSUS;
     const struct gate_partition *p = gate_partition_of(d->gate, r->table, &r->at);
     return p != NULL && p->leader_node == gate_self(d->gate) ? TIME_DISK : TIME_NODES;
@@ -234,6 +239,9 @@ void session_calls_run(struct data_session *s, struct call *calls, size_t count)
 {
     for (size_t i = 0; s->patient && i < count; i++) calls[i].request.timeout_ns = session_timeout_ns(s);
     run_calls(s->data, s, calls, count);
+    for (const struct call *c = calls; c < calls + count; c++)
+        if (c->status == ST_OK && asks_for_locks(&c->request))
+            session_raise_floor(s, txn_floor_get(buf_view(&c->result)));
 }
 
 struct sent_call {

@@ -95,6 +95,7 @@ struct data_session {
     struct txn *txn;            /* NULL: none is open */
     struct level level;
     hlc_t token;
+    hlc_t floor;                           /* see session_raise_floor */
     uint64_t deadline_ns, lock_timeout_ns; /* 0: none */
     bool cancelled;
     bool frees_space;

@@ -268,6 +268,7 @@ enum reconciled replica_reconcile(struct replica *r, const struct raft_config *w
         if (needs_unfit(r, &next, now)) return RECONCILED_NOT_YET;
         bool leaves = !config_has_role(&next, r->replica_id, RAFT_VOTER);
         if (leaves && (!has_ready_successor(r, &next) || !txn_leader_hand_over(r))) return RECONCILED_NOT_YET;
+        if (!txn_leader_drains_promises(r)) return RECONCILED_NOT_YET;
         replica_spare_replay(r);
         change_config(r, &view, &next, host_now(r->host));
         return RECONCILED_NOT_YET;

@@ -16,7 +16,7 @@ static hlc_t config_ts(const struct raft *r, const struct raft_config *c)
     for (unsigned i = 0; i < c->count; i++)
         carries |= raft_roles_in_sync(c, c->members[i].roles) &&
                    !raft_config_in_sync(raft_config_now(r), c->members[i].replica_id);
-    return carries ? MAX(raft_hlc_floor(r), liveness_used(r->liveness)) : r->log.last_ts;
+    return carries ? raft_past_used(r) : r->log.last_ts;
 }
 
 static void append_config(struct raft *r, const struct raft_config *wanted)

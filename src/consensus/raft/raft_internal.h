@@ -183,6 +183,7 @@ struct raft {
     uint64_t own_first; /* our first entry of this term; commits what came before */
     uint64_t uncommitted_bytes;
     hlc_t floor;          /* the bounds of the votes that elected us */
+    hlc_t reserved;       /* see raft_reserve.h */
     bool vote_transfer;   /* candidate: the old leader agreed */
     bool seeking;         /* asking for votes beforehand was reported, and is not again */
     bool unanimous;       /* elected by all voters, suspects too */
@@ -260,6 +261,7 @@ void raft_vote_on_reply(struct raft *r, const struct raft_message *m);
 
 /* ---- raft_past.c ---- */
 void raft_past_init(struct raft *r);
+hlc_t raft_past_used(const struct raft *r);   /* at or above every time that this leader has used or reserved */
 void raft_past_count_promise(struct raft *r); /* its leader does not rely on it any more */
 /* No leader up to `term` has used a time above `bound`, or will. */
 void raft_past_learn(struct raft *r, uint64_t term, hlc_t bound);

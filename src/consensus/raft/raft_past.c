@@ -36,6 +36,7 @@
  *
  * The script `raft/limits.txt` and the profile `clocks` test these cases. */
 #include "consensus/raft/raft_internal.h"
+#include "consensus/raft/raft_reserve.h"
 
 #define WAIT_MAX_MS 3000 /* a bound further ahead comes from a wrong clock, and waiting would not help */
 #define ROUNDING_MS 2    /* two readings of a clock that counts milliseconds */
@@ -52,11 +53,18 @@ static bool promise_is_open(const struct raft *r)
     return r->promise.leader != 0 && !r->promise.counted && r->promise.term > r->past.exact_term;
 }
 
+void raft_reserve_time(struct raft *r, hlc_t until) { r->reserved = until; }
+
+hlc_t raft_past_used(const struct raft *r)
+{
+    return MAX(MAX(raft_hlc_floor(r), liveness_used(r->liveness)), r->reserved);
+}
+
 hlc_t raft_past_bound(const struct raft *r)
 {
     hlc_t bound = r->past.bound;
     if (promise_is_open(r)) bound = MAX(bound, liveness_acknowledged(r->liveness, r->promise.store, r->promise.epoch));
-    if (r->role == RAFT_LEADER) bound = MAX(bound, MAX(raft_hlc_floor(r), liveness_used(r->liveness)));
+    if (r->role == RAFT_LEADER) bound = MAX(bound, raft_past_used(r));
     return bound;
 }
 
@@ -79,7 +87,7 @@ void raft_past_learn(struct raft *r, uint64_t term, hlc_t bound)
 void raft_past_end_term(struct raft *r)
 {
     ASSERT(r->role == RAFT_LEADER);
-    raft_past_learn(r, r->term, MAX(raft_hlc_floor(r), liveness_used(r->liveness)));
+    raft_past_learn(r, r->term, raft_past_used(r));
 }
 
 hlc_t raft_past_exact(const struct raft *r, uint64_t term) { return term <= r->past.exact_term ? r->past.bound : 0; }

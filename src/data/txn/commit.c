@@ -5,6 +5,9 @@
  * aborted and made again; only one that is older than the intent's transaction waits for it (wait-die). So no two attempts ever
  * wait for each other.
  *
+ * A participant that writes nothing is asked for a promise in place of a PREPARE (promises.h). If it gives none, or the COMMIT comes too
+ * late for one, the same attempt prepares those pieces after all.
+ *
  * Functions here return ST_BUSY for "abort this attempt and make another".
  *
  * A PREPARE or COMMIT never waits for a lock: the leader refuses it, and the attempt is aborted. If another copy of the
@@ -33,9 +36,11 @@
 #include "data/txn/commit_writer.h"
 #include "data/txn/fences.h"
 #include "data/txn/group_commit.h"
+#include "data/txn/promises.h"
 #include "data/txn/table_locks.h"
 #include "data/txn/waits.h"
 #include "model/txn/txn_new_key.h"
+#include "model/txn/txn_promise.h"
 #include "model/txn/txn_sorted.h"
 #include "model/txn/txn_tuples.h"
 #include "table/global.h"
@@ -63,7 +68,9 @@ struct participant {
     size_t last_item_at;
     size_t weight; /* its bytes, if its patches were whole values */
     unsigned items, incarnations;
+    struct buf promised; /* the items that it has promised */
     bool writes;
+    bool needs_record;   /* no promise will do */
     bool unannounced;    /* its record has yet to get TXN_FLAG_CROSS_TABLE */
     bool sent, prepared; /* a PREPARE was sent; one has succeeded */
 };
@@ -86,6 +93,8 @@ struct commit {
     hlc_t first_prepare; /* the lowest of any record */
     hlc_t above;
     hlc_t commit_ts;
+    hlc_t promised_until; /* the earliest end of the attempt's promises; 0: it has none */
+    bool shuns_promises;
     uint64_t guards_advanced; /* the transaction's count when the attempt began */
     bool large;
     bool deciding;      /* all items have been added */
@@ -229,6 +238,8 @@ static void append_item(struct commit *c, size_t i, const struct txn_item *item)
     p->items++;
     p->incarnations += txn_item_makes_incarnation(item) || txn_item_is_split(item, TXN_FLAG_TUPLES);
     p->writes = p->writes || txn_item_writes(item->kind);
+    p->needs_record = p->needs_record || p->writes || item->kind == ITEM_RANGE || item->kind == ITEM_GUARDED ||
+                      item->kind == ITEM_JOURNAL;
 }
 
 /* A range becomes one item for each partition that it touches. */
@@ -269,6 +280,7 @@ static enum status cut_again(struct commit *c, size_t i, struct bytes items, str
     if (in.failed || !point_in(&p->at, &lo, &hi)) return error_set(err, ST_CORRUPT, "a partition named wrong bounds");
     if (point_compare(&lo, &p->lo) > 0) p->lo = lo;
     if (point_compare(&hi, &p->hi) < 0) p->hi = hi;
+    c->shuns_promises = c->shuns_promises || p->needs_record; /* the items don't tell which of them need one */
     add_again(c, table, items);
     return ST_OK;
 }
@@ -306,6 +318,14 @@ static enum status wait_a_moment(struct commit *c, struct error *err)
         return error_set(err, ST_LOCKED, "a key was not released within the lock timeout");
     c->counted_ns = env_now_ns(s->data->env);
     return session_back_off(s, c->waits++, err);
+}
+
+/* Those who have the promises may be waiting for this attempt's records, so it gives way unless it has prepared much. This is no wait
+ * for a lock. */
+static enum status outwait_promises(struct commit *c, struct error *err)
+{
+    c->counted_ns = env_now_ns(c->txn->data->env);
+    return sent_any(c) && c->prepared_bytes < BUFFERED_MAX ? ST_BUSY : wait_a_moment(c, err);
 }
 
 /* Guards outside the decider's table are validated by their versions (add_foreign_guards), so a change that they accept shows as a
@@ -349,6 +369,10 @@ static enum status piece_refused(struct commit *c, size_t i, struct bytes items,
         buf_put_bytes(&c->session->failed_key, answer->rest);
         return error_set(err, ST_EXISTS, "the key already exists");
     case VERDICT_BLOCKED:
+        if (bytes_equal(answer->rest, BLOCKED_BY_PROMISES)) {
+            st = outwait_promises(c, err);
+            break;
+        }
         st = sent_any(c) && c->txn->priority >= answer->number ? ST_BUSY : wait_a_moment(c, err);
         break;
     case VERDICT_GUARD_CHANGED:
@@ -426,9 +450,57 @@ static void build_prepare(struct commit *c, const struct piece *piece, struct ca
     buf_put_bytes(&call->request.body, buf_view(&piece->items));
 }
 
+static bool asks_for_promise(const struct commit *c, size_t i)
+{
+    const struct participant *p = participant(c, i);
+    return c->deciding && !c->large && !c->shuns_promises && i != c->decider && !p->needs_record && !p->sent &&
+           promises_are_given(c->txn, &p->table);
+}
+
+static void build_piece(struct commit *c, const struct piece *piece, struct call *call)
+{
+    const struct participant *p = participant(c, piece->participant);
+    if (c->only_confirms) build_confirm(c, piece, call);
+    else if (!asks_for_promise(c, piece->participant)) build_prepare(c, piece, call);
+    else promise_build_call(c->txn, &p->table, &p->at, buf_view(&piece->items), call);
+}
+
+/* The answer is VERDICT_OK or VERDICT_BLOCKED. */
+static void take_promise(struct commit *c, const struct piece *piece, const struct txn_answer *answer)
+{
+    struct participant *p = participant(c, piece->participant);
+    struct txn_promise promise;
+    if (answer->verdict != VERDICT_OK || !txn_promise_get(answer->rest, &promise)) {
+        p->needs_record = true;
+        add_again(c, p->table, buf_view(&piece->items));
+        return;
+    }
+    buf_put_bytes(&p->promised, buf_view(&piece->items));
+    if (!MUTATION("commit_not_above_promises")) c->above = MAX(c->above, promise.from);
+    c->promised_until = c->promised_until != 0 ? MIN(c->promised_until, promise.until) : promise.until;
+}
+
+/* Puts the promised items back, to be prepared. */
+static void give_up_promises(struct commit *c)
+{
+    c->shuns_promises = true;
+    c->promised_until = 0;
+    for (size_t i = 0; i < participant_count(c); i++) {
+        struct buf items = participant(c, i)->promised;
+        participant(c, i)->promised = (struct buf){0};
+        add_again(c, participant(c, i)->table, buf_view(&items));
+        buf_deinit(&items);
+    }
+}
+
 static enum status take_prepared(struct commit *c, const struct piece *piece, const struct call *call,
                                  struct error *err)
 {
+    if (call->status == ST_OK && call->request.opcode == TXN_OP_CONFIRM && !c->only_confirms &&
+        (call->answer.verdict == VERDICT_OK || call->answer.verdict == VERDICT_BLOCKED)) {
+        take_promise(c, piece, &call->answer);
+        return ST_OK;
+    }
     if (call->status == ST_OUTCOME_UNKNOWN) /* of the PREPARE. The transaction's is known: it will not be committed */
         return error_set(err, ST_UNAVAILABLE, "%s", call->request.err.text);
     if (call->status != ST_OK || call->answer.verdict != VERDICT_OK)
@@ -450,7 +522,7 @@ static enum status prepare_pieces(struct commit *c, size_t count, struct error *
     struct call *calls = mem_alloc(count * sizeof *calls);
     enum status st = ST_OK;
     buf_consume(&c->pieces, count * sizeof *pieces);
-    for (size_t i = 0; i < count; i++) (c->only_confirms ? build_confirm : build_prepare)(c, &pieces[i], &calls[i]);
+    for (size_t i = 0; i < count; i++) build_piece(c, &pieces[i], &calls[i]);
     run_calls(c, calls, count);
     for (size_t i = 0; i < count; i++) {
         c->buffered -= pieces[i].items.n;
@@ -538,6 +610,9 @@ static void add_key_items(struct commit *c, const struct table_ref *table, const
     if (write->must_be_absent) add_item(c, *table, (struct txn_item){ITEM_INSERT, key, write->value});
     if (write->kind != 0 && !(write->must_be_absent && write->kind == ITEM_PUT))
         add_item(c, *table, item_of_write(key, state));
+    /* Such checks have just added an item. */
+    if (!promise_covers(checks) && !MUTATION("promise_covers_unlocked_reads"))
+        participant(c, c->last_used)->needs_record = true;
 }
 
 static enum status add_keys_of(struct commit *c, struct write_set *writes, struct error *err)
@@ -733,6 +808,7 @@ static hlc_t choose_deadline(struct commit *c, size_t bytes)
     uint64_t allowed_ms = DEADLINE_MS + bytes / 1000; /* the router, too, allows a microsecond for each byte */
     hlc_t deadline = MAX(hlc_from_ms(env_wall_ms(d->env)), c->above) + hlc_from_ms(allowed_ms);
     c->void_after_ns = env_now_ns(d->env) + (allowed_ms + CLOCK_LAG_MS) * NS_PER_MS;
+    if (c->promised_until != 0 && !MUTATION("commit_outlasts_promise")) deadline = MIN(deadline, c->promised_until);
     if (c->opened != 0) return deadline;
     /* An abort by SETTLE is remembered only for the window. */
     if (c->first_prepare != 0) return MIN(deadline, c->first_prepare + hlc_from_ms(TXN_COMMIT_WINDOW_MS));
@@ -799,9 +875,14 @@ static enum status decide(struct commit *c, struct error *err)
         st = ST_BUSY;
     } else {
         st = piece_refused(c, c->decider, buf_view(&items), &call, err);
-        /* A large commit need not prepare again. If it has also been aborted, the next COMMIT is refused before its deadline. */
+        /* A large commit need not prepare again, nor one that a promise has hurried. If it has also been aborted, the next COMMIT is
+         * refused before its deadline. */
         bool has_expired = st == ST_BUSY && call.answer.verdict == VERDICT_ABORTED && call.answer.number > deadline;
         bool repeats = has_expired && c->opened != 0 && deadline != 0 && !MUTATION("expired_commit_prepares_again");
+        if (has_expired && c->promised_until != 0) {
+            give_up_promises(c);
+            repeats = true;
+        }
         if (repeats && (st = session_check(c->session, err)) == ST_OK)
             add_again(c, participant(c, c->decider)->table, buf_view(&items));
     }
@@ -860,7 +941,9 @@ static enum status make_attempt(struct commit *c, struct error *err)
     st = add_foreign_guards(c, err);
     if (st == ST_OK) st = add_foreign_anchors(c, err);
     c->deciding = true;
+    c->shuns_promises = c->shuns_promises || must_outwait_leases(c);
     for (bool waits = must_outwait_leases(c); st == ST_OK && c->commit_ts == 0;) {
+        if (c->promised_until != 0 && c->above >= c->promised_until) give_up_promises(c);
         for (size_t i = 0; i < participant_count(c); i++) {
             const struct participant *p = participant(c, i);
             if (p->unannounced && p->prepared && p->piece.n == 0)
@@ -910,6 +993,7 @@ static void forget_sites_of_participants(struct commit *c, bool decider_too)
     size_t kept = 0;
     for (size_t i = 0; i < BUF_COUNT(t->beat.sites, struct site); i++) {
         size_t p = participant_of_site(c, &sites[i]);
+        if (p != NONE && participant(c, p)->promised.n != 0) sites[i].knows_of_end = true;
         if (p == NONE || !(participant(c, p)->sent || (decider_too && p == c->decider))) sites[kept++] = sites[i];
     }
     t->beat.sites.n = kept * sizeof *sites;
@@ -920,6 +1004,7 @@ static void clear_attempt(struct commit *c)
     for (size_t i = 0; i < participant_count(c); i++) {
         struct participant *p = participant(c, i);
         buf_deinit(&p->piece);
+        buf_deinit(&p->promised);
         *p = (struct participant){.table = p->table, .at = p->at, .lo = p->lo, .hi = p->hi};
     }
     for (size_t i = 0; i < BUF_COUNT(c->pieces, struct piece); i++)
@@ -928,7 +1013,7 @@ static void clear_attempt(struct commit *c)
     c->buffered = 0;
     c->decider = NONE;
     c->deciding = false;
-    c->opened = c->first_prepare = 0;
+    c->opened = c->first_prepare = c->promised_until = 0;
     if (!c->only_confirms) c->txn->attempt = 0; /* locks may be confirmed in the middle of an attempt */
 }
 
@@ -981,6 +1066,7 @@ static void finish(struct commit *c, enum status st)
 {
     struct data *d = c->txn->data;
     ASSERT(st == ST_OK || c->commit_ts == 0); /* data invariant 1 */
+    promises_note_outcome(c->txn, st, c->commit_ts);
     if (st == ST_OUTCOME_UNKNOWN &&
         !MUTATION("txn_unknown_commit_aborted")) { /* the participants will ask the decider */
         ASSERT(c->void_after_ns != 0);             /* only a COMMIT leaves the outcome open */
@@ -995,7 +1081,9 @@ static void finish(struct commit *c, enum status st)
     c->session->committed_at = c->commit_ts;
     for (size_t i = 0; st == ST_OK && i < BUF_COUNT(c->txn->checks.ranges, struct range_check); i++) {
         const struct range_check *range = &BUF_ITEMS(c->txn->checks.ranges, struct range_check)[i];
-        if (range->kind == ITEM_GUARDED) data_note_guarded(d, range->table, c->commit_ts);
+        if (range->kind != ITEM_GUARDED) continue;
+        data_note_guarded(d, range->table, c->commit_ts);
+        session_raise_floor(c->session, c->commit_ts); /* above every promise that it has waited for */
     }
     if (c->txn->commit.resolves_first || d->stopping || (c->large && !may_be_written_later(c)))
         c->txn->commit.unresolved = !resolution_run(&r);

@@ -9,7 +9,8 @@
  *
  *   - Its decider is in that Cairn table. Then its COMMIT precedes the fence in the decider's log, or is refused.
  *   - Its decider is elsewhere. Then it prepares a check of the anchor (commit.c). That PREPARE is refused, or leaves an intent on the
- *     anchor, and the fence waits until the outcome is known there (guarded.c).
+ *     anchor, and the fence waits until the outcome is known there (guarded.c). Or the check is promised: the fence is then stamped
+ *     above the holder's commit, and its session reads above the fence (replica/txn/promises.c).
  *
  * A transaction without writes sends no commit that could be refused. It reads the list if its shard has any sign that it may have been
  * passed. Nothing that is stored depends on that. */
@@ -19,6 +20,7 @@
 #include "base/mutation.h"
 #include "data/cancel.h"
 #include "data/data_internal.h"
+#include "data/txn/promises.h"
 #include "data/txn/snapshot.h"
 #include "mesh/mesh_silence.h"
 
@@ -324,6 +326,7 @@ enum status data_fence(struct data_session *s, const struct fence_target *target
     if (st == ST_OK) {
         spare_own_locks(s->txn, &fencing, own->committed_at);
         data_see(s, own->token);
+        data_share_floor(s, own);
         *out_time = own->committed_at;
     }
     data_session_close(own);

@@ -170,6 +170,7 @@ static void build_call(struct data_session *s, const struct fetch *f, struct bat
     struct buf *body = &c->request.body;
     ASSERT(f->lock == LOCK_NONE || f->fields.n == 0);
     header.above = f->takes_snapshot ? s->token : f->above;
+    if (!f->loose && (f->read_ts == 0 || f->lock != LOCK_NONE)) header.above = MAX(header.above, s->floor);
     header.flags |= (f->takes_snapshot ? TXN_FLAG_TAKES_SNAPSHOT : 0) | txn_read_options_flags(&options);
     if (f->unguarded) header.guard = 0;
     if (f->scanned_at != 0) header.flags |= TXN_FLAG_SCANNED;

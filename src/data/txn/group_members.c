@@ -38,7 +38,7 @@ static const struct { size_t offset, size; } shareable_fields[] = {
     /* What stays with the member, or is made anew by the group's commit. */
     FIELD(data), FIELD(options), FIELD(optimistic), FIELD(owner), FIELD(attempt), FIELD(began_ns), FIELD(tables),
     FIELD(sequence), FIELD(key), FIELD(key_writes), FIELD(appends), FIELD(commit.unresolved), FIELD(failure),
-    FIELD(locks.values), FIELD(locks.patch_bases), FIELD(locks.watch), FIELD(locks.grants),
+    FIELD(locks.values), FIELD(locks.patch_bases), FIELD(locks.watch), FIELD(locks.grants), FIELD(locks.promised),
     /* What has served its statements. */
     FIELD(reads), FIELD(locks.savepoint), FIELD(checks.validates_reads), FIELD(checks.read_guards),
     FIELD(checks.accepts_until), FIELD(checks.guards_advanced), FIELD(checks.read_sequence),

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/data_internal.h"
+#include "data/txn/promises.h"
 
 /* A leader that is silent for so long is being replaced, and an ended transaction reclaims nothing from its successor. */
 #define AWAIT_NS NS_PER_S
@@ -55,11 +56,12 @@ void release_send(struct data_session *s, struct call *c, const struct point *en
 void release_sites(struct data_session *s, struct txn *t)
 {
     bool has_locks = t->locks.need_confirming || t->locks.of_tables.n != 0;
+    struct txn_header header = {.owner = t->owner};
+    promises_fill_release(t, &header);
     for (size_t i = 0; i < BUF_COUNT(t->beat.sites, struct site); i++) {
         const struct site *site = &BUF_ITEMS(t->beat.sites, struct site)[i];
         struct call c;
-        call_init(&c, &(struct txn_address){site->address.table, site->address.rows, site->lo}, TXN_OP_RELEASE,
-                  (struct txn_header){.owner = t->owner});
+        call_init(&c, &(struct txn_address){site->address.table, site->address.rows, site->lo}, TXN_OP_RELEASE, header);
         if (has_locks && !site->knows_of_end) release_send(s, &c, &site->hi);
         else call_send_up_to(t->data, &c, &site->hi);
     }

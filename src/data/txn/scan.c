@@ -299,6 +299,7 @@ static void build_request(const struct data_session *s, const struct data_cursor
     flags |= (c->takes_snapshot ? TXN_FLAG_TAKES_SNAPSHOT : 0) | txn_read_options_flags(&options);
     struct txn_header header = txn_header_for(c->txn, c->table.id, flags);
     if (c->takes_snapshot) header.above = s->token;
+    if (!loose && read_ts == 0) header.above = MAX(header.above, s->floor);
     call_init(&call, &to, TXN_OP_SCAN, header);
     if (flags & TXN_FLAG_BULK && c->flags & DATA_BACKGROUND) call.request.op_flags |= OP_BACKGROUND;
     call.request.consistency = (struct consistency){.after = loose ? loose_read_floor(s) : MAX(read_ts, header.above)};

@@ -148,6 +148,11 @@ struct txn_locks {
         struct buf all;
         size_t count;
     } values;
+    struct {
+        bool was_asked; /* by a commit that relies on these locks: see promises.h */
+        bool is_in_doubt;
+        hlc_t commit_ts; /* of the last such commit */
+    } promised;
     struct patch_bases *patch_bases; /* NULL: it has locked no large value */
     struct {
         void (*lost)(void *ctx); /* NULL: nobody watches */

@@ -128,6 +128,8 @@
     X(TXN_FLAG_INDEXED,         32, PREPARE, COMMIT, SETTLE, RECORD) \
     /* The header has `forgets`. */ \
     X(TXN_FLAG_FORGETS,         33, PREPARE, COMMIT, RESOLVE, FORGET) \
+    /* It asks for a promise, or ends one: see txn_promise.h. */ \
+    X(TXN_FLAG_PROMISE,         34, CONFIRM, RELEASE) \
     /* The owners of the locks that it names end with this commit: see data/txn/group_commit.c. */ \
     X(TXN_FLAG_SHARED,          39, PREPARE, COMMIT, CONFIRM)
 

@@ -111,7 +111,12 @@ static enum status survey(struct txn_run *run, struct bytes items, struct piece_
 
 enum status txn_op_confirm(struct txn_run *run)
 {
-    return survey(run, reader_bytes(&run->kv.body, reader_left(&run->kv.body)), &(struct piece_summary){0});
+    struct bytes items = reader_bytes(&run->kv.body, reader_left(&run->kv.body));
+    struct piece_summary piece = {0};
+    if (!(run->header.flags & TXN_FLAG_PROMISE)) return survey(run, items, &piece);
+    /* Its commit may have records elsewhere, so it must not wait for those of others. */
+    enum status st = txn_piece_validate(run, items, &piece);
+    return st == ST_LOCKED ? txn_verdict(run, VERDICT_BLOCKED, run->number) : st;
 }
 
 /* A field expires without a new version of its key. If one has expired since the coordinator changed its deadline, readers may have

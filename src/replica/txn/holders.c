@@ -92,6 +92,7 @@ void holder_release(struct txn_leader *l, uint64_t id)
     struct holder *h = map_remove(&l->holders, id);
     if (h == NULL) return;
     holder_note_open(l, h);
+    promise_abandon(l, h);
     lock_owner_leave(&l->locks, &h->locks);
     mem_free(h);
 }

@@ -196,6 +196,7 @@ bool txn_leader_hand_over(struct replica *r)
                               (handed_locks(r).n != 0 || !MUTATION("unapplied_locks_not_awaited")));
     if (locks_are_to_come && r->led_term != 0) return false;
     if (l == NULL) return true;
+    if (!promises_drain(l) && !MUTATION("hand_over_passes_promises")) return false;
     /* The change does not wait for a second hold: locks that are left over or lost do less harm than a leader that must go. */
     bool held_in_vain = l->hold_until_ns != 0 && now_ns >= l->hold_until_ns && now_ns < l->hold_until_ns + HOLD_NS;
     bool is_quiet = counters_settle(&l->counters, HOLD_NS) && !a_transaction_is_ending(l);
@@ -266,7 +267,10 @@ void txn_leader_split(struct replica *parent, struct replica *child)
 
 void txn_leader_merged(struct replica *left, struct replica *right)
 {
-    if (leader_of(left) != NULL) lock_table_stop_vouching(&leader_of(left)->locks);
+    if (leader_of(left) != NULL) {
+        lock_table_stop_vouching(&leader_of(left)->locks);
+        leader_of(left)->promises.has_floor = false;
+    }
     forget_handed_locks(left); /* they were for a change that did not happen, of other keys */
     grace_merged(left, right);
     if (right == NULL) outwait_advisory_holders(left);

@@ -17,7 +17,8 @@
  * next one grants nothing before the op is applied or gone for good. From then on the commit is decided, or the record has a lock
  * intent, for which every later locker waits.
  *
- * A transaction that wrote nothing has its locks confirmed by CONFIRM, a read. advisory_locks.c has the stricter rule of those locks.
+ * A transaction that wrote nothing has its locks confirmed by CONFIRM, a read. So has one that wrote nothing here, under the rules of
+ * promises.c. advisory_locks.c has the stricter rule of those locks.
  *
  * If a hand-over was logged but the change did not happen, the leader withdraws that entry before anybody commits with a
  * lock that it lists.
@@ -33,6 +34,7 @@
 #include "model/kv/kv_span.h"
 #include "model/op_table.h"
 #include "model/txn/txn.h"
+#include "model/txn/txn_promise.h"
 #include "model/txn/txn_reclaim.h"
 #include "replica/txn/free_locks.h"
 #include "replica/txn/node_time.h"
@@ -64,6 +66,7 @@ struct txn_leader *leader_needed(struct replica *r)
     l->locks.packed_budget = &r->host->locks.packed_bytes;
     l->locks.history_budget = &r->host->locks.history_bytes;
     counters_init(&l->counters, r);
+    promises_init(&l->promises);
     list_init(&l->waiting);
     list_init(&l->answered);
     list_init(&l->logging);
@@ -155,6 +158,7 @@ static void release_aborted(struct txn_leader *l, struct holder *h)
 {
     if (is_committing(l, h->locks.id)) return;
     l->handed_outdated = l->handed_outdated || h->handed;
+    promise_settle(l, h, 0); /* recovery by a binary that asks for promises keeps the locks */
     holder_release(l, h->locks.id);
 }
 
@@ -228,12 +232,22 @@ static void ticket_await_endings(struct txn_ticket *t)
 static void ticket_finish(struct txn_ticket *t, enum status st)
 {
     struct replica_request *q = t->request;
+    hlc_t floor = st == ST_OK && t->op.opcode == TXN_OP_LOCK_FREE ? promises_floor_for(t) : 0;
+    if (floor != 0) result_int(&t->result, (int64_t)floor);
     struct buf result = t->result;
     q->seen_hi = *replica_serves_to(t->leader->replica);
     t->result = (struct buf){0};
     ticket_free(t);
     q->done(q, st, false, buf_view(&result));
     buf_deinit(&result);
+}
+
+/* By an op that was stamped at or above the commit. */
+static void release_committed(struct txn_leader *l, uint64_t id)
+{
+    struct holder *h = map_get(&l->holders, id);
+    if (h != NULL) promise_settle(l, h, 0);
+    holder_release(l, id);
 }
 
 static void release_after(struct txn_ticket *t, const struct txn_answer *answer)
@@ -243,13 +257,13 @@ static void release_after(struct txn_ticket *t, const struct txn_answer *answer)
     bool succeeded = answer->verdict == VERDICT_OK;
     bool resolved = t->op.opcode == TXN_OP_RESOLVE && succeeded && answer->number == 0;
     for (size_t i = 0; t->op.opcode == TXN_OP_COMMIT && succeeded && i < member_count(t); i++)
-        holder_release(l, lender_at(t, i));
+        release_committed(l, lender_at(t, i));
     if (h == NULL) return;
     bool ends = resolved && !(t->header.flags & TXN_FLAG_KEEP_LOCKS);
     /* The pieces that a committed transaction has yet to write have their intents. */
     bool committed = t->op.opcode == TXN_OP_COMMIT || (t->op.opcode == TXN_OP_RESOLVE && t->header.above != 0);
     if (resolved && !resolves_for_good(t)) holder_note_open(l, h);
-    if (committed && succeeded) holder_release(l, t->header.owner);
+    if (committed && succeeded) release_committed(l, t->header.owner);
     else if (ends) release_aborted(l, h);
     else if (resolved || !succeeded) lock_release_temporary(&l->locks, &h->locks);
 }
@@ -261,9 +275,16 @@ static void on_passed_done(struct replica_request *q, enum status st, bool maybe
     struct txn_answer answer;
     if (t->state == TICKET_LOGGING && !is_plain(t) && st == ST_OK && txn_answer_get(result, &answer))
         release_after(t, &answer);
+    struct buf with_floor = {0};
+    hlc_t floor = t->state == TICKET_READING && st == ST_OK ? promises_floor_for(t) : 0;
+    if (floor != 0) {
+        buf_put_bytes(&with_floor, result);
+        result_int(&with_floor, (int64_t)floor);
+    }
     ticket_free(t);
     wake_if_needed(l);
-    q->done(q, st, maybe_executed, result);
+    q->done(q, st, maybe_executed, floor != 0 ? buf_view(&with_floor) : result);
+    buf_deinit(&with_floor);
 }
 
 /* ---- admission: each function returns true if the request may go on to the replica ---- */
@@ -288,6 +309,7 @@ static bool admit_plain(struct txn_ticket *t, bool expired)
 {
     struct plain_keys keys = {.ticket = t, .granted = true};
     op_keys(&t->op, lock_plain_key, &keys);
+    t->passes_locks = keys.count > CLAIMED_ITEMS;
     if (keys.granted) return true;
     holders_revoke_blocker(t->leader);
     if (expired || kv_spans_slots(&t->op, t->leader->replica->by)) ticket_answer(t, ST_LOCKED);
@@ -409,6 +431,15 @@ static void answer_alive(struct txn_ticket *t)
     ticket_verdict(t, VERDICT_OK, 0, (struct bytes){0});
 }
 
+static void answer_release(struct txn_ticket *t)
+{
+    struct txn_leader *l = t->leader;
+    struct holder *h = map_get(&l->holders, t->header.owner);
+    if (h != NULL && t->header.flags & TXN_FLAG_PROMISE) promise_settle(l, h, t->header.above);
+    if (!is_committing(l, t->header.owner)) holder_release(l, t->header.owner);
+    ticket_verdict(t, VERDICT_OK, 0, (struct bytes){0});
+}
+
 static void answer_unlock(struct txn_ticket *t)
 {
     struct txn_leader *l = t->leader;
@@ -483,6 +514,22 @@ static bool must_hold_back(const struct txn_ticket *t, uint64_t now_ns)
 
 enum confirmation { LOCKS_HELD, LOCKS_TO_BE_RECLAIMED, LOCKS_LOST };
 
+static struct lock_request named_lock(const struct txn_item *item, const struct txn_held *held)
+{
+    struct lock_request lock = {.key = item->key, .is_range = item->kind == ITEM_LOCKED_RANGE, .mode = held->mode};
+    if (lock.is_range) lock.range_hi = item->value;
+    return lock;
+}
+
+bool holds_named_lock(const struct txn_leader *l, uint64_t owner, const struct txn_item *item,
+                      const struct txn_held *held)
+{
+    const struct holder *h = map_get(&l->holders, held->owner != 0 ? held->owner : owner);
+    struct lock_request lock = named_lock(item, held);
+    hlc_t since = MUTATION("txn_lock_taken_again_counts") ? UINT64_MAX : held->since;
+    return h != NULL && lock_held_since(&l->locks, &h->locks, &lock, since);
+}
+
 static enum confirmation check_locks(struct txn_ticket *t)
 {
     const struct txn_leader *l = t->leader;
@@ -492,14 +539,11 @@ static enum confirmation check_locks(struct txn_ticket *t)
     buf_clear(&t->lenders);
     for (struct reader in = reader_of(items_of(t)); txn_item_get(&in, &item);) {
         if (!txn_item_held(&item, &held)) continue;
+        if (held.owner != 0) buf_put(&t->lenders, &held.owner, sizeof held.owner);
+        if (holds_named_lock(l, t->header.owner, &item, &held)) continue;
         uint64_t owner = held.owner != 0 ? held.owner : t->header.owner;
-        const struct holder *h = map_get(&l->holders, owner);
-        struct lock_request lock = {.key = item.key, .is_range = item.kind == ITEM_LOCKED_RANGE, .mode = held.mode};
-        if (lock.is_range) lock.range_hi = item.value;
-        if (held.owner != 0) buf_put(&t->lenders, &owner, sizeof owner);
-        if (h == NULL || !lock_held_since(&l->locks, &h->locks, &lock,
-                                          MUTATION("txn_lock_taken_again_counts") ? UINT64_MAX : held.since))
-            return grace_expects(l, owner, &lock, held.since, t->came_ns) ? LOCKS_TO_BE_RECLAIMED : LOCKS_LOST;
+        struct lock_request lock = named_lock(&item, &held);
+        return grace_expects(l, owner, &lock, held.since, t->came_ns) ? LOCKS_TO_BE_RECLAIMED : LOCKS_LOST;
     }
     for (size_t i = 0; i < member_count(t) && !MUTATION("group_member_counts_as_open"); i++)
         holder_note_ending(t->leader, lender_at(t, i));
@@ -580,6 +624,14 @@ static bool admit_piece(struct txn_ticket *t)
                                        .keeping = index < claimed ? LOCK_TEMPORARY : LOCK_TEST,
                                        .now = partition_time(l->replica)};
         if (item.kind == ITEM_LOCKED_KEY && lender_count(t) != 0) last_lock = item;
+        t->passes_locks |= item.kind == ITEM_GUARDED || (txn_item_writes(item.kind) && index >= claimed);
+        if (promises_bar(l, &item)) {
+            lock_release_temporary(&l->locks, &h->locks);
+            if (was_applied(t)) return true;
+            txn_answer_put(VERDICT_BLOCKED, 0, BLOCKED_BY_PROMISES, &t->result);
+            ticket_answer(t, ST_LOCKED);
+            return false;
+        }
         if (!txn_item_writes(item.kind) || is_lent(&last_lock, &request)) continue;
         if (lock_acquire(&l->locks, &h->locks, &request, NULL)) continue;
         if (!serves_key(l->replica, item.key)) continue; /* the answer will be VERDICT_MOVED */
@@ -625,6 +677,7 @@ static bool admit(struct txn_ticket *t, bool expired)
         return false;
     }
     if (is_plain(t)) return admit_plain(t, expired);
+    if (asks_for_lock(t) || t->op.opcode == TXN_OP_LOCK_FREE) promises_set_floor(t->leader);
     if (announces_end(t)) holder_note_ending(t->leader, t->header.owner);
     switch (t->op.opcode) {
     case TXN_OP_LOCK: return admit_lock(t, expired);
@@ -638,10 +691,7 @@ static bool admit(struct txn_ticket *t, bool expired)
     case TXN_OP_LOCK_FREE: answer_free_locks(t); return false;
     case TXN_OP_ALIVE: answer_alive(t); return false;
     case TXN_OP_LOCKS: answer_locks(t, expired); return false;
-    case TXN_OP_RELEASE:
-        if (!is_committing(t->leader, t->header.owner)) holder_release(t->leader, t->header.owner);
-        ticket_verdict(t, VERDICT_OK, 0, (struct bytes){0});
-        return false;
+    case TXN_OP_RELEASE: answer_release(t); return false;
     default: ASSERT(!op_has(t->op.opcode, OP_USES_LOCKS | OP_HAS_ITEMS)); return true;
     }
 }
@@ -794,6 +844,7 @@ void txn_leader_tick(struct replica *r, uint64_t now_ns)
     uint64_t stood_still_ns = now_ns - MIN(now_ns, l->tick_ns + LATE_TICK_NS);
     l->tick_ns = now_ns + TICK_NS;
     if (l->drain_until_ns <= now_ns) l->drain_until_ns = 0;
+    promises_tick(l, now_ns);
     holders_tick(l, now_ns, stood_still_ns);
     grace_tick(l, now_ns, stood_still_ns);
     retry_waiting(l, now_ns);
@@ -820,6 +871,7 @@ void txn_leader_end(struct replica *r)
     if (l == NULL) return;
     r->queues->txn = NULL;
     counters_deinit(&l->counters);
+    promises_deinit(&l->promises);
     while ((k = list_first(&l->logging)) != NULL || (k = list_first(&l->reading)) != NULL)
         ticket_free(CONTAINER_OF(k, struct txn_ticket, link));
     while ((k = list_first(&l->waiting)) != NULL || (k = list_first(&l->answered)) != NULL) {
@@ -842,6 +894,7 @@ enum status txn_leader_finish_read(struct replica *r, const struct op *op, struc
 {
     if (op->opcode == TXN_OP_EXPORT) write_stamp_answer(r, op, result, result_at);
     if (op->opcode == TXN_OP_WRITTEN) recent_writes_answer(r, op, result, result_at);
+    if (op->opcode == TXN_OP_CONFIRM && leader_of(r) != NULL) promises_answer(leader_of(r), op, result, result_at);
     if (op->opcode != TXN_OP_DRAW || !replica_leads(r)) return ST_OK;
     struct txn_leader *l = leader_needed(r);
     return counters_answer(&l->counters, &l->locks, op, result, result_at);
@@ -931,6 +984,9 @@ const char *txn_leader_check(const struct replica *r)
         if (owner->id != 0 && map_get(&l->holders, owner->id) != CONTAINER_OF(owner, struct holder, locks))
             return "leader 1: an owner of locks has no lease";
         holders += owner->id != 0;
+        const struct promise *promise = owner->id != 0 ? &CONTAINER_OF(owner, struct holder, locks)->promise : NULL;
+        if (promise != NULL && link_linked(&promise->link) && promise->until > l->promises.until)
+            return "leader 3: an open promise is not reserved";
     }
     if (holders != l->holders.count) return "leader 1: a holder is not in the lock table";
     for (const struct link *k = list_first(&l->logging); k != NULL; k = list_next(&l->logging, k))

@@ -54,6 +54,8 @@ void txn_leader_note_logged(const struct replica *r, const struct entry *e);
 /* Logs the locks and pins, for whoever serves the keys next. After true, begin the transfer, split, merge or departure in the same
  * call. False: commits are under way, and new ones are held back for a moment; ask again soon. */
 bool txn_leader_hand_over(struct replica *r);
+/* A change of members waits for this. False: promises are open, and no new ones are given; ask again soon. */
+bool txn_leader_drains_promises(struct replica *r);
 /* Every replica calls these as it applies ENTRY_LOCKS, a leader's first entry, ENTRY_SPLIT and ENTRY_MERGE. */
 void txn_leader_apply_locks(struct replica *r, const struct entry *e);
 void txn_leader_term_begins(struct replica *r, uint64_t term);

@@ -7,6 +7,7 @@
 #include "replica/txn/counters.h"
 #include "replica/txn/grace.h"
 #include "replica/txn/lock_table.h"
+#include "replica/txn/promises.h"
 #include "replica/txn/txn_leader.h"
 
 #define HOLD_NS        (500 * NS_PER_MS) /* how long commits are held back before a hand-over, at most */
@@ -31,6 +32,7 @@ struct holder {
     bool
         will_reclaim; /* false: it was handed over and has not reclaimed since, so the next hand-over lists all that it can */
     struct reclaim_progress reclaim;
+    struct promise promise;
 };
 
 enum ticket_state { TICKET_WAITING, TICKET_ANSWERED, TICKET_LOGGING, TICKET_READING };
@@ -46,6 +48,7 @@ struct txn_ticket {
     struct reader body;       /* … and what follows it */
     struct lock_owner plain;  /* of any other */
     bool makes_record;
+    bool passes_locks;  /* it changes guarded keys, or writes keys that it has not claimed */
     struct buf lenders; /* uint64_t: the other owners whose locks its items name; one may be listed twice */
     bool held_back;     /* it waits for a drain, a hand-over, a reclaim, a roster or an ending holder, not for a lock */
     uint64_t came_ns;
@@ -55,12 +58,14 @@ struct txn_ticket {
 
 /* Invariants:
  * 1. The holders are exactly the owners in the lock table that are transactions.
- * 2. records_logging counts the tickets in `logging` that may make a record. */
+ * 2. records_logging counts the tickets in `logging` that may make a record.
+ * 3. No open promise is later than promises.until. */
 struct txn_leader {
     struct replica *replica;
     struct lock_table locks;
     struct counters counters;
     struct grace grace;
+    struct promises promises;
     struct map holders; /* by owner id */
     struct list waiting, answered, logging, reading;
     size_t records_logging; /* tickets in `logging` that may make a record */
@@ -86,6 +91,9 @@ hlc_t partition_time(const struct replica *r);
 void leader_retry_held(struct txn_leader *l);
 bool locks_are_in_transit(const struct replica *r);
 bool is_committing(const struct txn_leader *l, uint64_t id);
+/* Whether the lock that an item of this owner's op names has been held ever since. */
+bool holds_named_lock(const struct txn_leader *l, uint64_t owner, const struct txn_item *item,
+                      const struct txn_held *held);
 bool has_key(const struct replica *r, struct bytes key); /* also while a split or merge keeps it from serving the key */
 bool serves_key(const struct replica *r, struct bytes key);
 bool clip_range(const struct point *lo, const struct point *hi, struct lock_request *range);

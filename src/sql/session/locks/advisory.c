@@ -6,6 +6,7 @@
  * a session that loses it is ended, as it would be by a failover of PostgreSQL. */
 #include "data/txn/advisory.h"
 #include "data/txn/deadlock.h"
+#include "data/txn/promises.h"
 #include "sql/session/locks/guard_lock.h"
 #include "sql/session/session_internal.h"
 
@@ -105,6 +106,7 @@ static enum status acquire(struct sql_session *session, struct advisory_lock *lo
         lock->holder != NULL ? lock->holder : session->txn->data, session->txn->database->table, key,
         request.shared ? DATA_SHARE : DATA_EXCLUSIVE, request.wait ? 0u : DATA_NOWAIT, &session->txn->data_error);
     session->txn->waiting = NULL;
+    if (lock->holder != NULL) data_share_floor(session->txn->data, lock->holder);
     return st;
 }
 
