@@ -9,6 +9,7 @@
 #include "table/place.h"
 #include "wire/resp/cmd/cmd_sentinel.h"
 #include "wire/resp/resp_flush.h"
+#include "wire/resp/resp_interest.h"
 #include "wire/resp/resp_internal.h"
 #include "wire/resp/resp_memory.h"
 #include "wire/resp/resp_peers.h"
@@ -83,6 +84,7 @@ static struct resp_door *new_door(const struct resp_door_config *config)
         d->dealt[i] = (struct dealt_turn){(uint32_t)random, (uint32_t)(random >> 33)};
     }
     d->counts = resp_stats_new();
+    d->interest = resp_interest_new(d);
     d->last_asking = env_random_u64(d->env) >> 1; /* so that answers to an earlier start of the node match nothing */
     list_init(&d->conns);
     list_init(&d->late);
@@ -255,6 +257,7 @@ void resp_door_free(struct resp_door *d)
     resp_stats_free(d->counts);
     resp_pubsub_free(d);
     resp_sequence_free(d);
+    resp_interest_free(d->interest);
     resp_scripts_free(d->scripts);
     map_deinit(&d->askings);
     buf_deinit(&d->flush_leases);

@@ -116,9 +116,10 @@ struct resp_door {
     struct resp_stats *counts;
     struct resp_pubsub *pubsub;     /* NULL: nobody has subscribed yet */
     struct resp_sequence *sequence; /* NULL: nothing has been published yet */
-    struct tracking *tracking;      /* NULL: nobody has turned it on yet */
-    struct resp_scripts *scripts;   /* NULL: nobody has sent one yet */
-    struct map askings;             /* resp_peers.c: its questions that wait for other nodes, by number */
+    struct resp_interest *interest;
+    struct tracking *tracking;    /* NULL: nobody has turned it on yet */
+    struct resp_scripts *scripts; /* NULL: nobody has sent one yet */
+    struct map askings;           /* resp_peers.c: its questions that wait for other nodes, by number */
     uint64_t last_asking;
     uint64_t started_ns;
     uint64_t used_ns;         /* of a project: about when it last ran a command */

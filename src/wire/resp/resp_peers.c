@@ -6,6 +6,7 @@
 #include "data/projects.h"
 #include "env/fiber.h"
 #include "mesh/mesh.h"
+#include "wire/resp/resp_interest.h"
 #include "wire/resp/resp_pubsub.h"
 #include "wire/resp/resp_sequence.h"
 
@@ -24,6 +25,8 @@ static void (*const answerers[PEERS_QUESTIONS])(struct resp_door *d, struct read
     [PEERS_SCRIPT_KILL] = script_answer_kill,
     [PEERS_MONITOR_WANTED] = stats_answer_monitor_wanted,
     [PEERS_FLUSH_HOLD] = flush_answer_hold,
+    [PEERS_FILTER] = interest_answer_filter,
+    [PEERS_REVOKE] = interest_answer_revoke,
     [PEERS_MISSED] = pubsub_answer_missed,
     [PEERS_STATS] = stats_answer,
     [PEERS_STATS_RESET] = stats_answer_reset,
@@ -60,12 +63,15 @@ struct visit {
 static enum status send_to(struct resp_door *d, uint64_t node, uint16_t shard, uint8_t question, uint64_t number,
                            struct bytes body)
 {
-    uint8_t head[HEAD_BYTES] = {question};
+    uint8_t head[HEAD_BYTES + SEQUENCE_HEAD_BYTES] = {question};
     if (d->config.mesh == NULL) return ST_UNAVAILABLE; /* it was closed while a question went round */
     put_u64(head + 1, number);
+    bool is_numbered = question == PEERS_PUBLISH && body.p[0] != TOPIC_MONITOR &&
+                       resp_sequence_number(d, node, head + HEAD_BYTES);
+    if (is_numbered) head[0] = PEERS_NUMBERED;
     /* Not the urgent lane: a burst of large messages must not delay heartbeats. */
-    return project_send(d->config.mesh, d->project, node, shard, MESH_BULK, MESH_REDIS, bytes_of(head, sizeof head),
-                        body);
+    return project_send(d->config.mesh, d->project, node, shard, MESH_BULK, MESH_REDIS,
+                        bytes_of(head, is_numbered ? sizeof head : HEAD_BYTES), body);
 }
 
 void resp_peers_tell(struct resp_door *d, uint64_t node, uint16_t shard, enum peers_question question,
@@ -133,33 +139,47 @@ static void visit_start(struct resp_door *d, struct visit how, struct bytes body
 static void ask_nodes(struct resp_door *d, enum peers_question question, struct bytes body, struct asking *a)
 {
     struct gate_map map;
-    struct buf numbered = {0};
+    struct channel_bits bits;
+    struct reader message = reader_of(body);
     gate_map(d->gate, d->of_default->config.table, &map);
-    if (question == PEERS_PUBLISH && map.node_count > 1 && body.p[0] != TOPIC_MONITOR &&
-        resp_sequence_number(d, body, &numbered)) {
-        question = PEERS_NUMBERED;
-        body = buf_view(&numbered);
-    }
+    bool has_channel = (question == PEERS_PUBLISH || question == PEERS_RECEIVERS) && map.node_count > 1 &&
+                       reader_u8(&message) != TOPIC_MONITOR;
+    if (has_channel) bits = resp_interest_of_channel(d, reader_lp(&message));
     for (const struct gate_node *n = map.nodes; n < map.nodes + map.node_count; n++) {
         uint64_t round_trip_ns;
-        if (n->self) continue;
-        bool awaited = a != NULL && n->up && mesh_reaches(d->config.mesh, n->node_id, &round_trip_ns);
+        enum interest interest = has_channel ? resp_interest_of_node(d, n->node_id, &bits) : INTEREST_POSSIBLE;
+        if (n->self || interest == INTEREST_NONE) continue;
+        bool awaited = a != NULL && interest == INTEREST_POSSIBLE && n->up &&
+                       mesh_reaches(d->config.mesh, n->node_id, &round_trip_ns);
         if (send_to(d, n->node_id, 0, (uint8_t)question, awaited ? a->number : 0, body) == ST_OK && awaited)
             map_set(&a->pending_nodes, n->node_id, a);
     }
-    buf_deinit(&numbered);
+}
+
+static struct asking *asking_new(struct resp_door *d, void (*done)(void *ctx, struct bytes answers), void *ctx)
+{
+    struct asking *a = mem_alloc(sizeof *a);
+    *a = (struct asking){.door = d, .number = ++d->last_asking, .done = done, .ctx = ctx};
+    env_timer_init(d->loop, &a->timer, on_timeout);
+    d->parts_out++;
+    return a;
+}
+
+void resp_peers_ask_node(struct resp_door *d, uint64_t node, enum peers_question question, struct bytes body,
+                         uint64_t wait_ns, void (*done)(void *ctx, struct bytes answers), void *ctx)
+{
+    struct asking *a = asking_new(d, done, ctx);
+    (void)!send_to(d, node, 0, (uint8_t)question, a->number, body); /* a failure is taken as silence */
+    map_set(&a->pending_nodes, node, a);
+    map_set(&d->askings, a->number, a);
+    env_timer_start(&a->timer, wait_ns);
 }
 
 void resp_peers_ask(struct resp_door *d, enum peers_question question, struct bytes body,
                     void (*done)(void *ctx, struct bytes answers), void *ctx)
 {
-    struct asking *a = NULL;
-    if (done != NULL) {
-        a = mem_alloc(sizeof *a);
-        *a = (struct asking){.door = d, .number = ++d->last_asking, .own_node_pending = true, .done = done, .ctx = ctx};
-        env_timer_init(d->loop, &a->timer, on_timeout);
-        d->parts_out++;
-    }
+    struct asking *a = done != NULL ? asking_new(d, done, ctx) : NULL;
+    if (a != NULL) a->own_node_pending = true;
     if (question < PEERS_CLUSTER_END && d->config.mesh != NULL && gate_catalog(d->gate) != NULL)
         ask_nodes(d, question, body, a);
     if (a != NULL && a->pending_nodes.count != 0) {

@@ -3,7 +3,7 @@
  *
  * Purpose:    subscriptions, cached scripts and statistics live in the front end of each shard. A question visits them all, and
  *             their answers are joined end to end, in no particular order.
- *             It reaches only those of the asker's project.
+ *             It reaches only those of the asker's project. One about a channel leaves out the nodes without subscribers (resp_interest.h).
  * Delivery:   at most once. Nodes that are down are not waited for, and the others for at most PEERS_WAIT_NS.
  * Format:     MESH_REDIS: question u8 (0: this is an answer) | number u64 (0: no answer is wanted) | body
  * Threading:  the front end's shard. */
@@ -29,6 +29,8 @@ enum peers_question {
     PEERS_FLUSH_HOLD,
     PEERS_NUMBERED,    /* from cluster version 7, in place of PEERS_PUBLISH: see resp_sequence.c */
     PEERS_CONFIRMED,   /* likewise */
+    PEERS_FILTER,      /* likewise: see resp_interest.c */
+    PEERS_REVOKE,      /* likewise */
     PEERS_CLUSTER_END, /* those below stay on the node */
     PEERS_MISSED,
     PEERS_STATS,
@@ -47,6 +49,8 @@ PEERS_ANSWER(pubsub_answer_missed);
 PEERS_ANSWER(pubsub_answer_receivers);
 PEERS_ANSWER(pubsub_answer_topics);
 PEERS_ANSWER(pubsub_answer_subscribers);
+PEERS_ANSWER(interest_answer_filter);
+PEERS_ANSWER(interest_answer_revoke);
 PEERS_ANSWER(script_answer_store);
 PEERS_ANSWER(script_answer_fetch);
 PEERS_ANSWER(script_answer_exists);
@@ -66,6 +70,10 @@ void resp_peers_ask(struct resp_door *d, enum peers_question question, struct by
                     void (*done)(void *ctx, struct bytes answers), void *ctx);
 /* The same from a fiber, which waits. The answers are appended to out. */
 void resp_peers_ask_waiting(struct resp_door *d, enum peers_question question, struct bytes body, struct buf *out);
+
+/* Asks the front ends of one other node. `done` runs once, later: without answers if none came within wait_ns. */
+void resp_peers_ask_node(struct resp_door *d, uint64_t node, enum peers_question question, struct bytes body,
+                         uint64_t wait_ns, void (*done)(void *ctx, struct bytes answers), void *ctx);
 
 /* Sends to one front end, and wants no answer. It may be lost. */
 void resp_peers_tell(struct resp_door *d, uint64_t node, uint16_t shard, enum peers_question question,

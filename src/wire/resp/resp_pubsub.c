@@ -9,10 +9,12 @@
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/cmd/cmd_sentinel.h"
 #include "wire/resp/resp_branch.h"
+#include "wire/resp/resp_interest.h"
 #include "wire/resp/resp_peers.h"
 #include "wire/resp/resp_sequence.h"
 
-#define SUBSCRIPTION_BYTES 256u /* about what one takes beside its name */
+#define SUBSCRIPTION_BYTES 256u  /* about what one takes beside its name */
+#define FILTER_TOPICS_MAX  2048u /* more would fill a filter, and take long to add */
 
 /* A channel or pattern that has subscribers on this shard. */
 struct topic {
@@ -102,6 +104,20 @@ static void topic_free(struct resp_door *d, enum topic_kind kind, struct topic *
 size_t resp_pubsub_topics(const struct resp_door *d, enum topic_kind kind)
 {
     return d->pubsub != NULL ? d->pubsub->kinds[kind].count : 0;
+}
+
+bool resp_pubsub_fill_filter(struct resp_door *d, struct channel_filter *filter)
+{
+    size_t count = 0;
+    for (enum topic_kind kind = 0; kind < TOPIC_MONITOR; kind++) count += resp_pubsub_topics(d, kind);
+    if (count > FILTER_TOPICS_MAX) return false;
+    for (enum topic_kind kind = 0; count != 0 && kind < TOPIC_MONITOR; kind++) {
+        const struct list *all = &d->pubsub->kinds[kind].all;
+        for (struct link *k = list_first(all); k != NULL; k = list_next(all, k))
+            (kind == TOPIC_PATTERN ? filter_add_pattern
+                                   : filter_add_channel)(filter, CONTAINER_OF(k, struct topic, link)->name);
+    }
+    return true;
 }
 
 /* ---- a connection's subscriptions ---- */
@@ -228,6 +244,42 @@ static void confirm_count(struct resp_conn *c, enum topic_kind kind)
     resp_put_int(&c->out, (int64_t)(kind == TOPIC_SHARD_CHANNEL ? resp_pubsub_count(c, kind) : plain));
 }
 
+static void subscribe_and_confirm(struct resp_conn *c, enum topic_kind kind, struct bytes name)
+{
+    subscribe(c, kind, name);
+    sentinel_note_subscription(c->door, name);
+    confirm_head(c, kind, "subscribe", &name);
+    confirm_count(c, kind);
+}
+
+/* A SUBSCRIBE that waits until no node withholds the messages of its channels. */
+struct delayed_subscribe {
+    struct resp_cmd *cmd;
+    enum topic_kind kind;
+    struct buf names; /* lp each */
+};
+
+static void finish_subscribe(void *ctx)
+{
+    struct delayed_subscribe *delayed = ctx;
+    for (struct reader names = reader_of(buf_view(&delayed->names));
+         delayed->cmd->conn != NULL && reader_left(&names) != 0;)
+        subscribe_and_confirm(delayed->cmd->conn, delayed->kind, reader_lp(&names));
+    resp_cmd_done(delayed->cmd);
+    buf_deinit(&delayed->names);
+    mem_free(delayed);
+}
+
+static void delay_subscribe(struct resp_conn *c, enum topic_kind kind, const struct bytes *argv, size_t argc)
+{
+    struct resp_cmd *cmd = resp_conn_barrier(c, c->last_command, false);
+    if (cmd == NULL) return;
+    struct delayed_subscribe *delayed = mem_alloc(sizeof *delayed);
+    *delayed = (struct delayed_subscribe){cmd, kind};
+    for (size_t i = 1; i < argc; i++) buf_put_lp(&delayed->names, argv[i]);
+    resp_interest_revoke(c->door, finish_subscribe, delayed);
+}
+
 void cmd_subscribe(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     enum topic_kind kind = kind_of(argv[0], strlen("subscribe"));
@@ -236,12 +288,11 @@ void cmd_subscribe(struct resp_conn *c, const struct bytes *argv, size_t argc)
                         "CLUSTERDOWN this node is cut off from most others, and would miss their messages");
         return;
     }
-    for (size_t i = 1; i < argc; i++) {
-        subscribe(c, kind, argv[i]);
-        sentinel_note_subscription(c->door, argv[i]);
-        confirm_head(c, kind, "subscribe", &argv[i]);
-        confirm_count(c, kind);
-    }
+    bool has_new_topic = false; /* the others are in every filter already */
+    for (size_t i = 1; i < argc; i++) has_new_topic = has_new_topic || topic_find(c->door, kind, argv[i]) == NULL;
+    if (has_new_topic && resp_interest_is_leased(c->door)) delay_subscribe(c, kind, argv, argc);
+    else
+        for (size_t i = 1; i < argc; i++) subscribe_and_confirm(c, kind, argv[i]);
 }
 
 void cmd_unsubscribe(struct resp_conn *c, const struct bytes *argv, size_t argc)

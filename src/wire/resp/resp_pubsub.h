@@ -1,8 +1,8 @@
 /* resp_pubsub.h - subscriptions, and the delivery of published messages.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    a front end knows the subscriptions of its own connections. A message visits all front ends (resp_peers.h), so one
- *             that is published after SUBSCRIBE has answered finds the subscriber, wherever the two are connected.
+ * Purpose:    a front end knows the subscriptions of its own connections. A message visits those that may have a subscriber
+ *             (resp_interest.h), so one that is published after SUBSCRIBE has answered finds the subscriber, wherever the two are connected.
  *             A subscriber that may have missed a message is disconnected (resp_sequence.h).
  * Bounds:     a subscriber with more than config.subscriber_bytes_max unsent is disconnected. Subscriptions count as its memory.
  * Threading:  the front end's shard. */
@@ -22,6 +22,10 @@ void resp_pubsub_post(struct resp_door *d, enum topic_kind kind, struct bytes ch
  * left out, because applications use them for their own messages. */
 void resp_pubsub_announce(struct resp_door *d, struct bytes channel,
                           void (*describe)(void *ctx, const struct resp_conn *c, struct buf *out), void *ctx);
+
+struct channel_filter;
+/* Adds the front end's subscriptions. False: it has too many. */
+bool resp_pubsub_fill_filter(struct resp_door *d, struct channel_filter *filter);
 
 size_t resp_pubsub_count(const struct resp_conn *c, enum topic_kind kind);
 size_t resp_pubsub_topics(const struct resp_door *d, enum topic_kind kind);

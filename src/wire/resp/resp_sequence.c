@@ -1,7 +1,7 @@
 /* resp_sequence.c - see resp_sequence.h.
  * SPDX-License-Identifier: Apache-2.0
  *
- * A front end sends each message to all nodes, so one count serves them all. A receiver that finds the count higher than it expects has
+ * A front end counts the messages that it sends to each node. A receiver that finds the count higher than it expects has
  * missed the message before. It disconnects the subscribers that it had when that one was sent, before it delivers the next. The last
  * message of a burst has no next, so the sender repeats its count to each node until that confirms it.
  *
@@ -28,19 +28,23 @@ struct tally {
     uint64_t run, count;
 };
 
-struct resp_sequence {
-    struct tally sent;
+struct destination {
+    uint64_t sent, confirmed;
     uint64_t sent_ns, repeated_ns;
-    uint64_t cut_off_ns;  /* since when this node is; or 0 */
-    struct map confirmed; /* struct tally, by node */
-    struct map received;  /* struct tally, by node and shard */
+};
+
+struct resp_sequence {
+    uint64_t run;
+    uint64_t cut_off_ns;     /* since when this node is; or 0 */
+    struct map destinations; /* struct destination, by node */
+    struct map received;     /* struct tally, by node and shard */
 };
 
 static struct resp_sequence *sequence_of(struct resp_door *d)
 {
     if (d->sequence == NULL) {
         d->sequence = mem_zalloc(sizeof *d->sequence);
-        d->sequence->sent.run = env_random_u64(d->env);
+        d->sequence->run = env_random_u64(d->env);
     }
     return d->sequence;
 }
@@ -64,21 +68,21 @@ static struct tally take_tally(struct reader *in)
     return (struct tally){run, reader_u64(in)};
 }
 
-static void put_head(const struct resp_door *d, struct buf *out)
+static void put_head(const struct resp_door *d, const struct destination *to, uint8_t out[SEQUENCE_HEAD_BYTES])
 {
-    put_tally(out, d->sequence->sent);
-    buf_put_u64(out, env_now_ns(d->env) - d->sequence->sent_ns);
+    put_u64(out, d->sequence->run);
+    put_u64(out + 8, to->sent);
+    put_u64(out + 16, env_now_ns(d->env) - to->sent_ns);
 }
 
-bool resp_sequence_number(struct resp_door *d, struct bytes message, struct buf *out)
+bool resp_sequence_number(struct resp_door *d, uint64_t node, uint8_t out[SEQUENCE_HEAD_BYTES])
 {
-    ASSERT(message.n != 0);
     if (gate_cluster_version(d->gate) < FEATURE_NUMBERED_MESSAGES) return false;
-    struct resp_sequence *sequence = sequence_of(d);
-    put_head(d, out);
-    buf_put_bytes(out, message);
-    sequence->sent.count++;
-    sequence->sent_ns = env_now_ns(d->env);
+    struct destination *to = map_get(&sequence_of(d)->destinations, node);
+    if (to == NULL) map_set(&d->sequence->destinations, node, to = mem_zalloc(sizeof *to));
+    put_head(d, to, out);
+    to->sent++;
+    to->sent_ns = env_now_ns(d->env);
     return true;
 }
 
@@ -111,24 +115,25 @@ bool resp_sequence_receive(struct resp_door *d, uint64_t node, uint16_t shard, s
 void resp_sequence_confirm(struct resp_door *d, uint64_t node, struct reader *body)
 {
     struct tally told = take_tally(body);
-    if (body->failed || d->sequence == NULL || told.run != d->sequence->sent.run) return;
-    struct tally *known = tally_at(&d->sequence->confirmed, node);
-    known->count = MAX(known->count, told.count);
+    if (body->failed || d->sequence == NULL || told.run != d->sequence->run) return;
+    struct destination *to = map_get(&d->sequence->destinations, node);
+    if (to != NULL) to->confirmed = MAX(to->confirmed, told.count);
 }
 
-static void repeat_count(struct resp_door *d)
+/* While messages keep coming, each does this for the one before. */
+static void repeat_counts(struct resp_door *d)
 {
-    struct resp_sequence *sequence = d->sequence;
+    uint64_t now_ns = env_now_ns(d->env);
     struct gate_map map;
-    struct buf head = {0};
-    sequence->repeated_ns = env_now_ns(d->env);
     gate_map(d->gate, d->of_default->config.table, &map);
     for (const struct gate_node *n = map.nodes; n < map.nodes + map.node_count; n++) {
-        if (n->self || tally_at(&sequence->confirmed, n->node_id)->count >= sequence->sent.count) continue;
-        if (head.n == 0) put_head(d, &head);
-        resp_peers_tell(d, n->node_id, 0, PEERS_NUMBERED, buf_view(&head));
+        struct destination *to = map_get(&d->sequence->destinations, n->node_id);
+        uint8_t head[SEQUENCE_HEAD_BYTES];
+        if (to == NULL || to->confirmed >= to->sent || now_ns < MAX(to->sent_ns, to->repeated_ns) + REPEAT_NS) continue;
+        to->repeated_ns = now_ns;
+        put_head(d, to, head);
+        resp_peers_tell(d, n->node_id, 0, PEERS_NUMBERED, bytes_of(head, sizeof head));
     }
-    buf_deinit(&head);
 }
 
 bool resp_sequence_is_cut_off(struct resp_door *d)
@@ -154,24 +159,21 @@ static void watch_for_cut(struct resp_door *d)
 void resp_sequence_tick(struct resp_door *d)
 {
     if (d->pubsub != NULL) watch_for_cut(d);
-    const struct resp_sequence *sequence = d->sequence;
-    if (sequence == NULL || sequence->sent.count == 0) return;
-    /* While messages keep coming, each does this for the one before. */
-    if (env_now_ns(d->env) >= MAX(sequence->sent_ns, sequence->repeated_ns) + REPEAT_NS) repeat_count(d);
+    if (d->sequence != NULL && d->sequence->destinations.count != 0) repeat_counts(d);
 }
 
-static void free_tallies(struct map *tallies)
+static void free_entries(struct map *map)
 {
     uint64_t key;
-    void *tally;
-    for (size_t at = 0; map_each(tallies, &at, &key, &tally);) mem_free(tally);
-    map_deinit(tallies);
+    void *entry;
+    for (size_t at = 0; map_each(map, &at, &key, &entry);) mem_free(entry);
+    map_deinit(map);
 }
 
 void resp_sequence_free(struct resp_door *d)
 {
     if (d->sequence == NULL) return;
-    free_tallies(&d->sequence->confirmed);
-    free_tallies(&d->sequence->received);
+    free_entries(&d->sequence->destinations);
+    free_entries(&d->sequence->received);
     mem_free(d->sequence);
 }
