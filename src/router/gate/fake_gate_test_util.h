@@ -17,6 +17,7 @@
 #include "model/view/memory_view.h"
 #include "router/gate/gate.h"
 #include "router/gate/gate_nodes.h"
+#include "router/gate/gate_patience.h"
 #include "router/gate/gate_restore.h"
 #include "router/gate/gate_role.h"
 #include "router/gate/gate_writer.h"
@@ -191,6 +192,7 @@ void gate_cancel(struct gate *g, struct request *r)
     g->waiting_count--;
 }
 
+void gate_give_up(struct gate *g, struct request *r, const char *why) { ASSERT(false); }
 uint64_t gate_writer(const struct gate *g, const struct request *r) { return 0; }
 void gate_pass_on(struct gate *g, const struct request *r) { ASSERT(r->kind == REQUEST_AWAIT); }
 

@@ -20,6 +20,7 @@
 #include "replica/host/host.h"
 #include "replica/shared/shared_reads.h"
 #include "router/gate/flight_internal.h"
+#include "router/gate/gate_patience.h"
 #include "router/gate/gate_restore.h"
 #include "router/gate/gate_role.h"
 #include "router/gate/gate_shared.h"
@@ -103,6 +104,13 @@ void flight_give_up(struct flight *f, const char *why)
     bool write = f->request->kind == REQUEST_WRITE;
     bool maybe = write && (f->unknown || f->state == FLIGHT_SENT || f->state == FLIGHT_HERE);
     flight_finish(f, maybe ? ST_OUTCOME_UNKNOWN : ST_UNAVAILABLE, (struct bytes){0}, why);
+}
+
+void gate_give_up(struct gate *g, struct request *r, const char *why)
+{
+    struct flight *f = r->owner;
+    ASSERT(r->owner != g->agreed && f->gate == g && f->request == r);
+    flight_give_up(f, why);
 }
 
 void gate_tick_within(struct gate *g, uint64_t now, uint64_t ns)

@@ -21,13 +21,6 @@ void gate_end_patience(struct gate *g, struct request *r)
     f->is_hurried = true;
 }
 
-void gate_give_up(struct gate *g, struct request *r, const char *why)
-{
-    struct flight *f = r->owner;
-    ASSERT(r->owner != g->agreed && f->gate == g && f->request == r);
-    flight_give_up(f, why);
-}
-
 static bool hears(const struct gate *g, store_addr_t store)
 {
     uint64_t node = store_addr_node(store);
