@@ -192,25 +192,14 @@ static const struct row {
 /* These rows must still fail. */
 static const char *const failing[] = {
     /* Known fault: snapshots-ask-all-nodes */
-    "SQL lookup by a unique index",
-    "SQL lookup by a plain index",
-    "SQL join",
-    "SQL update by an index",
-    "SQL READ COMMITTED block",
     "SQL SERIALIZABLE reader",
     "SQL SERIALIZABLE writer",
     "SQL pins of a long reader",
     "SQL one partition: SERIALIZABLE",
     "SQL one partition: SERIALIZABLE insert",
-    "MongoDB find by an index",
     "MongoDB aggregate",
-    "MongoDB update",
     "MongoDB transaction",
-    "CQL SELECT of a partition",
-    "CQL SELECT with IN",
-    "CQL SELECT by an index",
     "CQL BATCH",
-    "DynamoDB Query of an index",
     "S3 ListObjects",
     /* Known fault: ddl-asks-all-nodes */
     "SQL REPEATABLE READ reader",

@@ -11,6 +11,8 @@
 #include "base/mem.h"
 #include "data/data_node.h"
 #include "data/txn/cursors.h"
+#include "data/txn/first_read.h"
+#include "data/txn/snapshot.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
 #include "replica/host/host_internal.h"
@@ -290,6 +292,23 @@ static enum status read_range(struct client *c)
     return st;
 }
 
+/* Runs a statement whose first read takes a tentative snapshot, and after a conflict once more with one that it asks for. */
+static enum status run_restartably(struct client *c, enum status (*statement)(struct client *c))
+{
+    enum status st = txn_allow_restart(c->s, below(c, 1000)) ? statement(c) : ST_CONFLICT;
+    if (st != ST_CONFLICT) return st;
+    txn_statement(c->s);
+    st = take_snapshot(c);
+    return st == ST_OK ? statement(c) : st;
+}
+
+static enum status read_twice(struct client *c)
+{
+    enum status st = below(c, 2) ? read_keys(c) : read_range(c);
+    if (st != ST_OK) return st;
+    return below(c, 2) ? read_keys(c) : read_range(c);
+}
+
 static void run_list_transaction(struct client *c)
 {
     bool writes = below(c, 4) != 0;
@@ -300,9 +319,10 @@ static void run_list_transaction(struct client *c)
         uint32_t key = draw_key(c);
         txn_statement(c->s);
         if (c->all->isolation == TXN_READ_COMMITTED && steps % 3 == 0) { /* the read finds its own snapshot */
-            st = below(c, 3) != 0 ? read_range(c) : read_keys(c);
+            st = below(c, 2) == 0 ? run_restartably(c, read_twice) : below(c, 3) != 0 ? read_range(c) : read_keys(c);
             continue;
         }
+        if (below(c, 2) == 0) txn_scope_snapshot(c->s, c->all->tables, TABLES);
         st = take_snapshot(c);
         if (st != ST_OK) break;
         if (writes && (steps == 1 || below(c, 3) == 0) && !has_appended(c, key)) st = append(c, key);
@@ -521,6 +541,35 @@ static enum status run_audit(struct client *c)
     return st;
 }
 
+/* Reads the accounts a few at a time, from any of them on. */
+static enum status add_up_accounts(struct client *c)
+{
+    unsigned total = 0, first_table = below(c, TABLES), first_letter = below(c, LETTERS), count = 1 + below(c, 3);
+    _Static_assert(LETTERS % 6 == 0, "any count divides it");
+    for (unsigned done = 0; done < TABLES * LETTERS; done += count) {
+        char keys[3][2];
+        struct bytes names[3];
+        struct data_value values[3];
+        for (unsigned i = 0; i < count; i++) {
+            keys[i][0] = (char)('a' + (first_letter + done + i) % LETTERS);
+            keys[i][1] = '$';
+            names[i] = bytes_of(keys[i], sizeof keys[i]);
+        }
+        uint32_t table = c->all->tables[(first_table + done / LETTERS) % TABLES];
+        enum status st = data_get(c->s, table, names, count, DATA_NO_LOCK, 0, values, &c->err);
+        if (st != ST_OK) return st;
+        for (unsigned i = 0; i < count; i++) total += values[i].found ? balance_of(values[i].value) : 0;
+    }
+    if (total != TOTAL) find(c->all, "a statement found another total than the bank has");
+    return ST_OK;
+}
+
+static void run_restartable_audit(struct client *c)
+{
+    txn_begin(c->s, (struct txn_options){TXN_READ_COMMITTED});
+    note_status(c, commit_or_abort(c, run_restartably(c, add_up_accounts)));
+}
+
 static enum status open_bank(struct data_session *s, void *ctx, struct error *err)
 {
     struct client *c = ctx;
@@ -591,8 +640,9 @@ static bool set_up(struct client *c)
 
 static void run_one(struct client *c)
 {
-    unsigned drawn = below(c, 102);
-    if (drawn >= 100) run_rotation(c);
+    unsigned drawn = below(c, 108);
+    if (drawn >= 102) run_restartable_audit(c);
+    else if (drawn >= 100) run_rotation(c);
     else if (drawn < 55) run_list_transaction(c);
     else if (drawn < 70) run_multi(c);
     else if (drawn < 80) run_get(c);

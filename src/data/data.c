@@ -140,6 +140,7 @@ void data_free(struct data *d)
     shares_deinit(d);
     bytes_map_deinit(&d->lanes);
     bytes_map_deinit(&d->shared_reads);
+    buf_deinit(&d->keys_with_history.ids);
     mem_free(d->habits);
     mem_free(d);
 }

@@ -14,6 +14,8 @@
 #include "router/gate/gate.h"
 
 /* What all projects of a shard have in common. Nothing here is found by a name, but only by the ids of tables and transactions. */
+#define RESTART_KINDS 256u
+
 struct data_shard {
     struct data_options options;
     struct data *of_default; /* the default project's, which owns this struct */
@@ -32,7 +34,8 @@ struct data_shard {
     size_t packed_lock_bytes; /* of all transactions' grants */
     struct rounds *rounds;
     struct follower_reads *follower_reads;
-    struct partition_traffic *traffic; /* group_commit.c's; or NULL */
+    struct partition_traffic *traffic;     /* group_commit.c's; or NULL */
+    uint16_t restart_debts[RESTART_KINDS]; /* first_read.c's */
     uint64_t client_requests;
     struct {
         unsigned count;
@@ -80,6 +83,10 @@ struct data {
     struct bytes_map lanes;          /* batcher.c's */
     struct map shares, users_shares; /* shares.c: by the id of the role that has it; by the ids of its users */
     uint64_t msets_alone_until_ns;
+    struct {
+        uint64_t epoch;                /* of the catalog */
+        struct buf ids;                /* uint32_t */
+    } keys_with_history;               /* the tables of txn_scope_keys_with_history */
     struct unchanged_batch *unchanged; /* the questions that have yet to be sent; NULL: none */
     struct key_habits *habits;         /* guess.h; NULL: no program has read a key */
     bool stopping;
@@ -100,6 +107,7 @@ struct data_session {
     bool cancelled;
     bool frees_space;
     bool is_committing;
+    bool restarts_at_once;                   /* txn_restart */
     bool passes_read_only;                   /* data_pass_read_only */
     bool shares_at_once;                     /* data_share_row_locks_at_once */
     bool patient;                            /* data_set_patient */
@@ -262,14 +270,12 @@ enum status delete_by_transactions(struct data_session *s, uint32_t table, struc
 
 /* Takes the snapshot if there is none, and pins it in the table unless the statement names its reads. */
 enum status txn_need_snapshot(struct data_session *s, const struct table_ref *table, struct error *err);
-/* Whether a read of the table can take the snapshot that the statement lacks, by TXN_FLAG_TAKES_SNAPSHOT. */
-bool snapshot_comes_with_read(struct data_session *s, const struct table_ref *table);
-/* After such a read's answer. With VERDICT_MOVED it takes the snapshot in the usual way, and the caller reads again. */
-enum status snapshot_take_from(struct data_session *s, const struct table_ref *table, const struct txn_answer *answer,
-                               struct error *err);
+/* Makes a time the snapshot, which holds every acknowledged commit of these tables. */
+void snapshot_set(struct data_session *s, hlc_t time, const uint32_t *tables, size_t count);
 /* Whether a read of these keys at a snapshot of the transaction needs TXN_FLAG_UNCERTAIN. With lo equal to hi, of that key. */
 bool snapshot_has_gap(const struct txn *t, hlc_t snapshot, const struct table_ref *table, struct data_range keys);
-bool snapshot_missed_leaders(const struct txn *t); /* whether the next function can fail */
+bool snapshot_lacks_partitions(const struct txn *t); /* of a table that it has asked */
+bool snapshot_missed_leaders(const struct txn *t);   /* whether the next function can fail */
 /* ST_CONFLICT if the leader that has answered a read at the snapshot may have stamped later commits below it. */
 enum status snapshot_check_answer(const struct txn *t, const struct call *c, struct error *err);
 /* Before a commit: raises the token of a SERIALIZABLE transaction above all commits that were acknowledged before it began. */
@@ -278,6 +284,24 @@ void snapshot_share_time(struct data_session *s);
 /* Before `t` reads a range, or with lo equal to hi that key: tells the transaction in t->reads_for, if there is one. */
 enum status snapshot_note_read(const struct txn *t, uint32_t table, struct data_range keys, struct error *err);
 void snapshot_forget_doubts(struct txn *t, hlc_t below); /* of its snapshots below a time */
+void snapshot_forget_unused_doubts(struct txn *t);       /* those that no cursor and no suspended statement needs */
+bool table_is_one_partition(struct data *d, uint32_t table);
+
+/* ---- first_read.c ---- */
+
+/* How a read without a lock takes the snapshot that its statement lacks. It then names no time, and its `above` is the token. */
+enum first_read {
+    NOT_FIRST_READ,
+    FIRST_READ_OF_WHOLE_TABLE, /* with TXN_FLAG_TAKES_SNAPSHOT. After VERDICT_MOVED, call txn_need_snapshot and read again */
+    FIRST_READ_TENTATIVE,
+};
+enum first_read first_read_of(struct data_session *s, const struct table_ref *table);
+enum status first_read_take(struct data_session *s, const struct table_ref *table, enum first_read kind, hlc_t time,
+                            struct error *err);
+/* As txn_need_snapshot, for a read that heeds gaps, and so can do with a tentative one. */
+enum status snapshot_for_read(struct data_session *s, const struct table_ref *table, struct error *err);
+/* As call_error, for a read at the snapshot. */
+enum status snapshot_refuse_read(struct data_session *s, const struct call *c, struct error *err);
 
 /* ---- guarded.c ---- */
 
@@ -346,7 +370,7 @@ struct fetch {
     bool loose;                      /* at the session's level */
     bool unguarded;                  /* the transaction's guards are not sent along */
     bool uncertain;                  /* a key lies in a gap of the snapshot */
-    bool takes_snapshot;             /* see snapshot_comes_with_read; read_ts is 0 */
+    enum first_read first_read;      /* if it is one, read_ts is 0 */
     const struct txn_follow *follow; /* or NULL */
     struct bytes fields;             /* see data/txn/fields.h */
     hlc_t read_ts, above;

@@ -64,7 +64,7 @@ struct data_stats {
     uint64_t commits_read_only, commits_one_partition, commits_two_phase, commits_grouped, unknown;
     uint64_t aborts[ABORT_CAUSES];
     uint64_t recovered, spilled_bytes, bulk_rows;
-    uint64_t time_messages, pin_messages;
+    uint64_t time_messages, pin_messages, snapshot_restarts;
     uint64_t reads, follower_reads,
         read_proofs; /* requests for keys or ranges, without locks; see txn/follower_reads.h */
 };

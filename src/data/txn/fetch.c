@@ -169,9 +169,10 @@ static void build_call(struct data_session *s, const struct fetch *f, struct bat
     struct txn_read_options options = read_options_for(f->fields, f->follow);
     struct buf *body = &c->request.body;
     ASSERT(f->lock == LOCK_NONE || f->fields.n == 0);
-    header.above = f->takes_snapshot ? s->token : f->above;
+    header.above = f->first_read != NOT_FIRST_READ ? s->token : f->above;
     if (!f->loose && (f->read_ts == 0 || f->lock != LOCK_NONE)) header.above = MAX(header.above, s->floor);
-    header.flags |= (f->takes_snapshot ? TXN_FLAG_TAKES_SNAPSHOT : 0) | txn_read_options_flags(&options);
+    header.flags |= txn_read_options_flags(&options);
+    if (f->first_read == FIRST_READ_OF_WHOLE_TABLE) header.flags |= TXN_FLAG_TAKES_SNAPSHOT;
     if (f->unguarded) header.guard = 0;
     if (f->scanned_at != 0) header.flags |= TXN_FLAG_SCANNED;
     if (f->uncertain) header.flags |= TXN_FLAG_UNCERTAIN;
@@ -237,6 +238,21 @@ static void read_at_snapshot(struct txn *t, struct fetch *f)
     }
 }
 
+/* A read that names no time may have waited for a commit, which its decider has stamped above the time of the answer. The keys are then
+ * read again at that later time, as only the intents up to the earlier one were heeded. */
+static enum status take_snapshot_of_values(struct data_session *s, struct fetch *f, struct batch batch, hlc_t read_at,
+                                           struct error *err)
+{
+    hlc_t time = read_at;
+    for (const struct fetched *key = f->keys + batch.first; key < f->keys + batch.end; key++)
+        if (key->done && !MUTATION("first_read_below_its_values")) time = MAX(time, key->value.version);
+    for (size_t i = batch.first; time != read_at && i < batch.end; i++) f->keys[i].done = false;
+    enum status st = first_read_take(s, f->table, f->first_read, time, err);
+    f->first_read = NOT_FIRST_READ;
+    read_at_snapshot(s->txn, f);
+    return st;
+}
+
 static void skip_key(const struct fetch *f, struct batch batch, uint64_t index)
 {
     for (struct fetched *key = f->keys + batch.first; key < f->keys + batch.end; key++) {
@@ -250,11 +266,11 @@ static enum status take_answer(struct data_session *s, struct fetch *f, struct b
                                struct lock_wait *wait, uint64_t asked_ns, struct error *err)
 {
     if (c->status != ST_OK) return call_error(c, err);
-    if (f->takes_snapshot && (c->answer.verdict == VERDICT_OK || c->answer.verdict == VERDICT_MOVED)) {
-        enum status st = snapshot_take_from(s, f->table, &c->answer, err);
-        f->takes_snapshot = false;
+    if (f->first_read != NOT_FIRST_READ && c->answer.verdict == VERDICT_MOVED) {
+        enum status st = txn_need_snapshot(s, f->table, err);
+        f->first_read = NOT_FIRST_READ;
         read_at_snapshot(s->txn, f);
-        if (st != ST_OK || c->answer.verdict == VERDICT_MOVED) return st;
+        return st;
     }
     switch (c->answer.verdict) {
     case VERDICT_OK: {
@@ -269,7 +285,9 @@ static enum status take_answer(struct data_session *s, struct fetch *f, struct b
         }
         wait->waited_ns = 0;
         if (st == ST_OK && f->follow != NULL) st = followed_take(s->txn, f->table->id, f->follow, &c->answer, err);
-        return st == ST_OK ? take_values(s, f, batch, c, err) : st;
+        if (st == ST_OK) st = take_values(s, f, batch, c, err);
+        if (st != ST_OK || f->first_read == NOT_FIRST_READ) return st;
+        return take_snapshot_of_values(s, f, batch, c->answer.number, err);
     }
     case VERDICT_GUARD_CHANGED:
         return guards_refresh(s, f->table, c->answer.number, f->lock == LOCK_NONE ? f->read_ts : 0, err);
@@ -285,7 +303,7 @@ static enum status take_answer(struct data_session *s, struct fetch *f, struct b
             return ST_OK;
         }
         return f->flags & TXN_FLAG_NOWAIT ? refuse_locked(err) : still_locked(s, c, wait, asked_ns, err);
-    default: return call_error(c, err);
+    default: return snapshot_refuse_read(s, c, err);
     }
 }
 
@@ -307,7 +325,7 @@ enum status fetch_run(struct data_session *s, const struct fetch *asked, struct 
     if (f->lock != LOCK_NONE) begin_wait(s->txn);
     while (st == ST_OK && first < f->count && (st = data_yield(s, err)) == ST_OK) {
         size_t count = 0;
-        for (size_t next = first; next < f->count && count < (f->takes_snapshot ? 1 : width); next++) {
+        for (size_t next = first; next < f->count && count < (f->first_read != NOT_FIRST_READ ? 1 : width); next++) {
             if (f->keys[next].done) continue;
             batches[count].first = next;
             build_call(s, f, &batches[count], &calls[count]);
@@ -446,9 +464,9 @@ static enum status choose_read_time(struct data_session *s, struct get *g, struc
     newest = newest || (locking && t->options.isolation == TXN_SERIALIZABLE && t->reads.snapshot == 0);
     if (newest && t->options.as_of == 0) return ST_OK;
     g->fetch.follow = locking ? NULL : t->reads.followed.asked;
-    g->fetch.takes_snapshot = !locking && snapshot_comes_with_read(s, g->fetch.table);
-    if (g->fetch.takes_snapshot) return ST_OK;
-    enum status st = txn_need_snapshot(s, g->fetch.table, err);
+    g->fetch.first_read = locking ? NOT_FIRST_READ : first_read_of(s, g->fetch.table);
+    if (g->fetch.first_read != NOT_FIRST_READ) return ST_OK;
+    enum status st = snapshot_for_read(s, g->fetch.table, err);
     read_at_snapshot(t, &g->fetch);
     return st;
 }

@@ -52,11 +52,12 @@ static bool find_row(struct reader *rows, struct bytes key, struct txn_value *ou
     return false;
 }
 
+/* A row comes along only if it is the newest and has no intent, so it is right in a gap of the snapshot too. */
 void followed_answer(struct txn *t, const struct fetch *f)
 {
     struct buf *kept = &t->reads.followed.rows;
     if (t->reads.followed.next == kept->n || t->reads.followed.table != f->table->id ||
-        t->reads.followed.read_at != f->read_ts || f->lock != LOCK_NONE || f->flags != 0 || f->uncertain)
+        t->reads.followed.read_at != f->read_ts || f->lock != LOCK_NONE || f->flags != 0)
         return;
     struct reader front = reader_of(buf_view(kept));
     if (!bytes_equal(reader_lp(&front), f->fields)) return;

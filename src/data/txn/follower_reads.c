@@ -7,7 +7,8 @@
  * time as the leader would, and passes the read on if it meets an intent or has not reached A (replica/serve/near.c).
  *
  * A read uses only a proof that was asked for after its statement began. The follower then also knows every change of a guarded key
- * that was acknowledged before the statement. The reads of a shard that need a proof in one loop iteration share the question.
+ * that was acknowledged before the statement, and has each such commit as rows or as intents, which is all that a read in a gap of
+ * the snapshot needs. The reads of a shard that need a proof in one loop iteration share the question.
  *
  * A read that names no time must show what the leader had when it gave the proof, and nothing newer: the follower may have applied
  * more than the leader has, whose next read would then go back in time. Such a read always gets a new proof, and there are three cases:
@@ -102,12 +103,12 @@ static struct hint *hint_of(struct follower_reads *reads, uint64_t partition_id)
 /* ---- which reads go this way ---- */
 
 /* A writer's reads could use a follower, but a second round trip would then be made while it holds locks, or just before it asks the
- * leader anyway. A snapshot with doubts depends on which
+ * leader anyway. A snapshot that has missed partitions depends on which
  * leader answers. A time that is still to come would hold up the reads that share its question. */
 bool follower_reads_suit(const struct txn *t, const struct table_ref *table)
 {
     bool writes = t->written.has_any || t->beat.sites.n != 0 || t->attempt != 0 || t->reads.expects_write;
-    if (!table->internal || table->global || writes || t->reads.doubts != NULL) return false;
+    if (!table->internal || table->global || writes || snapshot_lacks_partitions(t)) return false;
     return t->options.as_of == 0 || hlc_ms(t->options.as_of) <= env_wall_ms(t->data->env);
 }
 
@@ -300,7 +301,7 @@ void follower_read_begin(struct data *d, const struct txn *t, struct call *c)
     const struct gate_partition *p = find_followed_partition(d, r);
     struct txn_read_parts parts;
     if (p == NULL || !txn_read_parts_get(r->opcode, buf_view(&r->body), &parts) ||
-        parts.header.flags & (TXN_FLAG_STATEMENT | TXN_FLAG_UNCERTAIN))
+        parts.header.flags & TXN_FLAG_STATEMENT)
         return;
     struct follower_read *read = c->follower_read = mem_alloc(sizeof *read);
     *read = (struct follower_read){.fiber = fiber_current(),

@@ -8,9 +8,11 @@ bool retry_again(struct data_session *s, struct retry *retry, enum retry_cause c
                  struct error *err)
 {
     ASSERT(retry->attempts_max != 0 || retry->deadline_ns != 0);
+    bool has_rival = !s->restarts_at_once;
+    s->restarts_at_once = false;
     *out_status = ST_OK;
     if (cause == RETRY_NEVER || ++retry->failures == retry->attempts_max) return false;
     if (retry->deadline_ns != 0 && env_now_ns(s->data->env) > retry->deadline_ns) return false;
-    if (cause == RETRY_CONFLICT) *out_status = session_back_off(s, retry->failures - 1, err);
+    if (cause == RETRY_CONFLICT && has_rival) *out_status = session_back_off(s, retry->failures - 1, err);
     return *out_status == ST_OK;
 }

@@ -97,6 +97,8 @@ static hlc_t own_time(struct data *d, hlc_t at_least, uint64_t behind_ms)
     return node_time_raise(d->shard->options.time, MAX(at_least, wall));
 }
 
+hlc_t rounds_own_time(struct data *d, hlc_t at_least) { return own_time(d, at_least, 0); }
+
 /* ---- messages ---- */
 
 static void send_question(struct rounds *rounds, uint32_t guarded_table, hlc_t guarded_at)

@@ -26,6 +26,8 @@ enum status round_ask(struct data_session *s, bool impatient, struct round *out,
 enum status round_raise(struct data_session *s, hlc_t time, struct buf *out_missed, struct error *err);
 /* Tells all nodes that guarded keys of a table have changed, and waits briefly for their answers. */
 void round_announce_guarded(struct data_session *s, uint32_t table, hlc_t changed_at);
+/* This node's time, which is at least its wall clock. Its leaders then stamp above it. */
+hlc_t rounds_own_time(struct data *d, hlc_t at_least);
 bool nodes_have(const struct buf *node_ids, uint64_t node_id);
 
 /* Sends a message to every store of the cluster. */

@@ -12,6 +12,7 @@
 #include "data/memory_pressure.h"
 #include "data/txn/cursors.h"
 #include "data/txn/fields.h"
+#include "data/txn/first_read.h"
 #include "data/txn/followed.h"
 #include "data/txn/follower_reads.h"
 #include "data/txn/regional_internal.h"
@@ -21,17 +22,18 @@
 #include "model/txn/txn_tuples.h"
 #include "table/global.h"
 
-#define FIRST_PAGE_ROWS   256u
-#define SKIPPED_PAGE_ROWS 64u /* at least, after data_cursor_skip */
-#define PAGE_GROWTH       4u
-#define PAGE_ROWS_MAX     16384u
-#define AHEAD_ROWS        4096u      /* a page of so many is asked for before it is needed */
-#define BULK_ROWS         1024u      /* a page of more than this is read by a worker */
-#define LOCAL_PAGES       16u        /* of BULK_ROWS, before a scan of this node's replica is left to workers */
-#define SHARED_RANGES_MAX 128u       /* of one request */
-#define STARTED_BYTES_MAX (1u << 20) /* of first pages, after which the other cursors ask when they are read */
-#define OWN_ROWS_MAX      4096u      /* of the transaction's own, for one data_next */
-#define OWN_BYTES_MAX     (1u << 20)
+#define FIRST_PAGE_ROWS    256u
+#define SKIPPED_PAGE_ROWS  64u /* at least, after data_cursor_skip */
+#define PAGE_GROWTH        4u
+#define PAGE_ROWS_MAX      16384u
+#define AHEAD_ROWS         4096u      /* a page of so many is asked for before it is needed */
+#define BULK_ROWS          1024u      /* a page of more than this is read by a worker */
+#define LOCAL_PAGES        16u        /* of BULK_ROWS, before a scan of this node's replica is left to workers */
+#define SHARED_RANGES_MAX  128u       /* of one request */
+#define STARTED_BYTES_MAX  (1u << 20) /* of first pages, after which the other cursors ask when they are read */
+#define TENTATIVE_ROWS_MAX 8192u      /* of a scan in a gap, after which a restart would waste too much */
+#define OWN_ROWS_MAX       4096u      /* of the transaction's own, for one data_next */
+#define OWN_BYTES_MAX      (1u << 20)
 
 /* The request for the next page, which a fiber of its own waits for. */
 struct page_ahead {
@@ -68,7 +70,7 @@ struct data_cursor {
     uint8_t largest; /* the highest first byte of a row of the page: see SCANNED_WHOLE */
     bool expects_few, is_bulk, wants_sizes;
     bool only_read;                  /* its first page may give it its snapshot */
-    bool takes_snapshot;             /* the page that is being asked for gives the statement's */
+    enum first_read first_read;      /* of the page that is being asked for */
     const struct txn_follow *follow; /* for that page; or NULL */
     struct page_ahead *ahead;
 
@@ -270,19 +272,28 @@ static bool ends_within(const struct data_cursor *c, const struct point *end)
     return c->hi.n != 0 && bytes_compare(buf_view(&c->hi), point_unit(end)) <= 0;
 }
 
-/* A scan that names no time sees every commit that was acknowledged before it, and its partition commits nothing in the range at or
- * below the time of the answer. So that time is a snapshot of the range, but of nothing in another partition. */
-static bool may_do_without_snapshot(const struct data_session *s, const struct data_cursor *c)
+static bool lies_in_one_partition(const struct data_session *s, const struct data_cursor *c)
 {
-    if (!c->only_read || c->snapshot != 0 || !c->table.internal) return false;
     struct point at = table_point(&c->table, buf_view(&c->lo));
     struct partition_ref partition = table_partition(s->data, &c->table, &at);
     return ends_within(c, &partition.hi);
 }
 
+/* A scan that names no time sees every commit that was acknowledged before it, and its partition commits nothing in the range at or
+ * below the time of the answer. So that time is a snapshot of the range, but of nothing in another partition. */
+static bool may_do_without_snapshot(const struct data_session *s, const struct data_cursor *c)
+{
+    return c->only_read && c->snapshot == 0 && c->table.internal && lies_in_one_partition(s, c);
+}
+
 static hlc_t read_time(const struct data_cursor *c, bool loose)
 {
     return loose || c->flags & DATA_LATEST ? 0 : c->snapshot;
+}
+
+static bool is_in_gap(const struct data_cursor *c, bool loose)
+{
+    return read_time(c, loose) != 0 && snapshot_has_gap(c->txn, c->snapshot, &c->table, keys_left(c));
 }
 
 static void build_request(const struct data_session *s, const struct data_cursor *c, bool loose, struct call *out)
@@ -295,10 +306,11 @@ static void build_request(const struct data_session *s, const struct data_cursor
     uint32_t flags = (c->reverse ? TXN_FLAG_REVERSE : 0) | (c->flags & DATA_KEYS_ONLY ? TXN_FLAG_KEYS_ONLY : 0) |
                      (c->page_rows > BULK_ROWS && (c->page.n != 0 || c->is_bulk) ? TXN_FLAG_BULK : 0);
     if (c->wants_sizes) flags |= TXN_FLAG_SIZES;
-    if (read_ts != 0 && snapshot_has_gap(c->txn, read_ts, &c->table, keys_left(c))) flags |= TXN_FLAG_UNCERTAIN;
-    flags |= (c->takes_snapshot ? TXN_FLAG_TAKES_SNAPSHOT : 0) | txn_read_options_flags(&options);
+    if (is_in_gap(c, loose)) flags |= TXN_FLAG_UNCERTAIN;
+    if (c->first_read == FIRST_READ_OF_WHOLE_TABLE) flags |= TXN_FLAG_TAKES_SNAPSHOT;
+    flags |= txn_read_options_flags(&options);
     struct txn_header header = txn_header_for(c->txn, c->table.id, flags);
-    if (c->takes_snapshot) header.above = s->token;
+    if (c->first_read != NOT_FIRST_READ) header.above = s->token;
     if (!loose && read_ts == 0) header.above = MAX(header.above, s->floor);
     call_init(&call, &to, TXN_OP_SCAN, header);
     if (flags & TXN_FLAG_BULK && c->flags & DATA_BACKGROUND) call.request.op_flags |= OP_BACKGROUND;
@@ -307,8 +319,8 @@ static void build_request(const struct data_session *s, const struct data_cursor
     if (read_ts != 0 && c->flags & DATA_NEARBY && !(flags & TXN_FLAG_UNCERTAIN))
         call.request.consistency.level.kind = LEVEL_SESSION;
     if (!loose && txn_reads_nearby(c->txn, &c->table)) call.request.consistency.level = LEVEL_OF_GLOBAL_READ;
-    call.may_use_follower = (read_ts != 0 || c->only_read || c->takes_snapshot) &&
-                            follower_reads_suit(c->txn, &c->table);
+    bool suits_proof = read_ts != 0 || c->only_read || (c->first_read != NOT_FIRST_READ && lies_in_one_partition(s, c));
+    call.may_use_follower = suits_proof && follower_reads_suit(c->txn, &c->table);
     txn_read_options_put(&options, &call.request.body);
     buf_put_varint(&call.request.body, read_ts);
     buf_put_varint(&call.request.body, c->page_rows);
@@ -367,13 +379,14 @@ static enum status take_answer(struct data_session *s, struct data_cursor *c, bo
     hlc_t read_ts = read_time(c, loose);
     enum txn_verdict verdict = call->status == ST_OK ? call->answer.verdict : VERDICT_COUNT;
     enum status st = ST_OK;
-    bool takes_snapshot = c->takes_snapshot;
+    enum first_read first_read = c->first_read;
     const struct txn_follow *follow = c->follow;
-    c->takes_snapshot = false;
+    c->first_read = NOT_FIRST_READ;
     c->follow = NULL;
-    if (takes_snapshot && (verdict == VERDICT_OK || verdict == VERDICT_MOVED)) {
-        st = snapshot_take_from(s, &c->table, &call->answer, err);
-        if (st != ST_OK || verdict == VERDICT_MOVED) return st;
+    if (first_read != NOT_FIRST_READ && verdict == VERDICT_MOVED) return txn_need_snapshot(s, &c->table, err);
+    if (first_read != NOT_FIRST_READ && verdict == VERDICT_OK) {
+        st = first_read_take(s, &c->table, first_read, call->answer.number, err);
+        if (st != ST_OK) return st;
     }
     if (verdict == VERDICT_OK && c->only_read) {
         c->only_read = false;
@@ -390,7 +403,7 @@ static enum status take_answer(struct data_session *s, struct data_cursor *c, bo
     } else if (verdict == VERDICT_GUARD_CHANGED) {
         st = guards_refresh(s, &c->table, call->answer.number, read_ts, err);
     } else if (verdict != VERDICT_BLOCKED) {
-        st = call_error(call, err);
+        st = snapshot_refuse_read(s, call, err);
     }
     return st;
 }
@@ -407,10 +420,14 @@ static enum status prepare_request(struct data_session *s, struct data_cursor *c
     c->only_read = !loose && may_do_without_snapshot(s, c);
     if (!loose && !(c->flags & DATA_LATEST)) {
         bool is_small = is_alone && c->page_rows < AHEAD_ROWS;
-        c->takes_snapshot = is_alone && !c->only_read && c->snapshot == 0 && snapshot_comes_with_read(s, &c->table);
+        bool may_be_first = is_alone && !c->only_read && c->snapshot == 0;
+        c->first_read = may_be_first ? first_read_of(s, &c->table) : NOT_FIRST_READ;
         c->follow = is_small && !c->only_read ? c->txn->reads.followed.asked : NULL;
-        if (!c->only_read && !c->takes_snapshot && (c->snapshot == 0 || c->snapshot == c->txn->options.as_of))
-            st = txn_need_snapshot(s, &c->table, err);
+        bool names_time = !c->only_read && c->first_read == NOT_FIRST_READ;
+        if (names_time && (c->snapshot == 0 || c->snapshot == c->txn->options.as_of))
+            st = snapshot_for_read(s, &c->table, err);
+        else if (c->rows_read > TENTATIVE_ROWS_MAX && txn_snapshot_is_tentative(s) && is_in_gap(c, false))
+            st = txn_restart(s, err);
         heartbeat_pin_read(c->txn, c->table.id, keys_left(c));
     }
     *out_loose = loose;
@@ -464,7 +481,7 @@ bool data_cursor_is_ready(const struct data_cursor *c) { return c->in_page || c-
 /* A cursor that waits for its first page. */
 struct asker {
     struct data_cursor *cursor;
-    bool loose;
+    bool loose, is_in_gap;
     size_t call; /* that asks for it */
 };
 
@@ -481,8 +498,7 @@ static bool may_share_call(const struct data_cursor *c, const struct partition_r
     struct bytes end = point_unit(&partition->hi);
     return c->page_rows <= BULK_ROWS && c->hi.n != 0 &&
            bytes_compare(point_unit(&partition->lo), buf_view(&c->lo)) <= 0 &&
-           (end.n == 0 || bytes_compare(buf_view(&c->hi), end) <= 0) &&
-           !snapshot_has_gap(c->txn, c->snapshot, &c->table, keys_left(c));
+           (end.n == 0 || bytes_compare(buf_view(&c->hi), end) <= 0);
 }
 
 /* Whether their requests differ in nothing but their ranges. */
@@ -490,7 +506,7 @@ static bool ask_alike(const struct asker *a, const struct asker *b)
 {
     const struct data_cursor *x = a->cursor, *y = b->cursor;
     return a->loose == b->loose && x->table_id == y->table_id && x->flags == y->flags && x->snapshot == y->snapshot &&
-           x->page_rows == y->page_rows && bytes_equal(x->fields, y->fields);
+           x->page_rows == y->page_rows && bytes_equal(x->fields, y->fields) && a->is_in_gap == b->is_in_gap;
 }
 
 /* Adds the cursor's range to one of the calls, or makes a further call. Returns how many there are then. */
@@ -498,6 +514,7 @@ static size_t add_to_calls(struct data_session *s, struct asker *asker, struct s
                            size_t count)
 {
     const struct data_cursor *c = asker->cursor;
+    asker->is_in_gap = is_in_gap(c, asker->loose);
     for (size_t i = count; i-- > 0;) {
         if (shared[i].range_count == 0 || shared[i].range_count == SHARED_RANGES_MAX ||
             !ask_alike(shared[i].first, asker) || !may_share_call(c, &shared[i].partition))
@@ -737,8 +754,9 @@ enum status txn_share_unwritten(struct data_session *s, uint32_t table, struct d
     if (st == ST_OK && t->written.has_any)
         st = list_own_keys(c, range, out_own_keys != NULL ? OWN_ROWS_MAX : 0, out_own_keys, &fit, err);
     /* Other sessions know nothing of the snapshot's doubts. */
-    *out_shared = fit && st == ST_OK && !snapshot_has_gap(t, t->reads.snapshot, &c->table, range) &&
-                  !snapshot_missed_leaders(t);
+    bool has_gap = st == ST_OK && snapshot_has_gap(t, t->reads.snapshot, &c->table, range);
+    if (has_gap && txn_snapshot_is_tentative(s)) st = txn_restart(s, err);
+    *out_shared = fit && st == ST_OK && !has_gap && !snapshot_missed_leaders(t);
     data_cursor_close(c);
     if (st != ST_OK || !*out_shared || t->options.isolation != TXN_SERIALIZABLE || t->options.as_of != 0) return st;
     return txn_add_range(t, table, ITEM_RANGE, range, t->reads.snapshot, err);

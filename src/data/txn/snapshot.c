@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A snapshot must hold every commit that was acknowledged before it was asked for. Above READ COMMITTED it must also hold none
- * that begins after it was taken, so leaders are raised to it. There are four ways to such a time:
+ * that begins after it was taken, so leaders are raised to it. There are five ways to ask for such a time:
  *
  * 1. A round to all nodes (rounds.c). It is enough if the nodes that answer include a member of every majority.
  * 2. If they do not, the partitions of the tables that may have a majority are asked too. What that leaves out is a gap. A read
@@ -11,6 +11,8 @@
  *    READ COMMITTED for a table of one partition, where it is cheapest.
  * 4. Only the partitions are asked that a READ COMMITTED statement expects to read, if they have homes or are buckets of
  *    a table group (regional.c).
+ * 5. The caller has named all tables that it may read, and those have few partitions in a large cluster. Their leaders are asked
+ *    (leader_times.c), and other tables are gaps.
  *
  * The commit of a transaction in several partitions has its decider's timestamp, and the others learn that only after the
  * client has. So a partition that answers is still a gap if it has a prepared record whose decider did not answer.
@@ -21,9 +23,7 @@
  * lags while a node is missing.
  *
  * A READ COMMITTED statement that only reads one key, or one range in one partition, asks nobody. The partition reads
- * at its own time, and later pages of the range use that time. In a table of one partition any statement's first read stands in for
- * the third way: the partition checks that it has the whole table, and its time is then the snapshot. So does the first read
- * of a transaction that reads only that table: its one leader stamps all later commits above that time, so none has to be raised.
+ * at its own time, and later pages of the range use that time. Nor does a statement whose first read takes its snapshot (first_read.c).
  *
  * A round waits up to 1.5 seconds for a silent node that is not known to be down, and at READ COMMITTED 100 ms if the
  * others are enough. Later rounds do not wait for that node until it answers again. If it was leading and could not be
@@ -33,6 +33,8 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/data_internal.h"
+#include "data/txn/first_read.h"
+#include "data/txn/leader_times.h"
 #include "data/txn/regional_internal.h"
 #include "data/txn/rounds.h"
 #include "model/catalog/catalog.h"
@@ -46,7 +48,8 @@
 struct snapshot_doubts {
     struct snapshot_doubts *earlier;
     hlc_t snapshot;
-    bool surveyed;       /* it was taken in the second way: other tables than these are gaps as a whole */
+    bool surveyed;       /* other tables than these are gaps as a whole */
+    bool is_tentative;   /* its statement starts again after a conflict in a gap: see first_read.c */
     struct buf tables;   /* uint32_t */
     struct buf gaps;     /* struct stretch_of_table */
     struct buf unraised; /* uint64_t: nodes that may have been leading, and did not confirm that they stamp above it */
@@ -74,19 +77,43 @@ void snapshot_forget_doubts(struct txn *t, hlc_t below)
     }
 }
 
+void snapshot_forget_unused_doubts(struct txn *t)
+{
+    hlc_t suspended = t->reads.suspended_snapshot != 0 ? t->reads.suspended_snapshot : UINT64_MAX;
+    if (t->reads.doubts != NULL) snapshot_forget_doubts(t, MIN(cursors_oldest_snapshot(t), suspended));
+}
+
+/* Of the transaction's present snapshot; or NULL. */
+static const struct snapshot_doubts *current_doubts(const struct txn *t)
+{
+    const struct snapshot_doubts *doubts = t->reads.doubts;
+    while (doubts != NULL && doubts->snapshot != t->reads.snapshot) doubts = doubts->earlier;
+    return doubts;
+}
+
+bool txn_snapshot_is_tentative(const struct data_session *s)
+{
+    const struct snapshot_doubts *doubts = s->txn != NULL ? current_doubts(s->txn) : NULL;
+    return doubts != NULL && doubts->is_tentative;
+}
+
+static bool tables_have(const struct buf *tables, uint32_t table)
+{
+    for (size_t i = 0; i < BUF_COUNT(*tables, uint32_t); i++)
+        if (BUF_ITEMS(*tables, uint32_t)[i] == table) return true;
+    return false;
+}
+
 static bool has_gap(const struct snapshot_doubts *doubts, uint32_t table, const struct point *first,
                     const struct point *end, bool with_end)
 {
-    bool listed = false;
-    for (size_t i = 0; i < BUF_COUNT(doubts->tables, uint32_t); i++)
-        listed = listed || BUF_ITEMS(doubts->tables, uint32_t)[i] == table;
     for (size_t i = 0; i < BUF_COUNT(doubts->gaps, struct stretch_of_table); i++) {
         const struct stretch_of_table *gap = &BUF_ITEMS(doubts->gaps, struct stretch_of_table)[i];
         if (gap->table == table && point_compare(&gap->lo, end) < (with_end ? 1 : 0) &&
             point_compare(first, &gap->hi) < 0)
             return true;
     }
-    return doubts->surveyed && !listed;
+    return doubts->surveyed && !tables_have(&doubts->tables, table);
 }
 
 bool snapshot_has_gap(const struct txn *t, hlc_t snapshot, const struct table_ref *table, struct data_range keys)
@@ -99,6 +126,13 @@ bool snapshot_has_gap(const struct txn *t, hlc_t snapshot, const struct table_re
     if (keys.hi.n != 0) end = table_point(table, keys.hi);
     for (const struct snapshot_doubts *doubts = t->reads.doubts; doubts != NULL; doubts = doubts->earlier)
         if (doubts->snapshot == snapshot && has_gap(doubts, table->id, &first, &end, with_end)) return true;
+    return false;
+}
+
+bool snapshot_lacks_partitions(const struct txn *t)
+{
+    for (const struct snapshot_doubts *doubts = t->reads.doubts; doubts != NULL; doubts = doubts->earlier)
+        if (doubts->gaps.n != 0 || doubts->unraised.n != 0) return true;
     return false;
 }
 
@@ -250,8 +284,7 @@ static enum status raise_nodes(struct data_session *s, const uint32_t *tables, s
 /* Takes over the doubts of a new snapshot, and forgets those that no cursor needs. */
 static void keep_doubts(struct txn *t, struct snapshot_doubts *doubts, bool taken)
 {
-    snapshot_forget_doubts(t, MIN(cursors_oldest_snapshot(t),
-                                  t->reads.suspended_snapshot != 0 ? t->reads.suspended_snapshot : UINT64_MAX));
+    snapshot_forget_unused_doubts(t);
     doubts->earlier = t->reads.doubts;
     if (taken && (doubts->surveyed || doubts->unraised.n != 0)) t->reads.doubts = mem_copy(doubts, sizeof *doubts);
     else doubts_deinit(doubts);
@@ -301,13 +334,13 @@ void snapshot_share_time(struct data_session *s)
     if (shares_node_time(s)) data_see(s, node_time_raise(s->data->shard->options.time, s->token));
 }
 
-/* A snapshot's round does this too. With it, the timestamps of SERIALIZABLE transactions are in the order of real time, so no
+/* A snapshot that has asked all nodes does this too. With it, the timestamps of SERIALIZABLE transactions are in the order of real time, so no
  * snapshot can hold one of them without those that ended before it began. */
 enum status snapshot_order_commit(struct data_session *s, struct error *err)
 {
     const struct txn *t = s->txn;
     struct round round;
-    if (t->options.isolation != TXN_SERIALIZABLE || t->reads.snapshot != 0 ||
+    if (t->options.isolation != TXN_SERIALIZABLE || (t->reads.snapshot != 0 && !t->reads.asked_only_scope) ||
         MUTATION("serializable_commit_not_ordered"))
         return ST_OK;
     enum status st = round_ask(s, true, &round, err);
@@ -356,12 +389,88 @@ static enum status ask_partitions(struct data_session *s, const uint32_t *tables
 
 /* ---- taking it ---- */
 
-static bool is_one_partition(struct data *d, const uint32_t *tables, size_t count)
+bool table_is_one_partition(struct data *d, uint32_t table)
 {
     struct gate_map map;
-    if (count != 1) return false;
-    gate_map(d->gate, tables[0], &map);
+    gate_map(d->gate, table, &map);
     return map.partition_count == 1;
+}
+
+static void adopt(struct data_session *s, hlc_t time)
+{
+    s->txn->reads.snapshot = time;
+    data_see(s, time);
+    cursors_take_snapshot(s->txn);
+}
+
+/* A statement that may restart has not said which tables it reads. Any other has, so it needs no gaps. */
+void snapshot_set(struct data_session *s, hlc_t time, const uint32_t *tables, size_t count)
+{
+    struct txn *t = s->txn;
+    struct snapshot_doubts doubts = {.snapshot = time};
+    doubts.surveyed = doubts.is_tentative = t->reads.may_restart && !MUTATION("tentative_snapshot_has_no_gaps");
+    if (doubts.surveyed && count != 0) buf_put(&doubts.tables, tables, count * sizeof *tables);
+    keep_doubts(t, &doubts, true);
+    adopt(s, time);
+}
+
+void txn_scope_snapshot(struct data_session *s, const uint32_t *tables, size_t count)
+{
+    buf_clear(&s->txn->reads.scope);
+    buf_put(&s->txn->reads.scope, tables, count * sizeof *tables);
+}
+
+void txn_scope_keys_with_history(struct data_session *s)
+{
+    struct data *d = s->data;
+    const struct catalog *catalog = gate_catalog(d->gate);
+    if (d->keys_with_history.epoch != catalog->epoch) {
+        d->keys_with_history.epoch = catalog->epoch;
+        buf_clear(&d->keys_with_history.ids);
+        for (const struct catalog_table *t = catalog->tables; t < catalog->tables + catalog->table_count; t++)
+            if (t->is.retention_ms != 0 && !definition_is_internal(&t->is) &&
+                definition_project(&t->is) == d->project && catalog_table_is_own(t) && !catalog_table_is_dropped(t) &&
+                data_has_transactions(d, t->id))
+                buf_put(&d->keys_with_history.ids, &t->id, sizeof t->id);
+    }
+    buf_put_bytes(&s->txn->reads.scope, buf_view(&d->keys_with_history.ids));
+}
+
+/* False if the nodes have to be asked after all. */
+static bool ask_scope(struct data_session *s, const uint32_t *tables, size_t count)
+{
+    struct txn *t = s->txn;
+    struct buf *scope = &t->reads.scope;
+    if (scope->n == 0) return false;
+    for (size_t i = 0; i < count; i++)
+        if (!tables_have(scope, tables[i])) buf_put(scope, &tables[i], sizeof tables[i]);
+    hlc_t time = leader_times_ask(s, BUF_ITEMS(*scope, uint32_t), BUF_COUNT(*scope, uint32_t),
+                                  t->options.isolation != TXN_READ_COMMITTED);
+    if (time == 0) return false;
+    struct snapshot_doubts doubts = {.snapshot = time, .surveyed = true, .tables = *scope};
+    *scope = (struct buf){0};
+    t->reads.asked_only_scope = true;
+    keep_doubts(t, &doubts, true);
+    adopt(s, time);
+    return true;
+}
+
+static enum status ask(struct data_session *s, const uint32_t *tables, size_t count, bool are_internal,
+                       struct error *err)
+{
+    bool is_regional = regional_may_snapshot(s, tables, count);
+    bool has_one_leader = s->txn->options.isolation == TXN_READ_COMMITTED && count == 1 &&
+                          table_is_one_partition(s->data, tables[0]);
+    hlc_t time;
+    enum status st;
+    if (!is_regional && (!are_internal || has_one_leader)) {
+        if ((st = ask_partitions(s, tables, count, &time, err)) == ST_OK) snapshot_set(s, time, tables, count);
+        return st;
+    }
+    if (!is_regional && ask_scope(s, tables, count)) return ST_OK;
+    st = is_regional ? ask_expected(s, &time, err) : ask_nodes(s, tables, count, &time, err);
+    if (st == ST_OK) adopt(s, time);
+    return st;
 }
 
 enum status txn_snapshot(struct data_session *s, const uint32_t *tables, size_t count, struct error *err)
@@ -370,25 +479,18 @@ enum status txn_snapshot(struct data_session *s, const uint32_t *tables, size_t 
     ASSERT(t != NULL);
     if (t->options.as_of > s->token && hlc_ms(t->options.as_of) > env_wall_ms(s->data->env) + FUTURE_MS)
         return error_set(err, ST_INVALID, "the time to read at is in the future");
-    bool by_nodes = true;
+    bool are_internal = true;
     for (size_t i = 0; i < count; i++) {
         struct table_ref table;
         enum status st = txn_table(t, tables[i], &table, err);
         if (st != ST_OK) return st;
+        /* The caller may hand the time to readers that know nothing of gaps. */
+        if (txn_snapshot_is_tentative(s) && !tables_have(&current_doubts(t)->tables, table.id))
+            return txn_restart(s, err);
         if (!t->reads.names_its_reads) heartbeat_add_pin(t, table.id);
-        by_nodes = by_nodes && table.internal;
+        are_internal = are_internal && table.internal;
     }
-    if (t->reads.snapshot == 0) {
-        hlc_t time;
-        by_nodes = by_nodes &&
-                   !(t->options.isolation == TXN_READ_COMMITTED && is_one_partition(s->data, tables, count));
-        enum status st = regional_may_snapshot(s, tables, count)
-                             ? ask_expected(s, &time, err)
-                             : (by_nodes ? ask_nodes : ask_partitions)(s, tables, count, &time, err);
-        if (st != ST_OK) return st;
-        t->reads.snapshot = time;
-        data_see(s, time);
-    }
+    if (t->reads.snapshot == 0) return ask(s, tables, count, are_internal, err);
     cursors_take_snapshot(t);
     return ST_OK;
 }
@@ -396,41 +498,6 @@ enum status txn_snapshot(struct data_session *s, const uint32_t *tables, size_t 
 enum status txn_need_snapshot(struct data_session *s, const struct table_ref *table, struct error *err)
 {
     return txn_snapshot(s, &table->id, 1, err);
-}
-
-bool snapshot_comes_with_read(struct data_session *s, const struct table_ref *table)
-{
-    const struct txn *t = s->txn;
-    bool needs_no_raising = t->options.isolation == TXN_READ_COMMITTED || t->reads.only_table == table->id;
-    return t->reads.snapshot == 0 && t->options.as_of == 0 && needs_no_raising && t->reads.expected.n == 0 &&
-           t->reads.doubts == NULL && table->internal && !table->global && is_one_partition(s->data, &table->id, 1);
-}
-
-enum status snapshot_take_from(struct data_session *s, const struct table_ref *table, const struct txn_answer *answer,
-                               struct error *err)
-{
-    ASSERT(s->txn->reads.snapshot == 0);
-    s->txn->reads.snapshot_read_from = answer->verdict == VERDICT_OK ? table->id : 0;
-    if (answer->verdict == VERDICT_OK) s->txn->reads.snapshot = answer->number;
-    return txn_need_snapshot(s, table, err);
-}
-
-bool txn_snapshot_comes_with_read(struct data_session *s, uint32_t table_id)
-{
-    struct table_ref table;
-    return s->txn != NULL && !txn_reads_loosely(s) && table_ref_of(s->data, table_id, &table, NULL) == ST_OK &&
-           snapshot_comes_with_read(s, &table);
-}
-
-bool txn_snapshot_came_with_read(const struct data_session *s, uint32_t table)
-{
-    return s->txn != NULL && s->txn->reads.snapshot_read_from == table;
-}
-
-void txn_reads_only(struct data_session *s, uint32_t table)
-{
-    ASSERT(s->txn->options.isolation != TXN_SERIALIZABLE);
-    s->txn->reads.only_table = table;
 }
 
 void txn_will_read(struct data_session *s, uint32_t table, struct data_range range)
@@ -445,7 +512,8 @@ struct txn_suspension txn_suspend_statement(struct data_session *s)
 {
     struct txn *t = s->txn;
     struct txn_suspension suspension = {t->reads.snapshot, t->reads.suspended_snapshot, t->written.mark,
-                                        t->reads.names_its_reads};
+                                        t->reads.names_its_reads, t->reads.may_restart};
+    t->reads.may_restart = false;
     if (t->reads.suspended_snapshot == 0) t->reads.suspended_snapshot = t->reads.snapshot;
     return suspension;
 }
@@ -457,6 +525,7 @@ void txn_resume_statement(struct data_session *s, struct txn_suspension suspensi
     t->reads.suspended_snapshot = suspension.outer_snapshot;
     t->written.mark = suspension.mark;
     t->reads.names_its_reads = suspension.names_its_reads;
+    t->reads.may_restart = suspension.may_restart;
     if (t->options.isolation == TXN_READ_COMMITTED) t->reads.snapshot = suspension.snapshot;
 }
 
@@ -464,8 +533,7 @@ void txn_resume_statement(struct data_session *s, struct txn_suspension suspensi
 
 static struct snapshot_doubts *copy_doubts(const struct txn *t)
 {
-    const struct snapshot_doubts *doubts = t->reads.doubts;
-    while (doubts != NULL && doubts->snapshot != t->reads.snapshot) doubts = doubts->earlier;
+    const struct snapshot_doubts *doubts = current_doubts(t);
     if (doubts == NULL) return NULL;
     struct snapshot_doubts copy = {.snapshot = doubts->snapshot, .surveyed = doubts->surveyed};
     buf_put_bytes(&copy.tables, buf_view(&doubts->tables));

@@ -19,6 +19,12 @@ bool txn_snapshot_came_with_read(const struct data_session *s, uint32_t table);
  * and need not wait for writes that are in flight. */
 void txn_reads_only(struct data_session *s, uint32_t table);
 
+/* Promises that the next snapshot is read only in these tables, and in those for which it is taken. It then need not ask the nodes
+ * that have none of them. In any other table, a key that has changed since the snapshot may be ST_CONFLICT. */
+void txn_scope_snapshot(struct data_session *s, const uint32_t *tables, size_t count);
+/* Adds the project's key-value tables that have a retention. In the others such a key is a conflict anyway. */
+void txn_scope_keys_with_history(struct data_session *s);
+
 /* Names a range that the current READ COMMITTED statement may read. A long statement then keeps the history of the ranges that
  * were named, not of their whole tables. It may still read elsewhere, but that history is kept only from then on. */
 void txn_will_read(struct data_session *s, uint32_t table, struct data_range range);
@@ -39,7 +45,7 @@ void txn_forget_ranges(struct data_session *s, uint32_t table, struct data_range
 struct txn_suspension {
     hlc_t snapshot, outer_snapshot;
     uint64_t mark;
-    bool names_its_reads;
+    bool names_its_reads, may_restart;
 };
 struct txn_suspension txn_suspend_statement(struct data_session *s);
 void txn_resume_statement(struct data_session *s, struct txn_suspension suspension);

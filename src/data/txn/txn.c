@@ -102,9 +102,11 @@ void txn_statement(struct data_session *s)
     for (size_t i = 0; i < BUF_COUNT(t->checks.guards, struct guard); i++)
         BUF_ITEMS(t->checks.guards, struct guard)[i].is_outdated = false; /* the next snapshot has the change */
     t->reads.snapshot = t->options.as_of;
-    t->reads.names_its_reads = t->reads.may_repeat = false;
+    t->reads.names_its_reads = t->reads.may_repeat = t->reads.may_restart = false;
     t->reads.snapshot_read_from = 0;
     buf_clear(&t->reads.expected);
+    buf_clear(&t->reads.scope);
+    if (t->options.as_of == 0) snapshot_forget_unused_doubts(t); /* the next read may get the same time, and no gaps */
     key_reads_next_statement(t);
 }
 
@@ -565,6 +567,7 @@ void txn_end(struct data_session *s)
     buf_deinit(&t->tables);
     buf_deinit(&t->reads.pinning);
     buf_deinit(&t->reads.expected);
+    buf_deinit(&t->reads.scope);
     buf_deinit(&t->reads.proofs);
     buf_deinit(&t->reads.followed.rows);
     buf_deinit(&t->locks.values.all);

@@ -92,6 +92,10 @@ struct txn_reads {
     bool names_its_reads;           /* the statement has called txn_will_read */
     struct snapshot_doubts *doubts; /* NULL: its snapshots vouch for everything */
     struct buf expected;            /* txn_expect_read: table u32, lo lp, hi lp */
+    struct buf scope;               /* txn_scope_snapshot: uint32_t */
+    bool asked_only_scope;          /* for its snapshot, and not all nodes */
+    bool may_restart;               /* txn_allow_restart */
+    uint8_t restart_kind;           /* its index in data_shard.restart_debts */
     struct buf proofs;              /* those that its statement has got: see follower_reads.h */
     struct {
         const struct txn_follow *asked; /* for its next read; or NULL */

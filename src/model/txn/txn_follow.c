@@ -69,7 +69,7 @@ void txn_follow_entries(struct txn_run *run, const struct txn_read_options *opti
     struct reader answer = reader_of(buf_view(&run->rest));
     struct bytes value;
     /* A prepared transaction may yet commit a row below the read's time, and only the index was checked for its intents. */
-    bool goes_on = run->kv.view->counters->transactions == 0 && !(run->header.flags & TXN_FLAG_UNCERTAIN);
+    bool goes_on = run->kv.view->counters->transactions == 0;
     for (unsigned count = 0; goes_on && next_entry_value(run, &answer, &value); count++) {
         struct reader framed = reader_of(value);
         if (follow->is_framed) value = reader_lp(&framed);

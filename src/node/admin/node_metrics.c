@@ -143,6 +143,8 @@ static const struct sum sums[] = {
      "questions to leaders that let this node's followers answer such reads"},
     {"cairn_transaction_time_messages_total", COUNTER, AT(data.time_messages),
      "questions to other nodes for their time"},
+    {"cairn_transaction_snapshot_restarts_total", COUNTER, AT(data.snapshot_restarts),
+     "statements that started again because the snapshot of their first read would not do"},
     {"cairn_transaction_pin_messages_total", COUNTER, AT(data.pin_messages),
      "messages that pin the snapshots of long readers"},
     {"cairn_lock_waits_total", COUNTER, AT(hosts.lock_waits), "waits for a lock in partitions led here"},

@@ -4,13 +4,16 @@
 
 #include <stdio.h>
 
+#include "data/txn/first_read.h"
 #include "data/txn/regional.h"
+#include "data/txn/snapshot.h"
 #include "scalar/value/array.h"
 #include "scalar/value/scalar.h"
 #include "sql/catalog/objects/routine.h"
 #include "sql/catalog/placement/placement.h"
 #include "sql/catalog/placement/regional.h"
 #include "sql/catalog/placement/table_group.h"
+#include "sql/catalog/txn/model_readers.h"
 #include "sql/catalog/txn/txn.h"
 #include "sql/exec/operator.h"
 #include "sql/storage/constraints/across.h"
@@ -18,6 +21,8 @@
 
 enum {
     UNSENT_ROWS_MAX = 256, /* so many are surely computed before the client sees one */
+    REPEATED_COST_MAX =
+        5000, /* a plan that costs more gains little from a first read's snapshot, and a restart wastes much */
     RANGED_TABLES_MAX = 32,
     LISTED_VALUES_MAX = 256,
 };
@@ -297,36 +302,103 @@ static bool may_be_repeated(struct sql_txn *txn, struct planned_run run)
     return txn->bottom.repeatable && !txn->bottom.irrevocable;
 }
 
-bool reach_prepare_snapshot(struct sql_txn *txn, struct planned_run run, bool *out_regional, struct sql_error *err)
+/* What a plan does besides reading tables at its snapshot. */
+struct traits {
+    bool runs_unknown_code; /* which may read anything, or do what can't be repeated */
+    bool shares_snapshot;   /* with workers or a cache */
+};
+
+static void add_traits(const struct plan *plan, struct traits *traits)
 {
-    *out_regional = false;
+    struct sql_error too_deep;
+    if (plan == NULL) return;
+    const struct scan *scan = plan->kind == PLAN_SCAN ? plan->scan : NULL;
+    bool is_unknown = plan->kind == PLAN_SOURCE || (scan != NULL && scan->relation->kind != OBJECT_TABLE) ||
+                      !sql_check_stack(&too_deep);
+    if (plan->is_volatile) {
+        is_unknown |= plan->call_count != 0 || (plan->filter != NULL && plan->filter->flags & EXPR_VOLATILE);
+        for (size_t i = 0; i < plan->exprs.count; i++)
+            is_unknown |= plan->exprs.items[i] != NULL && plan->exprs.items[i]->flags & EXPR_VOLATILE;
+    }
+    for (size_t i = 0; plan->kind != PLAN_LOCK && i < plan->target_count; i++)
+        is_unknown |= plan->targets[i].relation->trigger_count != 0 ||
+                      relation_is_partitioned(plan->targets[i].relation);
+    traits->runs_unknown_code |= is_unknown;
+    traits->shares_snapshot |= plan->kind == PLAN_EXCHANGE ||
+                               (scan != NULL &&
+                                (scan_is_cached(scan) || scan->term_count != 0 || scan_is_nearest(scan)));
+    for (size_t i = 0; !traits->runs_unknown_code && i < plan->input_count; i++) add_traits(plan->inputs[i], traits);
+}
+
+static struct traits traits_of(struct planned_run run)
+{
+    const struct query_description *description = run.description;
+    struct traits traits = {description->calls_routines || description->calls_volatile ||
+                            !model_reads_are_none(&description->models)};
+    add_traits(run.plan->root, &traits);
+    for (size_t i = 0; i < run.plan->cte_count; i++) add_traits(run.plan->ctes[i]->finished, &traits);
+    for (size_t i = 0; i < run.plan->subquery_count; i++) add_traits(run.plan->subqueries[i]->finished, &traits);
+    return traits;
+}
+
+/* Keeps the snapshot of a plain statement away from the nodes that have none of its tables. True: it asks nobody, and may restart. */
+static bool narrow_snapshot(struct sql_txn *txn, struct planned_run run, bool may_restart)
+{
+    const struct query_description *description = run.description;
+    bool is_in_database = true, reads = false;
+    uint64_t kind = description->kind;
+    for (size_t i = 0; i < description->dependency_count; i++) {
+        const struct relation *relation = description->dependencies[i].relation;
+        is_in_database &= relation->placement.kind == PLACED_IN_DATABASE && !relation_is_partitioned(relation);
+        reads |= description->dependencies[i].scanned;
+        kind = kind * 31 + relation->oid;
+    }
+    if (!reads || txn->run != &txn->bottom || !txn->run->is_query ||
+        (is_in_database && txn_snapshot_comes_with_read(txn->data, txn->database->table)) ||
+        any_has_home(txn, description))
+        return false;
+    struct traits traits = traits_of(run);
+    if (traits.runs_unknown_code) return false;
+    if (is_in_database) txn_scope_snapshot(txn->data, &txn->database->table, 1);
+    data_see(txn->data, txn->catalog.version); /* the snapshot must not be older than the definitions */
+    return may_restart && !traits.shares_snapshot && run.plan->root->cost <= REPEATED_COST_MAX &&
+           txn_allow_restart(txn->data, kind);
+}
+
+bool reach_prepare_snapshot(struct sql_txn *txn, struct planned_run run, bool runs_at_once, bool *out_is_arranged,
+                            struct sql_error *err)
+{
+    *out_is_arranged = false;
     if (txn->settings->isolation != SQL_READ_COMMITTED || txn->historic || txn_snapshot_time(txn->data) != 0)
         return true;
     if (run.plan == NULL) {
-        *out_regional = any_has_home(txn, run.description);
+        *out_is_arranged = any_has_home(txn, run.description);
         return true;
     }
     bool repeatable = may_be_repeated(txn, run), ok = true, at_once = false;
+    if (narrow_snapshot(txn, run, repeatable && runs_at_once)) return *out_is_arranged = true;
     bool shares = txn->run->shares_snapshot || run.description->calls_routines;
-    if (!shares && any_is_in_group(run.description) && !expect_buckets(txn, run, out_regional, err)) return false;
-    if (*out_regional) return true;
+    if (!shares && any_is_in_group(run.description) && !expect_buckets(txn, run, out_is_arranged, err)) return false;
+    if (*out_is_arranged) return true;
     if ((shares && !repeatable) || !any_has_home(txn, run.description)) return true;
     struct walk walk = {txn, run};
     walk_plan(&walk);
     const struct table_use *uses = BUF_ITEMS(walk.uses, struct table_use);
     size_t count = BUF_COUNT(walk.uses, struct table_use);
-    *out_regional = !walk.reads_others;
-    for (size_t i = 0; *out_regional && i < count; i++)
-        *out_regional = table_has_home(uses[i].table) || table_home(txn, uses[i].table).region[0] != 0;
-    for (size_t i = 0; *out_regional && ok && i < count; i++) {
+    *out_is_arranged = !walk.reads_others;
+    for (size_t i = 0; *out_is_arranged && i < count; i++)
+        *out_is_arranged = table_has_home(uses[i].table) || table_home(txn, uses[i].table).region[0] != 0;
+    for (size_t i = 0; *out_is_arranged && ok && i < count; i++) {
         if (repeatable && uses[i].likelihood != SURELY) continue;
         ok = expect_table(txn, uses[i].table, count <= RANGED_TABLES_MAX, err);
         at_once |= uses[i].table->placement.kind != PLACED_IN_DATABASE;
     }
     walk_deinit(&walk);
-    if (*out_regional && repeatable) txn_expect_repeat(txn->data);
+    if (*out_is_arranged && repeatable) txn_expect_repeat(txn->data);
     return ok && (!at_once || sql_txn_ok(txn, txn_snapshot(txn->data, NULL, 0, &txn->data_error), err));
 }
+
+bool reach_is_one_scan(struct planned_run run) { return run.plan->one_scan; }
 
 /* The operator that computes a column of this one's input, if that is a map or VALUES. *out_at: the place of its first expression. */
 static const struct plan *source_of(const struct plan *plan, const struct expr *expr, size_t *out_at)

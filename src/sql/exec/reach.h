@@ -27,8 +27,11 @@ struct planned_run query_planned_run(const struct query *query, const struct val
 bool query_is_worth_pausing(const struct query *query); /* query.c */
 bool query_is_volatile(const struct query *query); /* query.c. It calls a volatile function, or locks or changes rows */
 
-/* *out_regional: all that the statement reads has a home, and its snapshot has been seen to. */
-bool reach_prepare_snapshot(struct sql_txn *txn, struct planned_run run, bool *out_regional, struct sql_error *err);
+/* runs_at_once: the caller does not leave the statement's first attempt while txn_snapshot_is_tentative.
+ * *out_is_arranged: its snapshot will be right for all its tables, also for those with partitions of their own. */
+bool reach_prepare_snapshot(struct sql_txn *txn, struct planned_run run, bool runs_at_once, bool *out_is_arranged,
+                            struct sql_error *err);
+bool reach_is_one_scan(struct planned_run run); /* which it runs once */
 /* The column that a plain INSERT into a table by region fills by gen_random_uuid(); or NULL. */
 const struct column *reach_random_column(struct sql_txn *txn, const struct plan *plan);
 /* Appends "no", "yes (why)" or "perhaps (why)"; nothing if none of its tables has a home. */

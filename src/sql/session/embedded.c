@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "data/bulk/transfer.h"
+#include "data/txn/first_read.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/roles/listed_grants.h"
 #include "sql/session/session_internal.h"
@@ -155,6 +156,7 @@ bool embedded_run(struct sql_txn *txn, bool (*body)(void *ctx, struct sql_error 
         session->txn->run->alone = true;
         bool ok = transaction_enter(session, err) && catalog_begin_statement(session->txn, err);
         uint64_t version = session->txn->catalog.version;
+        if (ok && retry.failures == 0 && txn_snapshot_time(txn->data) == 0) (void)txn_allow_restart(txn->data, 0);
         ok = ok && body(ctx, err) && storage_finish_statement(session->txn, err);
         bool checked = session->txn->schema_checked;
         if (ok && transaction_commit(session, err)) return true;
@@ -170,6 +172,7 @@ bool embedded_define(struct sql_txn *txn, struct bytes text, struct sql_error *e
 {
     struct sql_session *session = session_of_txn(txn);
     struct source *source = NULL;
+    (void)txn_forbid_restart(txn->data);
     bool ok = name_user(session, ANONYMOUS_USER, err) && source_parse(session, text, &source, err);
     for (size_t i = 0; ok && i < source->tree->n_stmts; i++) {
         struct statement *statement = statement_new(source, source->tree->stmts[i]->stmt, NULL, 0, true);

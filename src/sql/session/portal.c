@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "data/txn/first_read.h"
 #include "data/txn/snapshot.h"
 #include "data/txn/writers.h"
 #include "sql/bind/routines/variables.h"
@@ -264,17 +265,18 @@ static const char *command_of(const struct query_description *description)
 }
 
 /* A snapshot that a read takes by itself is current only for the Cairn table of that read. */
-static bool snapshot_placed_tables(struct sql_session *session, struct planned_run run, struct sql_error *err)
+static bool snapshot_placed_tables(struct sql_session *session, struct planned_run run, bool parks,
+                                   struct sql_error *err)
 {
     typedef const struct relation *relation_pointer;
     const struct query_description *description = run.description;
-    bool loose = session->settings.level.kind != LEVEL_STRONG && !description->writes, regional;
+    bool loose = session->settings.level.kind != LEVEL_STRONG && !description->writes, is_arranged;
     if (session->txn->run->read_latest || loose) return true;
-    if (!reach_prepare_snapshot(session->txn, run, &regional, err)) return false;
+    if (!reach_prepare_snapshot(session->txn, run, !parks, &is_arranged, err)) return false;
     bool placed = session->txn->storage->placed.n != 0;
     for (size_t i = 0; i < description->dependency_count; i++)
         placed = placed || table_is_by_region(description->dependencies[i].relation);
-    if (regional || !placed) return true;
+    if (is_arranged || !placed) return true;
     relation_pointer *read = ARENA_ARRAY(&session->txn->arena, relation_pointer, description->dependency_count);
     size_t count = 0;
     for (size_t i = 0; i < description->dependency_count; i++)
@@ -321,7 +323,7 @@ static bool reads_rows_of(struct sql_txn *txn, const struct query_description *d
     return false;
 }
 
-static bool prepare_storage(struct sql_session *session, struct planned_run run, struct sql_error *err)
+static bool prepare_storage(struct sql_session *session, struct planned_run run, bool parks, struct sql_error *err)
 {
     const struct query_description *description = run.description;
     bool writes_lasting = false;
@@ -367,7 +369,7 @@ static bool prepare_storage(struct sql_session *session, struct planned_run run,
            model_reads_begin(session->txn, description, err) &&
            (!description->models.transaction_ids || txn_snapshot_time(session->txn->data) != 0 ||
             storage_snapshot_all(session->txn, err)) &&
-           snapshot_placed_tables(session, run, err);
+           snapshot_placed_tables(session, run, parks, err);
 }
 
 static bool next_batch(struct sql_session *session, struct portal *portal, struct sql_error *err)
@@ -407,6 +409,40 @@ static bool read_variables(struct portal *portal, const struct query_description
     return fit || sql_fail(err, "42804", "a variable has changed its type while its statement was planned");
 }
 
+static void take_batch_row(struct portal *portal)
+{
+    for (size_t i = 0; i < row_width(portal); i++) portal->row_buffer[i] = portal->batch.columns[i][portal->batch_at];
+    portal->batch_at++;
+}
+
+static bool next_row_leaves_result_short(const struct portal *portal)
+{
+    uint64_t bytes = portal_stored_bytes(portal);
+    for (size_t i = 0; i < row_width(portal); i++)
+        bytes += sizeof(struct value) + portal->batch.columns[i][portal->batch_at].n;
+    return bytes <= SHORT_RESULT_BYTES;
+}
+
+/* No row may reach the client while a read can still make the statement start again. So under a tentative snapshot a short result is
+ * computed to its end, and a long one starts again now. A statement that has no snapshot yet asks for one, unless its one scan needs none. */
+static bool finish_restartable_part(struct sql_session *session, struct portal *portal, struct planned_run run,
+                                    struct sql_error *err)
+{
+    struct sql_txn *txn = session->txn;
+    if (!txn_forbid_restart(txn->data) || portal->state != PORTAL_RUNNING) return true;
+    if (txn_snapshot_time(txn->data) == 0)
+        return reach_is_one_scan(run) || parked_portal_take_snapshot(txn, run.description, err);
+    if (!txn_snapshot_is_tentative(txn->data)) return true;
+    while (portal->state == PORTAL_RUNNING) {
+        if (!next_row_leaves_result_short(portal))
+            return sql_txn_ok(txn, txn_restart(txn->data, &txn->data_error), err);
+        take_batch_row(portal);
+        portal_add_row(portal, portal->row_buffer);
+        if (portal->batch_at == portal->batch.row_count && !next_batch(session, portal, err)) return false;
+    }
+    return true;
+}
+
 bool portal_start(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
     const struct query_description *description = query_describe(portal->plan->query);
@@ -424,7 +460,7 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
                                     : adapt_parameters(session, portal, description, err)))
         return false;
     struct planned_run run = query_planned_run(portal->plan->query, portal->parameters);
-    if (!table_locks_take(session->txn, run, err) || !prepare_storage(session, run, err)) return false;
+    if (!table_locks_take(session->txn, run, err) || !prepare_storage(session, run, portal->parks, err)) return false;
     if ((stays_idle || (portal->parks && !description->writes)) &&
         !parked_portal_take_snapshot(session->txn, description, err))
         return false;
@@ -454,6 +490,7 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
     if ((changes_rows || of_routine || (description->writes && session->txn->run->alone)) &&
         !portal_store(session, portal, err))
         return false;
+    if (!finish_restartable_part(session, portal, run, err)) return false;
     if (description->calls_volatile && txn_active(session->txn->data) &&
         txn_has_written_since(session->txn->data, before) && !portal_refuse_writes_ahead(session, portal, err))
         return false;
@@ -505,12 +542,6 @@ bool portal_keep_row(struct sql_session *session, struct portal *portal, const s
     return row_spool_add(&portal->spilled->spool, values, err);
 }
 
-static void take_batch_row(struct portal *portal)
-{
-    for (size_t i = 0; i < row_width(portal); i++) portal->row_buffer[i] = portal->batch.columns[i][portal->batch_at];
-    portal->batch_at++;
-}
-
 /* The session's cursors share one limit, and what they keep in memory also counts against the node's budget. */
 static bool check_stored_bytes(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
@@ -549,14 +580,6 @@ bool portal_store(struct sql_session *session, struct portal *portal, struct sql
         ok = store_batch(session, portal, err) && next_batch(session, portal, err);
     portal->rows_wanted = rows_wanted; /* for another attempt */
     return ok;
-}
-
-static bool next_row_leaves_result_short(const struct portal *portal)
-{
-    uint64_t bytes = portal_stored_bytes(portal);
-    for (size_t i = 0; i < row_width(portal); i++)
-        bytes += sizeof(struct value) + portal->batch.columns[i][portal->batch_at].n;
-    return bytes <= SHORT_RESULT_BYTES;
 }
 
 /* A cursor without SCROLL must read any result in little memory, so it gives up scrolling before it would keep much. */

@@ -10,6 +10,7 @@
 #include "sql/catalog/locks/relation_locks.h"
 #include "sql/catalog/roles/listed_grants.h"
 #include "sql/catalog/snapshot_schema.h"
+#include "sql/catalog/txn/model_readers.h"
 #include "sql/catalog/txn/transaction_ids.h"
 #include "sql/ddl/ddl.h"
 #include "sql/session/activity/usage_views.h"
@@ -85,6 +86,7 @@ bool transaction_enter(struct sql_session *session, struct sql_error *err)
     if (!catalog_begin_statement(session->txn, err)) return false;
     const struct schema_view *view = session->txn->names.view;
     snapshot_schema_guess(session->txn);
+    model_scope_snapshot(session->txn);
     /* If that fails, a placed table may have been dropped since. */
     bool ok = storage_snapshot_all(session->txn, err) ||
               (catalog_refresh(session->txn, err) && view != session->txn->names.view &&

@@ -7,6 +7,7 @@
 #include "data/changes/wakeup.h"
 #include "data/clock.h"
 #include "data/query_budget.h"
+#include "data/txn/first_read.h"
 #include "data/txn/snapshot.h"
 #include "document/value/lacking.h"
 #include "wire/mongo/mongo_watch.h"
@@ -367,7 +368,15 @@ struct attempt {
     void (*body)(struct mongo_command *command, void *ctx);
     void *ctx;
     struct arena_mark mark;
+    unsigned count; /* of those before it */
 };
+
+/* Statements that have one name and one collection tend to restart alike. */
+static uint64_t kind_of_command(const struct mongo_command *command)
+{
+    struct bson_field first = bson_first(command->message.body);
+    return hash64(first.value.data, hash64(bytes_str(first.name), 0));
+}
 
 static enum status run_attempt(struct data_session *session, void *ctx, struct error *err)
 {
@@ -376,6 +385,8 @@ static enum status run_attempt(struct data_session *session, void *ctx, struct e
     doc_clear_error(context);
     arena_release(&context->arena, attempt->mark);
     if (attempt->command->only_reads) txn_reads_only(session, attempt->command->table);
+    if (attempt->command->table != 0) txn_scope_snapshot(session, &attempt->command->table, 1);
+    if (attempt->count++ == 0) (void)txn_allow_restart(session, kind_of_command(attempt->command));
     attempt->body(attempt->command, attempt->ctx);
     return doc_status(context, err);
 }

@@ -124,6 +124,17 @@ static bool take_snapshot(struct sql_txn *txn, const struct model_reads *reads, 
     return true;
 }
 
+void model_scope_snapshot(struct sql_txn *txn)
+{
+    uint32_t tables[1 + BRANCH_KINDS] = {txn->database->table};
+    size_t count = 1;
+    for (enum branch_kind kind = 0; kind < BRANCH_KINDS; kind++)
+        if (internal_tables[kind] != NULL)
+            count += data_internal_table_find(data_of(txn->data), internal_tables[kind], &tables[count]) == ST_OK;
+    txn_scope_snapshot(txn->data, tables, count);
+    txn_scope_keys_with_history(txn->data);
+}
+
 /* A later statement may read files. The history of their names is small, unlike that of topics (continuous/readers/topic_reader.c). */
 static bool keep_history_of_files(struct sql_txn *txn, struct sql_error *err)
 {

@@ -33,6 +33,8 @@ static inline bool model_reads_are_none(const struct model_reads *reads)
 
 /* ---- when it starts ---- */
 
+/* Before the one snapshot of a transaction: keeps it current for every model that a later statement may read, and for nothing else. */
+void model_scope_snapshot(struct sql_txn *txn);
 /* Refuses the readers that can't obey the transaction, and takes a snapshot that is current for the models that it reads. */
 bool model_reads_begin(struct sql_txn *txn, const struct query_description *description, struct sql_error *err);
 
