@@ -79,11 +79,12 @@ static void slow_down_home(void)
 /* ---- cost ---- */
 
 static uint64_t inserted;
+static const char *insertion;
 
 static void insert_order(struct session *s)
 {
     assert_string_equal(s->sqlstate, "");
-    send_sql(s, "INSERT INTO orders VALUES (@, md5('@'), @ % 97)", ++inserted * 7919 % (PARTS * PART_KEYS));
+    send_sql(s, insertion, ++inserted * 7919 % (PARTS * PART_KEYS));
 }
 
 static uint64_t ops_so_far(void)
@@ -93,8 +94,11 @@ static uint64_t ops_so_far(void)
     return stats.writes;
 }
 
-static double ops_of_an_insert(uint16_t cluster_version)
+#define INSERT_ORDER "INSERT INTO orders VALUES (@, md5('@'), @ % 97)"
+
+static double ops_of_an_insert(const char *text, uint16_t cluster_version)
 {
+    insertion = text;
     open_with(1, (struct sim_cluster_options){.newest_cluster_version = cluster_version},
               "CREATE TABLE orders (k int PRIMARY KEY, code text, customer int) " IN_PARTS ";"
               "CREATE UNIQUE INDEX ON orders (code) WITH (buckets = 2); CREATE INDEX ON orders (customer)");
@@ -114,8 +118,13 @@ static double ops_of_an_insert(uint16_t cluster_version)
 
 static void test_an_insert_with_indexes_costs_about_one_op(void **state)
 {
-    assert_true(ops_of_an_insert(0) < 1.5);
-    assert_true(ops_of_an_insert(CLUSTER_VERSION_6) > 3);
+    assert_true(ops_of_an_insert(INSERT_ORDER, 0) < 1.5);
+    assert_true(ops_of_an_insert("BEGIN ISOLATION LEVEL REPEATABLE READ; " INSERT_ORDER "; COMMIT", 0) < 1.5);
+    assert_true(ops_of_an_insert(
+                    "BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT FROM orders WHERE k BETWEEN @ AND @ + 1; " INSERT_ORDER
+                    "; COMMIT",
+                    0) < 1.5);
+    assert_true(ops_of_an_insert(INSERT_ORDER, CLUSTER_VERSION_6) > 3);
 }
 
 static void test_a_few_clients_never_wait(void **state)
@@ -146,6 +155,7 @@ static void commit_all(void)
     for (size_t i = 0; i < MEMBERS; let_first_go_ahead(i++)) send_sql(clients[i], "COMMIT", 0);
 }
 
+/* Two members bring keys that exist, and two the same keys. Returns 0 unless exactly one of the latter is refused. */
 static uint64_t grouped_beside_duplicates(void)
 {
     open_pairs();
@@ -234,6 +244,32 @@ static unsigned count_locks_left(void)
 }
 
 static void test_a_member_holds_nothing_once_it_is_answered(void **state) { assert_int_equal(count_locks_left(), 0); }
+
+/* Two members each find a range empty, and then insert into it. Returns how many of them have committed. */
+static unsigned count_skewed_writers(void)
+{
+    unsigned committed = 0;
+    open_pairs();
+    unsigned first = part_led_by(1, 0), second = part_led_by(2, 0);
+    for (size_t i = 0; i < MEMBERS; i++) {
+        size_t from = (size_t)first * PART_KEYS + 10 * (i == 11 ? 10 : i);
+        run_sql(clients[i], "BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT FROM pairs WHERE k BETWEEN @ AND @ + 9", from);
+        send_for_parts(clients[i], INSERT_PAIR, first, second, i == 11 ? 101 : 10 * i);
+        assert_string_equal(await_sql(clients[i]), "");
+    }
+    slow_down_home();
+    commit_all();
+    for (size_t i = 0; i < MEMBERS; i++) {
+        const char *sqlstate = await_sql(clients[i]);
+        if ((i == 10 || i == 11) && sqlstate[0] == 0) committed++;
+        else assert_string_equal(sqlstate, i == 10 || i == 11 ? "40001" : "");
+    }
+    assert_true(grouped_so_far(HOME) >= MEMBERS - 4 - 1);
+    stage_close();
+    return committed;
+}
+
+static void test_members_have_no_write_skew(void **state) { assert_int_equal(count_skewed_writers(), 1); }
 
 /* ---- the bank ----
  *
@@ -359,14 +395,17 @@ static void test_planted_bugs_are_found(void **state)
 {
     mutation_set("group_blames_all");
     assert_true(grouped_beside_duplicates() < MEMBERS / 2);
+    mutation_set("group_members_overlap");
+    assert_int_equal(grouped_beside_duplicates(), 0);
     mutation_set("group_waits_for_laggard");
     assert_int_not_equal(count_held_up(), 0);
     mutation_set("group_decides_anywhere");
     assert_int_not_equal(count_held_up(), 0);
     mutation_set("group_member_counts_as_open");
     assert_int_not_equal(count_locks_left(), 0);
+    mutation_set("group_member_writes_into_range");
+    assert_int_equal(count_skewed_writers(), 2);
     mutation_set(NULL);
-    assert_true(is_caught_by_bank("group_members_overlap"));
     assert_true(is_caught_by_bank("group_repeats_unknown_commit"));
 }
 #endif
@@ -379,6 +418,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_duplicate_key_sends_only_its_writer_back),
         cmocka_unit_test(test_a_slow_partition_holds_up_only_those_that_need_it),
         cmocka_unit_test(test_a_member_holds_nothing_once_it_is_answered),
+        cmocka_unit_test(test_members_have_no_write_skew),
         cmocka_unit_test(test_the_bank_adds_up_under_faults),
 #ifdef CAIRN_MUTATIONS
         cmocka_unit_test(test_planted_bugs_are_found),

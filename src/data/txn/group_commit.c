@@ -5,7 +5,7 @@
  * that add to one list would take turns for its lock. So those that reach a shard while earlier ones are committing form a *group*.
  * Its first member copies the checks and writes of all into one new transaction, and commits that.
  *
- * Why that is right. No member writes a key that another writes, or whose value another has locked or validates, and deferred writes keep
+ * Why that is right. No member writes a key that another writes, or whose value or range another has locked or validates, and deferred writes keep
  * the order of the members. So the result is that of committing them one after another. Members keep their locks, and lend them to the
  * commit, which has them confirmed. If it fails without effect, those that may have caused that commit alone, and the others try
  * again. So none gets the error of another.
@@ -13,6 +13,9 @@
  * Why a failed partition fails only those that need it. Nobody but the decider can tell the outcome of a COMMIT, so that is a partition
  * which every member writes: a member chooses it first, and gathers in its lane. Any other partition can be given up before the
  * COMMIT is sent (group_calls.c).
+ *
+ * A conflict names no key, and gets likelier the longer a commit takes. So members that validate unlocked reads, as SERIALIZABLE ones do,
+ * have lanes of their own. Such a group waits for nobody, and after a failure they all commit alone for a while.
  *
  * The members get one timestamp. Readers of changes would take them for one transaction, so what they follow joins no group. */
 #include "base/mem.h"
@@ -25,8 +28,9 @@
 enum {
     BUSY_MEMBERS = 4, /* while fewer are committing in a lane, nobody waits */
     GROUP_WEIGHT_MAX = 256 << 10,
-    ATTEMPTS_MAX = 4, /* of a group */
-    JOINS_MAX = 3,    /* of a member */
+    ATTEMPTS_MAX = 4,   /* of a group */
+    JOINS_MAX = 3,      /* of a member */
+    CONFLICT_REST = 50, /* times the usual time of a commit */
     TRAFFIC_SLOTS = 256,
 };
 
@@ -72,7 +76,7 @@ static const struct need *choose_decider(const struct member *m)
  * They also wait for the same regions and the same lagging partitions, so that none is held up by what only another needs. */
 static uint64_t hash_of_lane(const struct member *m)
 {
-    uint64_t hash = 0;
+    uint64_t hash = m->is_optimistic;
     for (size_t i = 0; i < need_count(m); i++) {
         const struct need *need = need_at(m, i);
         size_t first = 0;
@@ -165,7 +169,9 @@ static bool attempt(struct data *d, struct group *g)
     struct data_session *s = g->session = data_session_open(d, PRINCIPAL_NODE);
     struct arena arena = {0};
     struct error err = {0};
-    data_set_lock_timeout(s, GROUP_PATIENCE_NS);
+    bool waits = !g->members[0]->is_optimistic ||
+                 deferred_weight(g->members[0]->session->txn) != 0; /* those take locks */
+    data_set_lock_timeout(s, waits ? GROUP_PATIENCE_NS : 1);
     txn_begin(s, (struct txn_options){0});
     txn_will_write(s->txn);
     s->txn->commit.is_group = true;
@@ -178,6 +184,9 @@ static bool attempt(struct data *d, struct group *g)
         for (size_t i = 0; i < g->count; i++) hand_outcome(g, g->members[i], st, &err);
         g->count = 0;
     } else {
+        struct partition_traffic *traffic = traffic_of_lane(g->members[0]);
+        if (g->members[0]->is_optimistic && st != ST_EXISTS)
+            traffic->conflicts_until_ns = env_now_ns(d->env) + MIN(CONFLICT_REST * traffic->usual_ns, 10 * NS_PER_S);
         dismiss_blamed(g);
     }
     buf_deinit(&g->told);
@@ -213,8 +222,11 @@ static void commit_members(struct data *d, void **members, size_t count, bool is
 static void join(struct member *m)
 {
     static const struct batch_rules rules = {commit_members, turn_ns, .overlap_below = BUSY_MEMBERS};
-    m->state = MEMBER_WAITS;
     m->decider = choose_decider(m);
+    bool expects_conflict = m->is_optimistic &&
+                            env_now_ns(m->session->data->env) < traffic_of_lane(m)->conflicts_until_ns;
+    m->state = expects_conflict ? MEMBER_ALONE : MEMBER_WAITS;
+    if (expects_conflict) return;
     struct batch_lane lane = {&rules, {m->decider != NULL ? m->decider->partition_id : 0, hash_of_lane(m)}};
     count_member(m, 1);
     struct batch *begun = batch_join(m->session->data, lane, m, m->weight, GROUP_WEIGHT_MAX);

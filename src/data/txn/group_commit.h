@@ -11,6 +11,9 @@
 enum status commit_in_group(struct data_session *s, enum status (*alone)(struct data_session *s, struct error *err),
                             struct error *err);
 
+/* txn.c's. */
+bool txn_range_has(const struct range_check *range, uint32_t table, struct bytes key);
+
 /* ---- for the commit of a group's own transaction ---- */
 
 /* In place of session_calls_run. It may end a PREPARE or CONFIRM early, as if that had timed out. */

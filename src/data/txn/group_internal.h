@@ -13,7 +13,7 @@ struct need {
     uint64_t partition_id;
     struct txn_address address;
     uint32_t region; /* of its leader */
-    bool has_rows;   /* the member writes there, in an internal table */
+    bool has_rows;   /* the member's write set writes there */
     bool is_deferred;
     bool has_lock; /* that the commit names */
 };
@@ -36,6 +36,7 @@ struct member {
     size_t weight;              /* bytes, and some more for each key */
     struct buf needs;           /* struct need */
     const struct need *decider; /* one of those; NULL: it has only deferred writes */
+    bool is_optimistic;         /* it has read what it has not locked, and its commit validates that */
     /* What becomes of it if the group's commit fails. MEMBER_WAITS: it is not to blame, so it stays for the next attempt. */
     enum member_state if_failed;
 };
@@ -59,10 +60,11 @@ struct group {
 
 /* What a shard has lately seen of a partition. Partitions may share one of these, so nothing but speed depends on it. */
 struct partition_traffic {
-    unsigned members;  /* that need it, and are waiting or committing */
-    unsigned decides;  /* for how many of those */
-    uint64_t usual_ns; /* the time of a commit that it decides; 0: not known */
-    bool lags;         /* it has kept a group waiting, and no member that needs it has committed since */
+    unsigned members;            /* that need it, and are waiting or committing */
+    unsigned decides;            /* for how many of those */
+    uint64_t usual_ns;           /* the time of a commit that it decides; 0: not known */
+    uint64_t conflicts_until_ns; /* until then, optimistic members that it would decide commit alone */
+    bool lags;                   /* it has kept a group waiting, and no member that needs it has committed since */
 };
 
 /* ---- group_commit.c ---- */

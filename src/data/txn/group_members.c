@@ -5,8 +5,9 @@
 #include "data/shares.h"
 #include "data/txn/fences.h"
 #include "data/txn/group_internal.h"
+#include "model/catalog/catalog.h"
 
-enum { MEMBER_WEIGHT_MAX = 32 << 10, KEY_WEIGHT = 128 };
+enum { MEMBER_WEIGHT_MAX = 32 << 10, KEY_WEIGHT = 128, RANGE_WEIGHT = 512 };
 
 /* Calls `each` for the keys of a write set that has not spilled, until it returns false. Returns whether it never did. */
 static bool all_keys(struct txn *t,
@@ -33,19 +34,19 @@ static bool all_keys(struct txn *t,
 #define FIELD(name) {offsetof(struct txn, name), sizeof(__typeof__(((struct txn *)NULL)->name))}
 static const struct { size_t offset, size; } shareable_fields[] = {
     /* What member_merge carries over. */
-    FIELD(writes), FIELD(checks.guards), FIELD(deferred), FIELD(journal), FIELD(priority), FIELD(written),
+    FIELD(writes), FIELD(checks.ranges), FIELD(checks.guards), FIELD(deferred), FIELD(journal), FIELD(priority), FIELD(written),
     FIELD(locks.need_confirming), FIELD(locks.unconfirmed), FIELD(beat),
     /* What stays with the member, or is made anew by the group's commit. */
     FIELD(data), FIELD(options), FIELD(optimistic), FIELD(owner), FIELD(attempt), FIELD(began_ns), FIELD(tables),
     FIELD(sequence), FIELD(key), FIELD(key_writes), FIELD(appends), FIELD(commit.unresolved), FIELD(failure),
     FIELD(locks.values), FIELD(locks.patch_bases), FIELD(locks.watch), FIELD(locks.grants), FIELD(locks.promised),
     /* What has served its statements. */
-    FIELD(reads), FIELD(locks.savepoint), FIELD(checks.validates_reads), FIELD(checks.read_guards),
+    FIELD(reads), FIELD(views), FIELD(locks.savepoint), FIELD(checks.validates_reads), FIELD(checks.read_guards),
     FIELD(checks.accepts_until), FIELD(checks.guards_advanced), FIELD(checks.read_sequence),
 };
 /* clang-format on */
 
-/* Whether its commit consists of keys, guards and deferred writes alone. */
+/* Whether its commit consists of keys, ranges, guards and deferred writes alone. */
 static bool is_plain(const struct txn *t)
 {
     static const uint8_t unset[sizeof *t];
@@ -53,8 +54,8 @@ static bool is_plain(const struct txn *t)
     memcpy(rest, t, sizeof rest); /* txn_begin has zeroed its padding */
     for (size_t i = 0; i < ARRAY_COUNT(shareable_fields); i++)
         memset(rest + shareable_fields[i].offset, 0, shareable_fields[i].size);
-    return memcmp(rest, unset, sizeof rest) == 0 && t->options.isolation != TXN_SERIALIZABLE &&
-           t->journal.entries == NULL && (t->writes == NULL || write_set_spilled_bytes(t->writes) == 0);
+    return memcmp(rest, unset, sizeof rest) == 0 && t->journal.entries == NULL &&
+           (t->writes == NULL || write_set_spilled_bytes(t->writes) == 0);
 }
 
 /* A group may wait for what only another member needs. That must not use up this one's time. */
@@ -92,7 +93,16 @@ static void note_deferred_key(void *member, const struct table_ref *table, struc
     if (need != NULL) need->is_deferred = true;
 }
 
-/* Watchers of a key-value table see the timestamps of its writes, and a lent lock can't be made stronger. */
+/* Watchers of a key-value table with history see the timestamps of its writes. One that is not the only table may not decide. */
+static bool may_share_writes(const struct txn *t, const struct table_ref *table)
+{
+    if (table->internal) return !table->global;
+    const struct catalog_table *known = gate_table(t->data->gate, table->id);
+    return known != NULL && known->is.retention_ms == 0 && BUF_COUNT(t->tables, struct table_ref) == 1 &&
+           deferred_weight(t) == 0;
+}
+
+/* A lent lock can't be made stronger. */
 static bool weigh_key(void *ctx, const struct table_ref *table, struct bytes key, const struct key_state *state)
 {
     struct member *m = ctx;
@@ -100,10 +110,39 @@ static bool weigh_key(void *ctx, const struct table_ref *table, struct bytes key
     m->weight += KEY_WEIGHT + key.n + state->write.value.n;
     if (need == NULL || m->weight > MEMBER_WEIGHT_MAX) return false;
     need->has_lock = need->has_lock || state->checks.locked_at != 0;
+    m->is_optimistic = m->is_optimistic || (state->checks.has_version && state->checks.lock == LOCK_NONE);
     if (state->write.kind == 0) return true;
     need->has_rows = true;
     enum lock_mode needed = txn_item_lock(state->write.must_be_absent ? ITEM_INSERT : state->write.kind);
-    return table->internal && !table->global && (state->checks.lock == LOCK_NONE || state->checks.lock >= needed);
+    return may_share_writes(m->session->txn, table) &&
+           (state->checks.lock == LOCK_NONE || state->checks.lock >= needed);
+}
+
+static size_t range_count(const struct txn *t) { return BUF_COUNT(t->checks.ranges, struct range_check); }
+static const struct range_check *range_at(const struct txn *t, size_t i)
+{
+    return &BUF_ITEMS(t->checks.ranges, struct range_check)[i];
+}
+
+/* A range must lie in one partition. */
+static bool weigh_ranges(struct member *m)
+{
+    struct txn *t = m->session->txn;
+    for (size_t i = 0; i < range_count(t); i++) {
+        const struct range_check *range = range_at(t, i);
+        struct table_ref table;
+        m->is_optimistic = true;
+        m->weight += RANGE_WEIGHT + range->lo.n + range->hi.n;
+        if (range->kind != ITEM_RANGE || m->weight > MEMBER_WEIGHT_MAX ||
+            txn_table(t, range->table, &table, NULL) != ST_OK)
+            return false;
+        const struct need *need = note_need(m, &table, buf_view(&range->lo));
+        if (need == NULL) return false;
+        struct point end = table_partition(t->data, &table, &need->address.at).hi;
+        if (end.slot == SLOT_ORDERED && (range->hi.n == 0 || bytes_compare(buf_view(&range->hi), point_unit(&end)) > 0))
+            return false;
+    }
+    return true;
 }
 
 /* Most commits are of a small database, and are told apart here without a look at their keys. */
@@ -140,8 +179,10 @@ bool member_may_join(struct member *m)
     /* Before that feature, a record with many keys blocks the keys between them too. */
     if (!defers && !(may_write_several_partitions(t) && gate_has_feature(s->data->gate, FEATURE_SHARED_COMMITS)))
         return false;
+    /* What such a transaction has read is complete only once its deferred writes have been made. */
+    if (defers && (t->options.isolation == TXN_SERIALIZABLE || t->views != NULL)) return false;
     return m->weight <= MEMBER_WEIGHT_MAX && is_plain(t) && !is_followed(t) && has_time(s) &&
-           all_keys(t, weigh_key, m) && (defers || writes_several_partitions(m)) &&
+           all_keys(t, weigh_key, m) && (defers || writes_several_partitions(m)) && weigh_ranges(m) &&
            deferred_each_key(t, note_deferred_key, m) && need_count(m) != 0 && session_check(s, &ignored) == ST_OK &&
            session_check_role(s, TABLE_WRITE, &ignored) == ST_OK &&
            share_check_own_storage(s->data, m->weight, &ignored) == ST_OK;
@@ -191,7 +232,20 @@ static bool key_fits(void *merged, const struct table_ref *table, struct bytes k
            a->version == b->version && a->must_exist == b->must_exist && a->unchanged_since == b->unchanged_since;
 }
 
-bool member_fits(const struct member *m, struct txn *merged) { return all_keys(m->session->txn, key_fits, merged); }
+static bool is_outside_ranges(void *reader, const struct table_ref *table, struct bytes key,
+                              const struct key_state *state)
+{
+    for (size_t i = 0; state->write.kind != 0 && i < range_count(reader); i++)
+        if (txn_range_has(range_at(reader, i), table->id, key)) return MUTATION("group_member_writes_into_range");
+    return true;
+}
+
+bool member_fits(const struct member *m, struct txn *merged)
+{
+    struct txn *t = m->session->txn;
+    return all_keys(t, key_fits, merged) && (range_count(merged) == 0 || all_keys(t, is_outside_ranges, merged)) &&
+           (range_count(t) == 0 || all_keys(merged, is_outside_ranges, t));
+}
 
 struct merging {
     struct txn *into;
@@ -225,6 +279,11 @@ bool member_merge(const struct member *m, struct data_session *s, struct arena *
     }
     for (size_t i = 0; i < BUF_COUNT(t->journal.scopes, struct journal_scope); i++)
         if (journal_is_kept(s, BUF_ITEMS(t->journal.scopes, struct journal_scope)[i].table)) return false;
+    for (size_t i = 0; i < range_count(t); i++) {
+        const struct range_check *range = range_at(t, i);
+        struct data_range keys = {buf_view(&range->lo), buf_view(&range->hi)};
+        if (txn_add_range(s->txn, range->table, ITEM_RANGE, keys, range->since, NULL) != ST_OK) return false;
+    }
     data_see(s, from->token);
     if (from->deadline_ns != 0 && (s->deadline_ns == 0 || from->deadline_ns < s->deadline_ns))
         s->deadline_ns = from->deadline_ns;

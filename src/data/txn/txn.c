@@ -288,7 +288,7 @@ enum status txn_add_checks(struct txn *t, const struct table_ref *table, struct 
                                                  : st;
 }
 
-static bool range_has(const struct range_check *range, uint32_t table, struct bytes key)
+bool txn_range_has(const struct range_check *range, uint32_t table, struct bytes key)
 {
     return range->kind == ITEM_RANGE && range->table == table && bytes_compare(buf_view(&range->lo), key) <= 0 &&
            (range->hi.n == 0 || bytes_compare(key, buf_view(&range->hi)) < 0);
@@ -303,7 +303,7 @@ enum status txn_check_earlier_reads(struct txn *t, const struct table_ref *table
     bool outdated = own.checks.has_version && own.checks.version != version;
     for (size_t i = 0; i < BUF_COUNT(t->checks.ranges, struct range_check) && !outdated; i++) {
         const struct range_check *range = &BUF_ITEMS(t->checks.ranges, struct range_check)[i];
-        outdated = range->since < version && range_has(range, table->id, key);
+        outdated = range->since < version && txn_range_has(range, table->id, key);
     }
     return outdated ? error_set(err, ST_CONFLICT, "a concurrent transaction changed a key that this one has read")
                     : ST_OK;
