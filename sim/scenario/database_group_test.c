@@ -1,5 +1,5 @@
-/* database_group_test.c - a SQL database is one Raft group until its size or a saturated thread asks for more, and its leader
- * follows its clients.
+/* database_group_test.c - a SQL database is one Raft group until its size asks for more, and its leader follows its
+ * clients.
  * test-sanitizer: no, as it would take a minute or more
  * test-tier: ci
  * SPDX-License-Identifier: Apache-2.0 */
@@ -19,14 +19,11 @@ static struct {
     struct actor admin, clients[CLIENTS];
     bool pauses[CLIENTS], stopping;
     enum pattern pattern;
-    unsigned thread_permille;
     struct rng rng;
     uint32_t table;
     bool load_waits;
     unsigned fill_keys;
 } now;
-
-static unsigned thread_permille(const struct env_loop *loop) { return now.thread_permille; }
 
 static const char *key_of(char prefix, uint64_t number, char out[16])
 {
@@ -51,7 +48,6 @@ static struct plan_databases default_policy(void)
     struct node_options defaults;
     node_options_default(&defaults);
     defaults.databases.split.live_bytes = LIVE_BYTES;
-    defaults.databases.split.busy_us = 1; /* simulated work takes almost no time */
     return defaults.databases;
 }
 
@@ -64,7 +60,6 @@ static void begin_with(uint64_t seed, unsigned nodes, struct plan_databases poli
     now.rig.c->base.databases = policy;
     now.rig.c->base.split_load = 400; /* other tables would be split */
     now.rig.c->base.merge_after_ns = 40 * NS_PER_S;
-    now.rig.c->base.loop_busy_permille = thread_permille;
     run_for(8);
     assert_true(sim_cluster_ready(now.rig.c));
     actor_run(&now.rig, 0, &now.admin, create);
@@ -248,31 +243,6 @@ static bool only_live_rows_split_it(uint64_t seed)
 
 static void test_size(void **state) { assert_true(only_live_rows_split_it(1)); }
 
-static bool stays_whole(uint64_t seed, enum pattern pattern, unsigned permille)
-{
-    begin(seed, 3);
-    now.thread_permille = permille;
-    start_clients(pattern);
-    return end(stays_at(1, 40));
-}
-
-static bool busy_thread_with_room_stays_whole(uint64_t seed) { return stays_whole(seed, ONE_KEY_EACH, 700); }
-static bool crossing_load_stays_whole(uint64_t seed) { return stays_whole(seed, BOTH_ENDS, 950); }
-
-static void test_saturation(void **state)
-{
-    assert_true(busy_thread_with_room_stays_whole(1));
-    assert_true(crossing_load_stays_whole(1));
-    begin(1, 3);
-    now.thread_permille = 950;
-    start_clients(ONE_KEY_EACH);
-    assert_true(comes_to(2, 40) && stays_at(2, 30)); /* the parts get time to move before they are split again */
-    now.thread_permille = 600;
-    assert_true(stays_at(2, 60));
-    only_client(CLIENTS);
-    assert_true(end(comes_to(1, 30)));
-}
-
 /* ---- the leader follows its clients ---- */
 
 static bool leads_within(unsigned node, unsigned seconds)
@@ -361,8 +331,6 @@ static void test_planted_bugs_are_found(void **state)
     assert_true(caught("load_falls_silent", load_is_undone, 1));
     assert_true(caught("load_cuts_scattered", load_is_undone, 1));
     assert_true(caught("history_counts_for_splits", only_live_rows_split_it, 1));
-    assert_true(caught("split_with_room", busy_thread_with_room_stays_whole, 1));
-    assert_true(caught("split_ignores_crossings", crossing_load_stays_whole, 1));
     assert_true(caught("clients_counted_across_nodes", short_turns_move_nothing, 1));
     assert_true(caught("leader_does_not_rest", long_turns_leave_it_a_rest, 1));
 #endif
@@ -374,7 +342,6 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_cuts_of_a_load_are_merged),
         cmocka_unit_test(test_size),
-        cmocka_unit_test(test_saturation),
         cmocka_unit_test(test_leader_follows_its_clients),
         cmocka_unit_test(test_leader_does_not_flap),
         cmocka_unit_test(test_replica_goes_to_clients_until_a_drain),

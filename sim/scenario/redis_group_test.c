@@ -6,15 +6,13 @@
 #include "base/tier_test_util.h"
 #include "sim/scenario/console_test_util.h"
 #include "sim/scenario/data_test_util.h"
+#include "sim/scenario/thread_use_test_util.h"
 #include "sim/world/net.h"
 
 enum { FIRST = PARTITION_META + 1, DEPTH = CONSOLE_REPLIES_MAX };
 
 static struct desk d;
 static struct rng rng;
-static unsigned permille;
-
-static unsigned thread_permille(const struct env_loop *loop) { return permille; }
 
 static void begin(uint64_t seed, unsigned nodes, unsigned busy_permille)
 {
@@ -22,7 +20,6 @@ static void begin(uint64_t seed, unsigned nodes, unsigned busy_permille)
     struct node_options defaults;
     node_options_default(&defaults);
     rng_init(&rng, seed);
-    permille = busy_permille;
     d.g = (struct rig){.w = world_new(seed)};
     net_options(d.g.w)->split_one_in = 0; /* a pipeline arrives whole */
     d.g.c = sim_cluster_new(d.g.w,
@@ -31,7 +28,8 @@ static void begin(uint64_t seed, unsigned nodes, unsigned busy_permille)
     d.g.c->base.databases.split.busy_us = 1; /* simulated work takes almost no time */
     d.g.c->base.merge_after_ns = 20 * NS_PER_S;
     d.g.c->base.request_timeout_ns = 60 * NS_PER_S;
-    d.g.c->base.loop_busy_permille = thread_permille;
+    thread_use_begin(d.g.c);
+    thread_use.leaders_permille = busy_permille;
     for (unsigned i = 0; i < NODES; i++) console_init(&d.at[i], d.g.w, hosts[i], d.g.c->servers[i].address);
     desk_run(&d, 10);
     assert_true(sim_cluster_ready(d.g.c) && definition_is_automatic(&desk_table(&d, "default")->is));
@@ -62,24 +60,24 @@ static void work_a_second(struct console *c, unsigned depth)
 
 static bool splits(unsigned depth)
 {
-    for (unsigned s = 0; s < 40 && partitions() == 1; s++) work_a_second(&d.at[0], depth);
+    for (unsigned s = 0; s < 40 && partitions() == 1; s++) work_a_second(&d.at[s % NODES], depth);
     return partitions() != 1;
 }
 
 static bool pipelines_keep_it_whole(uint64_t seed)
 {
-    begin(seed, NODES, 950);
+    begin(seed, 2 * NODES, 950);
     return end(!splits(DEPTH));
 }
 
 static void test_saturation(void **state)
 {
     assert_true(pipelines_keep_it_whole(1));
-    begin(1, NODES, 700);
+    begin(1, 2 * NODES, 700);
     assert_false(splits(1));
-    permille = 950;
+    thread_use.leaders_permille = 950;
     assert_true(splits(1));
-    permille = 0;
+    thread_use.leaders_permille = 0;
     for (unsigned s = 0; s < 200 && partitions() != 1; s++) desk_run(&d, 1);
     assert_true(end(partitions() == 1));
 }

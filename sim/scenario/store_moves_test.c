@@ -9,6 +9,7 @@
 #include "sim/check/idle.h"
 #include "sim/scenario/data_test_util.h"
 #include "sim/scenario/propose_test_util.h"
+#include "sim/scenario/thread_use_test_util.h"
 #include "sim/store_moves.h"
 #include "table/clone_family.h"
 
@@ -25,10 +26,7 @@ static struct {
     bool stopping;
     uint64_t pause_ms, commits;
     uint64_t busy_us; /* a second, for each partition of the table */
-    unsigned thread_permille;
 } now;
-
-static unsigned thread_permille(const struct env_loop *loop) { return now.thread_permille; }
 
 /* ---- looking at the table ---- */
 
@@ -128,7 +126,7 @@ static void begin(uint64_t seed, unsigned nodes, unsigned shards, const char *na
     now.rig.c->base.split_keys = defaults.split_keys;
     now.rig.c->base.split_load = defaults.split_load;
     now.rig.c->base.merge_after_ns = 20 * NS_PER_S;
-    now.rig.c->base.loop_busy_permille = thread_permille;
+    thread_use_begin(now.rig.c);
     run_for(8);
     assert_true(sim_cluster_ready(now.rig.c));
     actor_run(&now.rig, 0, &now.admin, create);
@@ -241,8 +239,7 @@ static void test_eight_on_three_nodes(void **state)
     for (uint64_t seed = 4; seed <= by_tier(4, 7); seed++) eight_busy_partitions_spread(seed, 3, 2);
 }
 
-/* It may split once more before its first move has relieved the thread. */
-static bool is_spread(void) { return partitions() >= 2 && most_on_a_store() == 1; }
+static bool is_spread(void) { return partitions() == 2 && most_on_a_store() == 1; }
 static bool is_one_partition(void) { return partitions() == 1; }
 
 static void one_partition_spreads(const char *name)
@@ -250,14 +247,14 @@ static void one_partition_spreads(const char *name)
     begin(1, 1, 2, name);
     now.busy_us = 500000;
     now.pause_ms = 10;
-    now.thread_permille = 950;
+    thread_use.leaders_permille = 950;
     start_client();
     assert_true(within(100, is_spread));
-    now.thread_permille = 500;
+    thread_use.leaders_permille = 500;
     run_for(40); /* twice merge-after */
     assert_true(is_spread());
     stop_client();
-    now.busy_us = now.thread_permille = 0;
+    now.busy_us = thread_use.leaders_permille = 0;
     assert_true(end(within(120, is_one_partition)));
 }
 

@@ -48,5 +48,7 @@ struct env_real_limits {
 struct env_real_limits env_real_limits(void);
 /* Of the control groups alone; UINT64_MAX: no limit. `root` is put before /proc and /sys: "", except in tests. */
 struct env_real_limits env_real_cgroup_limits(const char *root);
+/* The quota of CPU time in the calling thread's control groups, in thousandths of a core; UINT64_MAX: none. */
+uint64_t env_real_cgroup_millicores(const char *root);
 
 #endif

@@ -28,7 +28,11 @@ static void lower(uint64_t *limit, uint64_t to)
     if (to != 0 && to < *limit) *limit = to;
 }
 
-static void read_group(const char *dir, struct env_real_limits *limits)
+struct group_limits {
+    uint64_t millicores, memory_bytes;
+};
+
+static void read_group(const char *dir, struct group_limits *limits)
 {
     static const char *const memory_files[] = {"memory.max", "memory.high", "memory.limit_in_bytes"};
     uint64_t numbers[2], period[2];
@@ -42,11 +46,11 @@ static void read_group(const char *dir, struct env_real_limits *limits)
         read_numbers(dir, "cpu.cfs_period_us", period);
         numbers[1] = period[0];
     }
-    if (numbers[1] != 0) lower(&limits->cores, (numbers[0] + numbers[1] - 1) / numbers[1]);
+    if (numbers[1] != 0) lower(&limits->millicores, (numbers[0] * 1000 + numbers[1] - 1) / numbers[1]);
 }
 
 /* The limits of all ancestors apply. Inside a container the group itself may be mounted as the root of the hierarchy. */
-static void read_ancestors(const char *root, const char *controllers, const char *group, struct env_real_limits *limits)
+static void read_ancestors(const char *root, const char *controllers, const char *group, struct group_limits *limits)
 {
     char dir[PATH_BYTES];
     int mount_length = snprintf(dir, sizeof dir, "%s/sys/fs/cgroup%s%s", root, controllers[0] != 0 ? "/" : "",
@@ -61,11 +65,12 @@ static void read_ancestors(const char *root, const char *controllers, const char
     }
 }
 
-struct env_real_limits env_real_cgroup_limits(const char *root)
+/* `member` is a folder of /proc. */
+static struct group_limits read_limits(const char *root, const char *member)
 {
-    struct env_real_limits limits = {UINT64_MAX, UINT64_MAX};
+    struct group_limits limits = {UINT64_MAX, UINT64_MAX};
     char line[PATH_BYTES];
-    snprintf(line, sizeof line, "%s/proc/self/cgroup", root);
+    snprintf(line, sizeof line, "%s/proc/%s/cgroup", root, member);
     FILE *file = fopen(line, "re");
     if (file == NULL) return limits;
     while (fgets(line, sizeof line, file) != NULL) { /* number:controllers:path; version 2 names no controllers */
@@ -78,3 +83,12 @@ struct env_real_limits env_real_cgroup_limits(const char *root)
     fclose(file);
     return limits;
 }
+
+struct env_real_limits env_real_cgroup_limits(const char *root)
+{
+    struct group_limits limits = read_limits(root, "self");
+    uint64_t cores = limits.millicores != UINT64_MAX ? (limits.millicores + 999) / 1000 : UINT64_MAX;
+    return (struct env_real_limits){cores, limits.memory_bytes};
+}
+
+uint64_t env_real_cgroup_millicores(const char *root) { return read_limits(root, "thread-self").millicores; }

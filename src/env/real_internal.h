@@ -95,6 +95,8 @@ struct real_loop {
     bool busy;                     /* in the period before */
     struct {
         uint64_t since_ns, worked_ns, cpu_ns; /* of the time being measured; cpu_ns: at its beginning */
+        uint64_t process_ns;                  /* the process's CPU time, likewise; read only under a quota */
+        uint64_t millicores, quota_read_ns;   /* the quota of its control groups, and when that was read */
         atomic_uint permille;                 /* of the time before */
     } use;
     atomic_bool stop;

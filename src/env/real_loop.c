@@ -28,6 +28,8 @@
 #define STALL_CPU_NS           (100 * NS_PER_MS)  /* an iteration that computes for this long is logged, */
 #define STALL_WALL_NS          (1000 * NS_PER_MS) /* and one that takes this long for any reason */
 #define USE_PERIOD_NS          (500 * NS_PER_MS)
+#define QUOTA_READ_NS          (5 * NS_PER_S) /* a container's quota may change while it runs */
+#define QUOTA_WORK_MIN         5u /* permille: a loop that works less is far from any quota, and does not read it */
 #define CPU_READ_NS            (10 * NS_PER_MS)
 
 /* Linux's clock of the calling thread's time in user mode, which libc has no name for. It counts the timer ticks that
@@ -165,14 +167,29 @@ static void log_stall(struct real_loop *l, uint64_t now)
          (uint64_t)(user_ns / NS_PER_MS));
 }
 
+/* Under a quota, a loop is saturated long before it works all the time. It is as busy as the quota is used, by all threads of the
+ * process. But if those have used far more than the quota, then it is this thread's alone. */
+static unsigned permille_of_quota(struct real_loop *l, uint64_t now, unsigned permille)
+{
+    if (permille >= QUOTA_WORK_MIN && (l->use.quota_read_ns == 0 || now - l->use.quota_read_ns >= QUOTA_READ_NS)) {
+        l->use.millicores = env_real_cgroup_millicores("");
+        l->use.quota_read_ns = now;
+    }
+    if (l->use.millicores == 0 || l->use.millicores == UINT64_MAX) return permille;
+    uint64_t process_ns = cpu_time_since(CLOCK_PROCESS_CPUTIME_ID, &l->use.process_ns, UINT64_MAX);
+    uint64_t of_process = process_ns / ((now - l->use.since_ns) / 1000) * 1000 / l->use.millicores;
+    uint64_t of_thread = (uint64_t)permille * 1000 / MIN(l->use.millicores, 1000);
+    return (unsigned)MIN(MAX(of_thread, of_process <= 1250 ? of_process : 0), 1000);
+}
+
 /* The wall time of iterations includes waiting for a core, and the CPU time includes polling. Only the lesser is surely work. */
 static void count_use(struct real_loop *l, uint64_t now)
 {
     l->use.worked_ns += now - l->woke_ns;
     if (now - l->use.since_ns < USE_PERIOD_NS) return;
     uint64_t worked_ns = MIN(l->use.worked_ns, l->cpu_ns - l->use.cpu_ns);
-    atomic_store_explicit(&l->use.permille, (unsigned)(worked_ns * 1000 / (now - l->use.since_ns)),
-                          memory_order_relaxed);
+    unsigned permille = (unsigned)(worked_ns * 1000 / (now - l->use.since_ns));
+    atomic_store_explicit(&l->use.permille, permille_of_quota(l, now, permille), memory_order_relaxed);
     l->use.since_ns = now;
     l->use.worked_ns = 0;
     l->use.cpu_ns = l->cpu_ns;

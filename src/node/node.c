@@ -42,7 +42,7 @@ void node_options_default(struct node_options *o)
         .repartition_linger_ns = 60 * NS_PER_S,
         .salt_grace_ns = 200 * NS_PER_MS,
         .merge_after_ns = 600 * NS_PER_S,
-        .databases = {.split = {.live_bytes = UINT64_C(4) << 30, .busy_us = 250000}, .merge_soon = true},
+        .databases = {.split = {.live_bytes = UINT64_C(4) << 30, .busy_us = 100000}, .merge_soon = true},
         .compare_ns = 10 * NS_PER_S,
         .ordered_pipelines = true,
         .auto_topics = true,

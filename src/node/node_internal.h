@@ -54,6 +54,7 @@ struct shard_stats {
     uint64_t clock_ahead_ms; /* host_condition.ahead_ms, the largest */
     uint64_t mistaken_for;   /* mesh_mistaken_for */
     bool disk_stalls;        /* of one of its stores */
+    unsigned busy_permille;  /* of its loop, averaged over some seconds */
 };
 
 /* Those of all shards, as shard 0 passes them on: immutable, and shared by counted references. */

@@ -33,22 +33,26 @@ static void report_database(struct shard *s, struct replica *r, struct plan_repo
     const struct plan_bounds *split = &s->options.databases.split;
     report->history_bytes = replica_history_bytes(r);
     report->thread_permille = report->load != 0 ? s->busy_permille : 0;
-    if (split->busy_us != 0 && report->thread_permille >= PLAN_SATURATED_PERMILLE)
-        report->cut = replica_uncrossed_cut(r);
     report->middle = replica_middle(r, split->keys);
     report->half = split->live_bytes != 0 ? replica_live_half(r, split->live_bytes) : replica_half(r);
 }
 
-/* Other tables are split for a saturated thread too, but only where the partition itself takes a good part of it. */
-static void report_saturation(struct shard *s, struct replica *r, bool ordered, struct plan_report *report)
+static enum plan_knot knot_of(const struct replica *r, const struct load_cut *cut)
+{
+    if (cut->kind == LOAD_CUT_ONE_SLOT) return KNOT_ONE_KEY;
+    if (cut->kind == LOAD_CUT_MOVING) return KNOT_RISING_KEYS;
+    return replica_ops_span_slots(r) ? KNOT_PIPELINES : KNOT_NONE;
+}
+
+/* Any table is split for a saturated thread. Most partitions of many are next to idle, and report nothing for that. */
+static void report_work(struct shard *s, struct replica *r, const struct replica_load *load, struct plan_report *report)
 {
     uint64_t bound_us = s->options.databases.split.busy_us;
-    if (s->catalog == NULL) return;
-    if (bound_us == 0 || report->load == 0 || report->busy < bound_us / 8) return;
+    if (s->catalog == NULL || s->catalog->cluster_version < FEATURE_DEMAND_REPORTS) return;
+    if (bound_us == 0 || report->load == 0 || report->busy < bound_us / 32) return;
     report->thread_permille = s->busy_permille;
-    bool splits_anyway = s->options.split_load != 0 && report->load > s->options.split_load;
-    if (ordered && !splits_anyway && report->thread_permille >= PLAN_SATURATED_PERMILLE)
-        report->cut = replica_uncrossed_cut(r);
+    report->growth = (struct plan_growth){report->load + load_of_bytes(load->rates.write_bytes), load->cut.third,
+                                          knot_of(r, &load->cut), load->cut.hot};
 }
 
 static bool is_replaced_here(const struct shard *s, const struct replica_info *info)
@@ -88,8 +92,8 @@ static void tell_led(struct shard *s, struct replica *r, const struct replica_in
         } else {
             news.report.middle = replica_middle(r, s->options.split_keys);
             news.report.half = replica_half(r);
-            report_saturation(s, r, info->lo.slot >= SLOT_ORDERED, &news.report);
         }
+        report_work(s, r, &load, &news.report);
     }
     news.is_replaced = news.report.leader == 0 && is_replaced_here(s, info);
     /* A change of members counts once it is committed and applied. */

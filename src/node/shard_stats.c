@@ -104,6 +104,14 @@ void shard_stats_deinit(struct shard *s)
     if (s->index == 0) mem_free(s->node->heard);
 }
 
+static void tell_threads(const struct node *n)
+{
+    unsigned permilles[IDENTITY_STORES_MAX];
+    uint16_t count = (uint16_t)MIN(n->shard_count, n->identity.stores);
+    for (uint16_t i = 0; i < count; i++) permilles[i] = n->heard[i].busy_permille;
+    control_threads_use(n->control, permilles, count);
+}
+
 /* Shard 0. All are passed on with each shard_count-th report, whoever has sent these: a shard that is stuck holds up no other's. */
 static void hear_stats(struct shard *s, void *arg)
 {
@@ -121,6 +129,7 @@ static void hear_stats(struct shard *s, void *arg)
     bool stalls = false;
     for (uint16_t i = 0; i < n->shard_count; i++) stalls = stalls || n->heard[i].disk_stalls;
     control_disk_stalls(n->control, stalls);
+    tell_threads(n);
     uint64_t available = disk_available(&n->disk, n->disk.free_bytes), kept = disk_full_below(&n->disk);
     /* The planner needs the room only for moves between stores, and for branches. */
     bool needs_room = n->identity.stores > 1;
@@ -226,6 +235,7 @@ void shard_tell_stats(struct shard *s)
                            &(struct idle_segments_node){&s->node->disk, count_keys_of_table, report_database, s});
     struct stats_news news = {.from = s->index};
     shard_read_stats(s, &news.stats);
+    news.stats.busy_permille = s->busy_permille;
     alerts_inspect_replicas(s, &news.stats);
     for (size_t k = 0; news.stats.hosts.damaged != 0 && k < s->host_count; k++) {
         struct replica *r;

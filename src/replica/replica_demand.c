@@ -109,20 +109,9 @@ void replica_load(const struct replica *r, struct replica_load *out)
     out->heaviest_count = load_heaviest(slots, r->lo.slot, r->hi.slot, out->heaviest, ARRAY_COUNT(out->heaviest));
 }
 
-/* Hashing scatters the keys of an op, so any cut would part most of the ops that name several slots. */
-static struct point uncrossed_slot(const struct replica *r)
+bool replica_ops_span_slots(const struct replica *r)
 {
     enum { SPANNING_ONE_IN = 10 };
-    struct replica_load load;
-    replica_load(r, &load);
-    bool is_crossed = r->demand == NULL || (uint64_t)r->demand->spanning * SPANNING_ONE_IN > r->demand->sampled;
-    if (is_crossed && !MUTATION("split_parts_pipelines")) return (struct point){0};
-    return load.cut.kind == LOAD_CUT_AT ? load.cut.at : (struct point){0};
-}
-
-struct point replica_uncrossed_cut(const struct replica *r)
-{
-    if (!place_ordered(r->by)) return uncrossed_slot(r);
-    const struct load_units *units = &r->host->hot.units;
-    return load_cut_uncrossed(units, host_now(r->host), r->table, &r->lo, &r->hi).at;
+    return r->demand != NULL && (uint64_t)r->demand->spanning * SPANNING_ONE_IN > r->demand->sampled &&
+           !MUTATION("split_parts_pipelines");
 }

@@ -16,6 +16,7 @@
 #include "cli/cluster/settings.h"
 #include "cli/cluster/status.h"
 #include "cli/cluster/status_alerts.h"
+#include "cli/cluster/status_growth.h"
 #include "cli/cluster/status_names.h"
 #include "cli/cluster/status_regions.h"
 #include "cli/cluster/upgrade.h"
@@ -987,6 +988,7 @@ int print_status(struct cluster *c)
     status_print_regions(c->seen);
     print_tables(c);
     print_partitions(c);
+    status_print_growth(c->seen);
     status_print_files(json_object_get(c->seen, "files"));
     backup_print_status(json_object_get(c->seen, "backups"));
     standby_print_status(c->seen, "\n");
@@ -1008,6 +1010,53 @@ static bool all_is_served(const struct cluster *c)
     return json_is_true(json_object_get(health, "ready")) && num(health, "leaderless") == 0;
 }
 
+/* Only the metadata leader's page has entries there. False: it has none, or is not that page. */
+static bool take_growth(json_t *status, const json_t *page)
+{
+    json_t *growth = json_object_get(page, "growth");
+    return json_array_size(growth) != 0 && json_object_set(status, "growth", growth) == 0;
+}
+
+/* Unlike cli_page it leaves the strings as they are, since they are printed as JSON again. */
+static json_t *raw_page(const struct buf *body)
+{
+    return json_loadb((const char *)body->p, body->n, JSON_ALLOW_NUL, NULL);
+}
+
+/* NULL: it is not known, or does not answer. */
+static json_t *page_of_meta_leader(json_t *status)
+{
+    struct buf body = {0};
+    struct error ignored;
+    if (json_is_true(json_object_get(status, "meta_leads"))) return json_incref(status);
+    uint64_t leader = num(find(json_object_get(status, "partitions"), "id", PARTITION_META), "leader_node");
+    const json_t *node = find(json_object_get(status, "nodes"), "id", leader);
+    bool answers = strcmp(text(node, "state"), "down") != 0 && text(node, "address")[0] != 0 &&
+                   cli_http(text(node, "address"), "GET", STATUS_PATH, (struct bytes){0}, ASK_NS, &body, &ignored) ==
+                       200;
+    json_t *page = answers ? raw_page(&body) : NULL;
+    buf_deinit(&body);
+    return page;
+}
+
+static int print_json(const char *address)
+{
+    struct buf body = {0};
+    int code = fetch(address, &body);
+    json_t *status = code == EXIT_OK ? raw_page(&body) : NULL, *of_leader = page_of_meta_leader(status);
+    if (status != NULL && take_growth(status, of_leader)) {
+        status_add_titles(address, status);
+        json_dumpf(status, stdout, JSON_COMPACT);
+        printf("\n");
+    } else if (code == EXIT_OK) {
+        fwrite(body.p, 1, body.n, stdout);
+    }
+    json_decref(of_leader);
+    json_decref(status);
+    buf_deinit(&body);
+    return code;
+}
+
 int status_main(int argc, char **argv)
 {
     struct cluster c = {0};
@@ -1019,16 +1068,11 @@ int status_main(int argc, char **argv)
         cli_error("--check judges all nodes, and --json prints the page of one: give only one of them");
         return EXIT_USAGE;
     }
-    if (options.json) {
-        struct buf body = {0};
-        int code = fetch(options.address, &body);
-        if (code == EXIT_OK) fwrite(body.p, 1, body.n, stdout);
-        buf_deinit(&body);
-        return code;
-    }
+    if (options.json) return print_json(options.address);
     int code = load_cluster(options.address, &c);
     if (code != EXIT_OK) return code;
     ask_all(&c, STATUS_PATH);
+    for (size_t i = 0; i < c.count; i++) take_growth(c.seen, c.nodes[i].status);
     if (all_is_served(&c)) status_add_titles(options.address, c.seen);
     bool has_alerts = status_add_alerts(options.address, c.seen);
     int verdict = print_status(&c);

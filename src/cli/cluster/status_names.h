@@ -9,7 +9,8 @@
 
 #include <jansson.h>
 
-/* Gives such tables of the status a member "title", as "database shop" or "shop.public.orders". Blocks. */
+/* Gives such tables of the status a member "title", as "database shop" or "shop.public.orders". An entry of its "growth" gets the
+ * "object" that has the hot key, and the "advice" to form a table group if there is one. Blocks. */
 void status_add_titles(const char *address, json_t *status);
 const char *status_title(const json_t *status, const char *table_name); /* or else the name */
 

@@ -186,7 +186,7 @@ static void lead(struct control *c, uint64_t term)
     leads_deinit(&c->reports);
     busy_deinit(&c->busy);
     follow_deinit(&c->follow);
-    map_deinit(&c->saturated);
+    growth_deinit(&c->growth);
     leads_init(&c->reports, term, false);
     map_deinit(&c->freed_heard);
     leads_deinit(&c->leaders);
@@ -356,7 +356,7 @@ void control_free(struct control *c)
     leads_deinit(&c->reports);
     busy_deinit(&c->busy);
     follow_deinit(&c->follow);
-    map_deinit(&c->saturated);
+    growth_deinit(&c->growth);
     leads_deinit(&c->leaders);
     control_forget_merges(c);
     for (size_t i = 0; map_each(&c->peers, &i, &id, &value);) mem_free(value);

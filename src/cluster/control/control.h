@@ -84,6 +84,8 @@ void control_doubt(struct control *c, uint64_t node_id);
 void control_disk_stalls(struct control *c, bool stalls); /* of any store here */
 /* So much can be written before this node's disk counts as full. A move between its stores needs room for a second replica. */
 void control_disk_room(struct control *c, uint64_t bytes);
+/* How busy each thread that runs stores has been for some seconds. Called about once a second. */
+void control_threads_use(struct control *c, const unsigned *permilles, uint16_t count);
 
 bool control_leads(const struct control *c);    /* does meta lead here? */
 uint64_t control_term(const struct control *c); /* in which it does; 0: it does not */
@@ -91,6 +93,9 @@ uint64_t control_term(const struct control *c); /* in which it does; 0: it does 
 enum status control_may_leave(struct control *c, uint64_t node_id, enum node_state to, bool force, struct error *err);
 /* Leader only: what plans are made of. Borrowed, until the loop turns. */
 struct plan_input control_planning(struct control *c);
+/* Leader only: the tables that saturate a thread, or were split for that (growth.h). Borrowed likewise. */
+struct growth;
+const struct growth *control_growth(const struct control *c);
 /* How a node does, as this one knows. False: it was removed, or is not known. */
 bool control_health(const struct control *c, uint64_t node_id, struct swim_health *out);
 bool control_each_report(const struct control *c, size_t *at, struct plan_report *out);

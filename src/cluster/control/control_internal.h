@@ -8,6 +8,7 @@
 #include "cluster/control/leads.h"
 #include "cluster/plan/busy.h"
 #include "cluster/plan/follow.h"
+#include "cluster/plan/growth.h"
 #include "cluster/plan/plan_merge.h"
 
 #define PAIRS_MAX       64
@@ -18,10 +19,11 @@ struct peer {
     struct leads_place told;          /* how far it follows our list, by its own last word: if it leads meta */
     uint64_t handed_epoch, handed_ns; /* control_hand_out: the catalog that it was last sent, and when */
     /* Meta's leader: */
-    struct leads_place heard;   /* how far the node's list is followed here */
-    uint64_t epoch;             /* the catalog that it has … */
-    struct leads_place follows; /* … and how far it follows `leaders`: as we believe. If it does not, it says so */
-    uint64_t room_bytes;        /* on its disk, by its last report; 0: it has not said */
+    struct leads_place heard;    /* how far the node's list is followed here */
+    uint64_t epoch;              /* the catalog that it has … */
+    struct leads_place follows;  /* … and how far it follows `leaders`: as we believe. If it does not, it says so */
+    uint64_t room_bytes;         /* on its disk, by its last report; 0: it has not said */
+    struct plan_threads threads; /* by its last report */
 };
 
 /* Neighbours that could be merged. */
@@ -48,7 +50,11 @@ struct control {
     unsigned skip_ticks;         /* before the next one */
     struct {
         uint64_t now, sent, answered;
-    } room_bytes;         /* control_disk_room, rounded down; as last reported; as of the last answer */
+    } room_bytes; /* control_disk_room, rounded down; as last reported; as of the last answer */
+    struct {
+        struct plan_threads now;
+        uint64_t changes, sent, answered; /* how often that has changed; as last reported; as of the last answer */
+    } threads;
     uint64_t told_all_ns; /* meta's leader: when it last looked who lacks something */
     struct buf delta;     /* of the catalog, since that epoch: most nodes lack the same */
     uint64_t delta_since, delta_epoch;
@@ -69,8 +75,7 @@ struct control {
     uint64_t planned_ns;                 /* not before then, but for new tables */
     size_t nodes_seen[PLAN_LOST + 1];    /* how many had each health when that was looked at last */
     struct waiting_pairs pairs, database_pairs;
-    struct map
-        saturated; /* the rows' id of a database → the second in which it was last split for a saturated thread */
+    struct growth growth;
     struct follow follow;
     struct throttle throttle;
     struct busy busy;

@@ -63,6 +63,14 @@ static uint64_t room_bytes(void *ctx, uint64_t node_id)
     return p != NULL ? p->room_bytes : 0;
 }
 
+static const struct plan_threads *threads(void *ctx, uint64_t node_id)
+{
+    const struct peer *p = map_get(&((struct control *)ctx)->peers, node_id);
+    return p != NULL ? &p->threads : NULL;
+}
+
+const struct growth *control_growth(const struct control *c) { return &c->growth; }
+
 struct plan_input control_planning(struct control *c)
 {
     return (struct plan_input){.catalog = c->catalog,
@@ -74,6 +82,7 @@ struct plan_input control_planning(struct control *c)
                                .merge_below = c->options.merge_after_ns != 0 ? &c->options.split : NULL,
                                .room_bytes = room_bytes,
                                .store_sizes_wait = c->store_sizes_ns != 0,
+                               .threads = threads,
                                .is_settling = env_now_ns(c->env) < c->settling_ns};
 }
 
@@ -107,39 +116,37 @@ static size_t end_splits(struct control *c)
     return n;
 }
 
-static uint64_t now_s(const struct control *c) { return env_now_ns(c->env) / NS_PER_S + 1; }
-
-/* The parts of a split share the thread until the balancer has moved one, and their loads are averaged over a minute. So a table
- * is not split for that reason again before both have happened. But all its partitions that need it now are split together:
- * `admitted` has the tables of this plan. */
-static bool admit_saturated(struct control *c, uint64_t partition_id, struct map *admitted)
+static void propose_split(struct control *c, const struct plan_step *step)
 {
-    enum { REST_S = 120 };
-    struct catalog_partition p;
-    if (!catalog_partition(c->catalog, partition_id, &p)) return false;
-    uint64_t last_s = (uintptr_t)map_get(&c->saturated, p.table);
-    if (last_s != 0 && map_get(admitted, p.table) == NULL && now_s(c) < last_s + REST_S) return false;
-    map_set(admitted, p.table, admitted);
-    map_set(&c->saturated, p.table, (void *)(uintptr_t)now_s(c));
-    return true;
+    buf_clear(&c->message);
+    catalog_op_split(&c->message, step->epoch, step->partition_id, &step->at, false);
+    c->options.propose(c->options.ctx, CATALOG_SPLIT, buf_view(&c->message));
+}
+
+static void look_at_growth(struct control *c)
+{
+    struct growth_news news;
+    if (!control_may_plan(c) || env_now_ns(c->env) < c->growth.due_ns) return;
+    struct plan_input in = control_planning(c);
+    struct growth_options options = {c->options.split.busy_us, c->options.merge_after_ns};
+    growth_tick(&c->growth, &in, &options, &c->reports, env_now_ns(c->env), &news);
+    c->use_changed |= news.reports_changed;
+    for (size_t i = 0; i < news.split_count; i++) {
+        diag(DIAG_INFO, "plan.split partition=%llu why=\"a saturated thread\"",
+             (unsigned long long)news.splits[i].partition_id);
+        propose_split(c, &news.splits[i]);
+    }
 }
 
 static size_t begin_splits(struct control *c)
 {
     struct plan_step steps[PLAN_SPLITS_MAX];
     struct plan_input in = control_planning(c);
-    struct map admitted = {0};
     size_t n = plan_tenants(&in, steps, ARRAY_COUNT(steps));
     n += plan_home_splits(&in, steps + n, ARRAY_COUNT(steps) - n);
     n += plan_colocated_splits(&in, steps + n, ARRAY_COUNT(steps) - n);
     n += plan_splits(&in, &c->options.split, steps + n, ARRAY_COUNT(steps) - n);
-    for (size_t i = 0; i < n; i++) {
-        if (steps[i].saturated && !admit_saturated(c, steps[i].partition_id, &admitted)) continue;
-        buf_clear(&c->message);
-        catalog_op_split(&c->message, steps[i].epoch, steps[i].partition_id, &steps[i].at, false);
-        c->options.propose(c->options.ctx, CATALOG_SPLIT, buf_view(&c->message));
-    }
-    map_deinit(&admitted);
+    for (size_t i = 0; i < n; i++) propose_split(c, &steps[i]);
     return n;
 }
 
@@ -247,15 +254,6 @@ static void look_for_pairs(struct control *c)
         if (ns >= c->pairs.at[i].since_ns + after) propose_merge(c, now[i].epoch, now[i].left_id, MERGE_WANT);
 }
 
-/* A load that saturates a thread may come in bursts. So that split stays for merge-after, unless it has turned out harmful. */
-static bool was_saturated_lately(struct control *c, const struct plan_input *in, const struct plan_pair *pair)
-{
-    struct catalog_partition left;
-    if (!catalog_partition(c->catalog, pair->left_id, &left)) return false;
-    uint64_t split_s = (uintptr_t)map_get(&c->saturated, left.table);
-    return split_s != 0 && now_s(c) < split_s + c->options.merge_after_ns / NS_PER_S && !plan_pair_is_crossed(in, pair);
-}
-
 static void look_for_database_pairs(struct control *c)
 {
     struct plan_pair now[PAIRS_MAX];
@@ -263,9 +261,7 @@ static void look_for_database_pairs(struct control *c)
     uint64_t ns = env_now_ns(c->env);
     if (!c->options.databases.merge_soon || ns < c->database_pairs.look_ns || !control_may_plan(c)) return;
     c->database_pairs.look_ns = ns + catalog_count(c->catalog) * USE_REST_NS;
-    size_t named = plan_database_merges(&in, now, ARRAY_COUNT(now)), count = 0;
-    for (size_t i = 0; i < named; i++)
-        if (!was_saturated_lately(c, &in, &now[i])) now[count++] = now[i];
+    size_t count = plan_database_merges(&in, now, ARRAY_COUNT(now));
     renew_pairs(&c->database_pairs, now, count, ns);
     for (size_t i = 0; i < count; i++)
         if (ns >= c->database_pairs.at[i].since_ns + DATABASE_WAIT_NS)
@@ -369,6 +365,7 @@ void control_plan_tick(struct control *c)
     if (c->led_term != 0) look_at_nodes(c);
     c->use_changed |= busy_tick(&c->busy, &c->reports, env_now_ns(c->env));
     c->use_changed |= follow_tick(&c->follow, &c->reports, env_now_ns(c->env));
+    look_at_growth(c);
     if (c->store_sizes_ns != 0 && env_now_ns(c->env) >= c->store_sizes_ns) {
         c->store_sizes_ns = 0;
         c->use_changed = true;

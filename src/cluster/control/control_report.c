@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * MESH_REPORT:  node u64 | catalog epoch u64 | how far it follows meta's list: run u64, at u64 | varint count, (partition u64, replica u64)
- *               of what is freed | changes of what it leads | if it is not 0: room on its disk, varint
+ *               of what is freed | changes of what it leads | if it is not 0, or more follows: room on its disk, varint
+ *               | from cluster version 7 on: lp, with a byte for each thread that says how busy it is, in tenths
  * MESH_CATALOG: epoch u64 | lp delta (empty: nothing newer) | how far the node's list is followed: run u64, at u64 | changes of
  *               meta's list
  *
@@ -112,6 +113,26 @@ void control_disk_room(struct control *c, uint64_t bytes)
     c->room_bytes.now = bytes >> dropped_bits << dropped_bits;
 }
 
+/* A thread that is near the middle between two steps keeps the old one, and one with little to do counts as idle. So a node with
+ * a steady load is silent. */
+void control_threads_use(struct control *c, const unsigned *permilles, uint16_t count)
+{
+    enum { IDLE_PERMILLE = 200, CHANGE_PERMILLE = 70 };
+    struct plan_threads *now = &c->threads.now;
+    bool changed = now->count != count;
+    ASSERT(count <= ARRAY_COUNT(now->tenths));
+    if (c->stopped || c->catalog->cluster_version < FEATURE_DEMAND_REPORTS) return;
+    now->count = count;
+    for (uint16_t i = 0; i < count; i++) {
+        unsigned permille = permilles[i] < IDLE_PERMILLE ? 0 : MIN(permilles[i], 1000), told = 100u * now->tenths[i];
+        if (MAX(permille, told) - MIN(permille, told) < CHANGE_PERMILLE) continue;
+        now->tenths[i] = (uint8_t)((permille + 50) / 100);
+        changed = true;
+    }
+    c->threads.changes += changed;
+    if (changed) control_hurry(c);
+}
+
 static void put_place(struct leads_place p, struct buf *out)
 {
     buf_put_u64(out, p.run);
@@ -140,7 +161,9 @@ static void send_report(struct control *c, uint64_t node)
     }
     leads_encode(&c->led, peer_of(c, node)->told, &c->message);
     c->room_bytes.sent = c->room_bytes.now;
-    if (c->room_bytes.sent != 0) buf_put_varint(&c->message, c->room_bytes.sent);
+    c->threads.sent = c->threads.changes;
+    if (c->room_bytes.sent != 0 || c->threads.now.count != 0) buf_put_varint(&c->message, c->room_bytes.sent);
+    if (c->threads.now.count != 0) buf_put_lp(&c->message, bytes_of(c->threads.now.tenths, c->threads.now.count));
     mesh_send(c->options.mesh, node, MESH_NODE, MESH_URGENT, MESH_REPORT, buf_view(&c->message));
 }
 
@@ -223,6 +246,7 @@ static void hear_lead(struct control *c, uint64_t node, struct plan_report *said
     const struct plan_report *known = leads_get(&c->reports, said->partition_id, &before);
     if (known != NULL && said->term < known->term) return;
     if (said->leader != 0) {
+        growth_hear(&c->growth, said);
         said->busy = busy_hear(&c->busy, said->partition_id, said->busy);
         follow_hear(&c->follow, said, env_now_ns(c->env));
         if (known != NULL) bound_loss(c, known, said);
@@ -253,6 +277,9 @@ static void hear_leads(struct control *c, uint64_t node, struct reader *r)
     uint64_t room_bytes = reader_left(r) != 0 ? reader_varint(r) : 0;
     c->use_changed |= room_bytes > p->room_bytes;
     p->room_bytes = room_bytes;
+    struct bytes tenths = reader_left(r) != 0 ? reader_lp(r) : (struct bytes){0};
+    p->threads.count = (uint16_t)MIN(tenths.n, ARRAY_COUNT(p->threads.tenths));
+    if (tenths.n != 0) memcpy(p->threads.tenths, tenths.p, p->threads.count);
 }
 
 void control_freed(struct control *c, uint64_t partition_id, uint64_t replica_id)
@@ -348,6 +375,7 @@ static void on_catalog(struct control *c, const struct mesh_frame *f)
     bool moved = p->told.run != heard.run || p->told.at != heard.at, more = hear_leaders(c, &r);
     c->answered = p->told = heard;
     c->room_bytes.answered = c->room_bytes.sent;
+    c->threads.answered = c->threads.sent;
     c->meta_node = f->from_node;
     c->unanswered = c->skip_ticks = 0;
     /* One of the two lacks something. If that does not get on, the next tick tries again. */
@@ -362,7 +390,8 @@ bool control_must_report(const struct control *c)
     struct watch_news n = watch_known(c->watch);
     bool behind = c->followed.run < n.run || (c->followed.run == n.run && c->followed.at < n.at);
     return c->catalog->epoch < n.epoch || c->followed.run == 0 || behind || c->freed.count != 0 ||
-           !leads_all_known(&c->led, c->answered) || c->room_bytes.answered != c->room_bytes.now;
+           !leads_all_known(&c->led, c->answered) || c->room_bytes.answered != c->room_bytes.now ||
+           c->threads.answered != c->threads.changes;
 }
 
 /* To where meta leads; to all nodes of meta while that is not known, or does not answer: less and less often. */

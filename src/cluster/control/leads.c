@@ -8,7 +8,9 @@
  * rows to a member.
  *
  * The report of a database's partition has these before the configuration, whose first byte is
- * never 0x80:  0x80 | loading u8 | varints: history bytes, thread permille, clients' node, clients' seconds, commits, prepares */
+ * never 0x80:  0x80 | loading u8 | varints: history bytes, thread permille, clients' node, clients' seconds, commits, prepares
+ * From cluster version 7 on, this may follow them, or stand alone:
+ *              0x81 | work varint | third (point) | knot u8 | hot (point) | is spread u8 | weight varint */
 #include "cluster/control/leads.h"
 
 #include "base/mem.h"
@@ -103,7 +105,7 @@ static void install(struct leads *l, struct item *i)
     l->changes[l->change_count++] = (struct leads_change){i->changed, i};
 }
 
-enum { DATABASE_MARK = 0x80 };
+enum { DATABASE_MARK = 0x80, GROWTH_MARK = 0x81 };
 
 static void put_database(const struct plan_report *r, struct buf *out)
 {
@@ -131,6 +133,31 @@ static void get_database(struct reader *in, struct plan_report *out)
     out->demand.prepares = (uint32_t)reader_varint(in);
 }
 
+static void put_growth(const struct plan_growth *g, struct buf *out)
+{
+    if (g->work == 0 && !g->is_spread) return;
+    buf_put_u8(out, GROWTH_MARK);
+    buf_put_varint(out, g->work);
+    point_put(&g->third, out);
+    buf_put_u8(out, (uint8_t)g->knot);
+    point_put(&g->hot, out);
+    buf_put_u8(out, g->is_spread);
+    buf_put_varint(out, g->weight_us);
+}
+
+static void get_growth(struct reader *in, struct plan_growth *out)
+{
+    if (in->failed || reader_left(in) == 0 || *in->p != GROWTH_MARK) return;
+    reader_u8(in);
+    out->work = reader_varint(in);
+    out->third = point_get(in);
+    uint8_t knot = reader_u8(in);
+    out->knot = knot < KNOTS ? knot : KNOT_NONE;
+    out->hot = point_get(in);
+    out->is_spread = reader_u8(in) != 0;
+    out->weight_us = (uint32_t)reader_varint(in);
+}
+
 static void put_more(const struct plan_report *r, struct buf *out)
 {
     point_put(&r->hi, out);
@@ -145,6 +172,7 @@ static void put_more(const struct plan_report *r, struct buf *out)
     buf_put_varint(out, r->promised);
     buf_put_varint(out, r->began);
     put_database(r, out);
+    put_growth(&r->growth, out);
     raft_config_encode(&r->config, out);
 }
 
@@ -164,6 +192,7 @@ static bool get_more(struct bytes in, struct plan_report *out)
     out->promised = reader_varint(&r);
     out->began = reader_varint(&r);
     get_database(&r, out);
+    get_growth(&r, &out->growth);
     return !r.failed && raft_config_decode(reader_bytes(&r, reader_left(&r)), &out->config);
 }
 

@@ -37,7 +37,9 @@ const char *plan_why_text(enum plan_why why)
                                         "its clients",
                                         "its clients",
                                         "load of stores",
-                                        "size of stores"};
+                                        "size of stores",
+                                        "a saturated thread",
+                                        "a saturated thread"};
     ASSERT((unsigned)why < ARRAY_COUNT(texts));
     return texts[why];
 }
@@ -597,7 +599,7 @@ static bool find_leader(const struct planning *p, const struct catalog_partition
         return out->to != out->from;
     }
     bool must = out->from == NULL || out->why != PLAN_LEAD;
-    if (!must && p->joins) return false;
+    if (!must && (p->joins || p->is_spread)) return false;
     if (!must && !at_home && p->goal.voters != 0 && p->goal.region >= 0) return false; /* it waits for its home */
     if (!must && q->id == PARTITION_META) return false; /* all plans would begin anew there */
     double best = must ? -1e300 : 0;
@@ -964,7 +966,8 @@ static bool plan_partition(struct planning *p, const struct catalog_partition *q
     struct step s;
     const struct plan_report *r = leads_get(in->reports, q->id, &report);
     struct use_weight w = use_weight(&p->use, q->id, r);
-    p->clients = clients_node_of(p, q, r);
+    p->is_spread = spread_places(p, q, r);
+    p->clients = !p->is_spread || MUTATION("spread_follows_clients") ? clients_node_of(p, q, r) : NULL;
     if (q->count == 0) {
         bool has_base = p->base != NULL && catalog_partition_of(in->catalog, p->base->rows, &q->lo, &base);
         step_init(&s, p, q, r, w, wanted, out);
@@ -977,7 +980,8 @@ static bool plan_partition(struct planning *p, const struct catalog_partition *q
     /* A node is removed with a replica of a multi table only if it is dead: that is replaced, not moved (plan_multi.h). */
     if (p->multi && q->count == 1 && plan_wants_lost(in, q)) return false;
     bool done = plan_settled(q, r), held = is_held(p, q), is_clone = families_tie(&p->use.families, q->id) != NULL;
-    /* One goes, and it is open which. */
+    /* One goes, and it is open which; or busy groups are on the move, and what the nodes will have is not known. */
+    p->waits = p->waits || (p->is_spread && !held && (!done || q->count != wanted));
     p->waits = p->waits || (!held && p->base == NULL && wanted_members(q) > wanted);
     if (!done || p->base != NULL || p->goal.voters != 0 || is_clone || !rests(p, q, wanted, w)) {
         step_init(&s, p, q, r, w, wanted, out);
@@ -988,11 +992,20 @@ static bool plan_partition(struct planning *p, const struct catalog_partition *q
         }
     }
     /* Until colocated tables have its borders, they could not go along. */
-    held = held || p->joins || !plan_in_step(in->catalog, followers, q);
-    if (done && !held && !p->set_moves && q->merge.with == 0 && p->base == NULL && q->count == wanted &&
-        wanted <= TABLE_REPLICAS_MAX && p->use.moving < PLAN_MOVES_MAX)
+    held = held || (p->joins && !p->is_spread) || !plan_in_step(in->catalog, followers, q);
+    if (!done || held || p->set_moves || q->merge.with != 0 || p->base != NULL || q->count != wanted ||
+        wanted > TABLE_REPLICAS_MAX || p->use.moving >= PLAN_MOVES_MAX)
+        return false;
+    if (!p->is_spread) {
         consider(p, q, use_with_clones(&p->use, q->id, w));
-    return false;
+        return false;
+    }
+    step_init(&s, p, q, r, w, wanted, out);
+    if (!spread_step(&s)) return false;
+    p->waits = true;
+    p->use.moving += s.to.count > q->count;
+    out->to = catalog_partition_keep(&s.to);
+    return true;
 }
 
 /* Goes through the partitions of branches, or through all others. */
@@ -1004,12 +1017,13 @@ static void plan_partitions(struct planning *p, bool of_branches, size_t max)
     unsigned of_table = 0;
     const struct catalog_table *t = NULL;
     uint32_t table = UINT32_MAX;
-    bool merges_soon = false, joins_next = false;
+    bool merges_soon = false, joins_next = false, may_be_child = false;
     for (struct catalog_at at = {0}; p->change_count < max && catalog_each(c, &at, &q);) {
         if (q.table != table) {
             p->base = plan_base(c, q.table);
             of_table = replicas_with(c, &q, p->up_nodes);
             table = q.table;
+            may_be_child = false;
             t = catalog_table_of_rows(c, q.table);
             p->multi = t != NULL && t->is.by.kind == EVERYWHERE;
             plan_followers_find(&followers, c, t);
@@ -1018,7 +1032,8 @@ static void plan_partitions(struct planning *p, bool of_branches, size_t max)
         if (catalog_is_branch(t) != of_branches) continue;
         bool joins_previous = joins_next;
         joins_next = merges_soon && plan_will_join_next(p->in, t, &q);
-        p->joins = joins_previous || joins_next;
+        p->joins = joins_previous || joins_next || may_be_child;
+        may_be_child = p->use.has_spread && spread_is_measured(p, &q);
         p->goal = home_goal_of(c, &p->regions, t, &q);
         unsigned wanted = p->goal.voters != 0 ? p->goal.replicas : of_table;
         keep_home(p, t, &q, wanted);
@@ -1036,6 +1051,7 @@ size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t ma
     use_count(&p.use, in);
     home_number_regions(&p);
     find_targets(&p);
+    p.spread = spread_plan_new(&p);
     p.stores = store_plan_new(&p);
     p.moves = mem_zalloc((p.use.count + 1) * sizeof *p.moves);
     plan_partitions(&p, false, max);
@@ -1045,6 +1061,7 @@ size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t ma
     if (!p.waits && !p.use.leaders_leave && !MUTATION("never_balanced")) n = move_evenly(&p, out, n, max);
     n = store_plan_moves(&p, out, n, max);
     store_plan_free(p.stores);
+    spread_plan_free(p.spread);
     mem_free(p.moves);
     use_deinit(&p.use);
     return n;

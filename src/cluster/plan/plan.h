@@ -16,6 +16,26 @@
 #include "model/catalog/catalog.h"
 #include "replica/load/demand.h"
 
+/* Why no cut divides a partition's load. The numbers are sent between nodes. */
+enum plan_knot {
+    KNOT_NONE,        /* one does, or it is not known */
+    KNOT_ONE_KEY,     /* one row or slot takes most of it */
+    KNOT_RISING_KEYS, /* most of it is at the end of a run of rising keys */
+    KNOT_PIPELINES,   /* its ops name several slots */
+    KNOTS,
+};
+
+/* What growth.h needs to know of a partition that takes some of its thread. All zero for others, and below cluster version 7. */
+struct plan_growth {
+    uint64_t work;      /* as the load, but a large write counts for more (load_of_bytes) */
+    struct point third; /* that parts a third of the load from the rest; in slot 0: as with the cut */
+    enum plan_knot knot;
+    struct point hot; /* KNOT_ONE_KEY, KNOT_RISING_KEYS: where the load is */
+    /* Set by the metadata leader: */
+    bool is_spread;     /* it is a busy group of a table that has outgrown a thread, so plan_spread.c places it */
+    uint32_t weight_us; /* … what its leader costs, a second; 0: that is being measured, and it must stay */
+};
+
 /* What a partition's leader last said. */
 struct plan_report {
     uint64_t partition_id, term;
@@ -39,6 +59,7 @@ struct plan_report {
     uint32_t thread_permille; /* how busy its leader's thread has been for some seconds, with all its work */
     /* Of any partition with SQL rows. On the metadata leader, clients_node is where the leader should be (follow.h). */
     struct demand_summary demand;
+    struct plan_growth growth;
     /* In force there, committed. Last, as it is large (raft.h). */
     struct raft_config config;
 };
@@ -55,7 +76,7 @@ static inline bool plan_answers(enum plan_health h) { return h <= PLAN_SLOW; }
 struct plan_bounds {
     uint64_t keys, load, bytes;
     uint64_t live_bytes; /* without history */
-    uint64_t busy_us;    /* a second; it counts only while the leader's thread is saturated */
+    uint64_t busy_us;    /* a second; it counts only while the leader's thread is saturated (growth.h) */
 };
 #define PLAN_SATURATED_PERMILLE 850u
 
@@ -63,6 +84,12 @@ struct plan_bounds {
 struct plan_databases {
     struct plan_bounds split;
     bool merge_soon; /* small neighbours stay on the same stores, and merge once no load needs their boundary */
+};
+
+/* The threads that run a node's stores. Store i runs on thread i modulo their count. */
+struct plan_threads {
+    uint16_t count;                     /* 0: the node has not said */
+    uint8_t tenths[CATALOG_STORES_MAX]; /* how busy each has been for some seconds */
 };
 
 struct leads;
@@ -80,6 +107,8 @@ struct plan_input {
     const struct plan_bounds *merge_below;               /* as given to plan_merges; NULL: that is not called */
     uint64_t (*room_bytes)(void *ctx, uint64_t node_id); /* on the node's disk. NULL: no replica moves */
     bool store_sizes_wait;                               /* replicas move only for their load */
+
+    const struct plan_threads *(*threads)(void *ctx, uint64_t node_id); /* NULL, or returns NULL: not known */
 
     bool is_settling; /* load has lately caused a move, so leaders move for a little less (use.c) */
 };
@@ -104,6 +133,8 @@ enum plan_why {
     PLAN_CLIENTS_COPY, /* … which needs a replica first */
     PLAN_STORE_LOAD,   /* one store of a node has more than its share of load, another less */
     PLAN_STORE_SIZE,   /* … of data */
+    PLAN_GROWTH_LEAD,  /* a busy group's leader goes to a thread that has time */
+    PLAN_GROWTH_COPY,  /* … a replica does, on another node */
 };
 const char *plan_why_text(enum plan_why why);
 
@@ -146,13 +177,13 @@ enum plan_split plan_split_state(const struct plan_input *in, const struct catal
 struct plan_step {
     uint64_t partition_id, epoch;
     struct point at;
-    double excess;  /* how many times the bound */
-    bool saturated; /* that is its reason */
+    double excess; /* how many times the bound */
 };
 /* `usual`, unless the table is a database. */
 const struct plan_bounds *plan_bounds_of(const struct plan_input *in, const struct catalog_table *t,
                                          const struct plan_bounds *usual);
 size_t plan_splits(const struct plan_input *in, const struct plan_bounds *usual, struct plan_step *out, size_t max);
+size_t plan_splits_room(const struct catalog *c); /* how many more splits may begin now */
 /* Partitions that have keys of an assigned tenant beside others: where they should be split, so that it has its own. */
 size_t plan_tenants(const struct plan_input *in, struct plan_step *out, size_t max);
 

@@ -121,7 +121,8 @@ bool plan_may_merge(const struct plan_input *in, const struct catalog_partition 
 
 static bool below_half(uint64_t has, uint64_t bound) { return bound == 0 || 2 * has < bound; }
 
-bool plan_commits_cross(const struct plan_report *r)
+/* Have most of its commits other participants, and are these no trifle beside its reads? */
+static bool commits_cross(const struct plan_report *r)
 {
     enum { READS_FOR_A_COMMIT_MAX = 100 };
     return r->demand.prepares > r->demand.commits && (uint64_t)r->demand.prepares * READS_FOR_A_COMMIT_MAX >= r->load;
@@ -137,11 +138,11 @@ static bool fit_in_one(const struct plan_report *a, const struct plan_report *b,
     return bound == 0 || a->keys + b->keys == 0 || bytes < bound / 4 * 3;
 }
 
-/* Reports do not say with whom a partition shares its commits. But one that shares most is not split for its load, so a merge that
- * this allows in error is not undone. */
+/* Reports do not say with whom a partition shares its commits. If a merge that this allows in error saturates a thread, the split
+ * that undoes it lasts, as the parts are then spread. */
 static bool mostly_cross(const struct plan_report *a, const struct plan_report *b)
 {
-    return plan_commits_cross(a) && plan_commits_cross(b);
+    return commits_cross(a) && commits_cross(b);
 }
 
 /* Does the boundary divide a load for which one thread would have little room? The bounds lie well below those of a split. */
@@ -154,8 +155,16 @@ static bool need_two_threads(const struct plan_report *a, const struct plan_repo
     return threads >= BUSY_PERMILLE && both_work && !mostly_cross(a, b);
 }
 
+/* An idle partition may join a busy group, which stays where it is. But while that group is measured, its neighbour may be the child
+ * of its split, whose work is not known yet. */
+static bool stay_apart(const struct plan_report *left, const struct plan_report *right)
+{
+    return right->growth.is_spread || (left->growth.is_spread && left->growth.weight_us == 0);
+}
+
 static bool are_below(const struct plan_report *a, const struct plan_report *b, const struct plan_bounds *split)
 {
+    if (stay_apart(a, b) && !MUTATION("spread_groups_merged")) return false;
     /* What was deleted stays in the engine's files until a compaction, which an idle store never makes. */
     uint64_t keys = a->keys + b->keys, bytes = keys != 0 ? a->bytes + b->bytes : 0;
     return below_half(keys, split->keys) &&
@@ -204,13 +213,6 @@ bool plan_will_join_next(const struct plan_input *in, const struct catalog_table
     const struct plan_report *a = leads_get(in->reports, p->id, &reports[0]),
                              *b = leads_get(in->reports, next.id, &reports[1]);
     return are_below(a != NULL ? a : &unheard, b != NULL ? b : &unheard, &in->databases->split);
-}
-
-bool plan_pair_is_crossed(const struct plan_input *in, const struct plan_pair *pair)
-{
-    struct plan_report a, b;
-    return leads_get(in->reports, pair->left_id, &a) != NULL && leads_get(in->reports, pair->right_id, &b) != NULL &&
-           mostly_cross(&a, &b);
 }
 
 /* … and so are those with the same intervals in each table that is colocated with theirs, which may be what wanted the border. */

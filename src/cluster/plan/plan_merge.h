@@ -32,9 +32,6 @@ bool plan_will_join_next(const struct plan_input *in, const struct catalog_table
 /* Are the neighbours so small, in every table that is colocated with theirs, that they will be merged in time? */
 bool plan_will_merge(const struct plan_input *in, const struct catalog_partition *left,
                      const struct catalog_partition *right);
-/* Have most of its commits other participants, and are these no trifle beside its reads? */
-bool plan_commits_cross(const struct plan_report *r);
-bool plan_pair_is_crossed(const struct plan_input *in, const struct plan_pair *pair); /* by most of its commits */
 /* Those of them that only a tenant kept apart which has been unassigned: people have asked for that, so nobody waits. */
 size_t plan_tenant_merges(const struct plan_input *in, const struct plan_bounds *split, struct plan_pair *out,
                           size_t max);

@@ -1,9 +1,7 @@
 /* plan_split.c - decides which partitions are split and where, and when a split has ended.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "base/mutation.h"
 #include "cluster/control/leads.h"
 #include "cluster/plan/plan_colocate.h"
-#include "cluster/plan/plan_merge.h"
 #include "model/catalog/catalog_database.h"
 
 enum plan_split plan_split_state(const struct plan_input *in, const struct catalog_partition *p)
@@ -42,40 +40,19 @@ static struct point middle_of(const struct catalog_partition *p, const struct pl
 static bool should_split(const struct catalog_partition *p, const struct plan_report *r, const struct plan_bounds *b,
                          struct plan_step *out)
 {
-    bool saturated = r->thread_permille >= PLAN_SATURATED_PERMILLE && !plan_commits_cross(r);
     const struct {
         uint64_t has, bound;
         struct point at;
-        bool saturated;
     } reasons[] = {{r->load, b->load, r->cut},
-                   {saturated || MUTATION("split_with_room") ? r->busy : 0, b->busy_us, r->cut, true},
                    {r->bytes, b->bytes, r->half},
                    {r->bytes - MIN(r->history_bytes, r->bytes), b->live_bytes, r->half},
                    {r->keys, b->keys, middle_of(p, r)}};
     for (size_t i = 0; i < ARRAY_COUNT(reasons); i++) {
         if (reasons[i].bound == 0 || reasons[i].has <= reasons[i].bound || !inside(p, &reasons[i].at)) continue;
-        *out = (struct plan_step){p->id, p->epoch, reasons[i].at, (double)reasons[i].has / (double)reasons[i].bound,
-                                  reasons[i].saturated};
+        *out = (struct plan_step){p->id, p->epoch, reasons[i].at, (double)reasons[i].has / (double)reasons[i].bound};
         return true;
     }
     return false;
-}
-
-/* Could a part of p be led by a store whose thread has time? Otherwise a split only makes the batches smaller. */
-static bool has_idle_store(const struct plan_input *in, const struct catalog_partition *p)
-{
-    struct map busy = {0};
-    struct plan_report r;
-    bool found = false;
-    for (size_t at = 0; leads_each(in->reports, &at, &r);)
-        if (r.leader != 0 && 2 * r.thread_permille >= PLAN_SATURATED_PERMILLE) map_set(&busy, r.leader, &busy);
-    for (const struct catalog_replica *m = p->replicas; m < p->replicas + p->count; m++) {
-        const struct catalog_node *n = catalog_node(in->catalog, store_addr_node(m->store));
-        for (uint16_t store = 0; n != NULL && n->stores > 1 && store < n->stores; store++)
-            found = found || map_get(&busy, store_addr(n->id, store)) == NULL;
-    }
-    map_deinit(&busy);
-    return found;
 }
 
 /* Raises *step to what a partition needs that has p's interval in a table that is colocated with p's. */
@@ -89,7 +66,7 @@ static void split_for_colocated(const struct plan_input *in, const struct plan_f
         if (!catalog_twin(in->catalog, followers->tables[i], p, &twin)) continue;
         const struct plan_report *r = leads_get(in->reports, twin.id, &report);
         if (plan_at_rest(&twin, r) && should_split(&twin, r, b, &its) && its.excess > step->excess)
-            *step = (struct plan_step){p->id, p->epoch, its.at, its.excess, its.saturated};
+            *step = (struct plan_step){p->id, p->epoch, its.at, its.excess};
     }
 }
 
@@ -99,16 +76,22 @@ const struct plan_bounds *plan_bounds_of(const struct plan_input *in, const stru
     return in->databases != NULL && catalog_prefers_one_group(in->catalog, t) ? &in->databases->split : usual;
 }
 
+size_t plan_splits_room(const struct catalog *c)
+{
+    size_t room = c->map.split < SPLITS_AT_ONCE ? SPLITS_AT_ONCE - c->map.split : 0;
+    size_t of_tenants = MIN(catalog_count(c), 2 * c->tenants->count); /* these are as many as people wanted */
+    size_t most = MIN((size_t)PARTITIONS_A_NODE * MAX(plan_up_nodes(c), 1) + of_tenants, CATALOG_PARTITIONS_MAX);
+    return MIN(room, most - MIN(catalog_count(c) + c->map.split, most));
+}
+
 size_t plan_splits(const struct plan_input *in, const struct plan_bounds *usual, struct plan_step *out, size_t max)
 {
     const struct catalog *c = in->catalog;
-    size_t n = 0, room = c->map.split < SPLITS_AT_ONCE ? SPLITS_AT_ONCE - c->map.split : 0;
+    size_t n = 0;
     struct catalog_partition p;
     struct plan_report report;
     uint32_t table = UINT32_MAX;
-    size_t of_tenants = MIN(catalog_count(c), 2 * c->tenants->count); /* these are as many as people wanted */
-    size_t most = MIN((size_t)PARTITIONS_A_NODE * MAX(plan_up_nodes(c), 1) + of_tenants, CATALOG_PARTITIONS_MAX);
-    max = MIN(max, MIN(room, most - MIN(catalog_count(c) + c->map.split, most)));
+    max = MIN(max, plan_splits_room(c));
     struct plan_followers followers = {0};
     const struct plan_bounds *bounds = usual;
     const struct catalog_table *t = NULL;
@@ -127,13 +110,6 @@ size_t plan_splits(const struct plan_input *in, const struct plan_bounds *usual,
         if (!plan_at_rest(&p, r)) continue;
         should_split(&p, r, bounds, &step);
         split_for_colocated(in, &followers, &p, bounds, &step);
-        if (step.saturated && bounds == usual && !has_idle_store(in, &p)) {
-            struct plan_bounds others = *bounds;
-            others.busy_us = 0;
-            step = (struct plan_step){0};
-            should_split(&p, r, &others, &step);
-            split_for_colocated(in, &followers, &p, &others, &step);
-        }
         if (step.excess == 0 || !catalog_may_split(c, t)) continue; /* last, as it looks at all tables */
         if (n == max && out[n - 1].excess >= step.excess) continue;
         size_t rank = n < max ? n++ : n - 1;

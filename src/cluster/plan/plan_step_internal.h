@@ -33,8 +33,9 @@ struct planning {
     struct plan_change *changes; /* of the pass over the partitions, so far */
     size_t change_count;
     struct use use;
-    struct throttle throttle;  /* the caller's, with the changes of this plan */
-    struct store_plan *stores; /* NULL: no replica moves between stores */
+    struct throttle throttle;   /* the caller's, with the changes of this plan */
+    struct store_plan *stores;  /* NULL: no replica moves between stores */
+    struct spread_plan *spread; /* NULL: no partition is spread */
     /* of the table whose partitions are looked at */
     const struct catalog_table *base;
     /* those that may get something for the sake of use: the least used, and the least used of each zone */
@@ -54,6 +55,7 @@ struct planning {
     bool
         joins; /* … it is part of a database, and will be merged with a neighbour: the balancer leaves it beside that */
     struct use_node *clients; /* … the node of its clients, if its leader may be there; else NULL */
+    bool is_spread;           /* … plan_spread.c places it, and the balancer leaves it alone */
     uint32_t clients_table;   /* the table for which use_node.named has been counted; 0: none */
     unsigned clients_named;   /* their sum */
 };
@@ -101,6 +103,23 @@ void store_plan_free(struct store_plan *plan);
 uint16_t store_plan_place(struct step *s, const struct use_node *n, uint16_t usual);
 /* Adds to the n changes of a plan at most one move within each node. Returns how many it has then. */
 size_t store_plan_moves(struct planning *p, struct plan_change *out, size_t n, size_t max);
+bool store_plan_may_move(const struct planning *p, const struct catalog_table *t, const struct catalog_partition *q,
+                         const struct plan_report *r);
+bool store_plan_has_room(const struct planning *p, uint64_t node_id,
+                         const struct plan_report *r); /* for a second replica */
+void step_change_store(struct step *s, struct catalog_replica *m,
+                       uint16_t store); /* of m's node; the caller says why */
+
+/* ---- plan_spread.c ---- */
+
+struct spread_plan *spread_plan_new(const struct planning *p);
+void spread_plan_free(struct spread_plan *plan);
+bool spread_places(const struct planning *p, const struct catalog_partition *q,
+                   const struct plan_report *r); /* r may be NULL */
+/* Is it a busy group that is being measured? The next partition may then be the child of its split, which has no mark yet. */
+bool spread_is_measured(const struct planning *p, const struct catalog_partition *q);
+/* Of a partition that it places, and that needs nothing else: moves its leader or a replica to a thread with less to do. */
+bool spread_step(struct step *s);
 
 /* ---- plan_clones.c. Each may be called for any partition ---- */
 

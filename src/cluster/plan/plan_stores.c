@@ -160,7 +160,7 @@ static void count_stores(const struct planning *p, struct store_plan *plan)
         }
         const struct plan_report *r = leads_get(p->in->reports, q.id, &report);
         count_partition(p, plan, &q, r, t);
-        if (r != NULL && is_worth_moving(r))
+        if (r != NULL && is_worth_moving(r) && !spread_places(p, &q, r))
             buf_put(&plan->candidates, &(struct candidate){q.id, previous_id}, sizeof(struct candidate));
     }
     for (size_t i = 0; i < plan->node_count; i++) set_shares(&plan->nodes[i], MAX(p->use.nodes[i].stores, 1));
@@ -231,9 +231,15 @@ uint16_t store_plan_place(struct step *s, const struct use_node *n, uint16_t usu
 
 /* ---- moves ---- */
 
+bool store_plan_has_room(const struct planning *p, uint64_t node_id, const struct plan_report *r)
+{
+    return p->in->room_bytes != NULL &&
+           p->in->room_bytes(p->in->ctx, node_id) / ROOM_COPIES >= MAX(r->bytes, WORTH_BYTES);
+}
+
 /* A move depends on the partition's other replicas, so all of them must be well. */
-static bool may_move(const struct planning *p, const struct catalog_table *t, const struct catalog_partition *q,
-                     const struct plan_report *r)
+bool store_plan_may_move(const struct planning *p, const struct catalog_table *t, const struct catalog_partition *q,
+                         const struct plan_report *r)
 {
     if (t == NULL || t->is.by.kind == EVERYWHERE) return false; /* the catalog itself is always on store 0 */
     if (t->successor_of != 0 || catalog_successor(p->in->catalog, t) != NULL) return false;
@@ -268,8 +274,8 @@ static void consider(struct planning *p, const struct candidate *candidate)
         struct store_move move = best_store(node, n->stores, store_addr_store(m->store),
                                             weight_of(r, plan_leads(&q, m)));
         if (move.worth <= node->best.worth || (p->in->store_sizes_wait && move.load_gain <= 0)) continue;
-        if (!may_move(p, t, &q, r) || will_merge(p, &q, candidate->previous_id)) return;
-        if (p->in->room_bytes(p->in->ctx, n->id) / ROOM_COPIES < MAX(r->bytes, WORTH_BYTES)) continue;
+        if (!store_plan_may_move(p, t, &q, r) || will_merge(p, &q, candidate->previous_id)) return;
+        if (!store_plan_has_room(p, n->id, r)) continue;
         bool relieves_a_thread = move.load_gain > 0 && r->thread_permille >= PLAN_SATURATED_PERMILLE &&
                                  (double)r->busy >= parts[PART_BUSY].least_share;
         if (may_share_files(p, t, m->store) && !relieves_a_thread) continue;
@@ -278,6 +284,17 @@ static void consider(struct planning *p, const struct candidate *candidate)
         node->best = move;
         node->best.partition_id = q.id;
     }
+}
+
+void step_change_store(struct step *s, struct catalog_replica *m, uint16_t store)
+{
+    ASSERT(m->roles != 0 && store_addr_store(m->store) != store && s->to.count < RAFT_MEMBERS_MAX);
+    s->to.replicas[s->to.count++] = (struct catalog_replica){.store = store_addr(node_of(m), store), .roles = m->roles};
+    m->roles = 0;
+    s->out->from_node = s->out->to_node = node_of(m);
+    s->out->from_store = store_addr_store(m->store);
+    s->out->to_store = store;
+    s->out->bytes = s->r->bytes;
 }
 
 static bool plan_move(struct planning *p, uint64_t node_id, const struct store_move *move, struct plan_change *out)
@@ -290,15 +307,9 @@ static bool plan_move(struct planning *p, uint64_t node_id, const struct store_m
     ASSERT(known && r != NULL);
     step_init(&s, p, &q, r, (struct use_weight){(double)r->bytes, (double)r->busy, (double)r->load}, q.count, out);
     if (q.count == RAFT_MEMBERS_MAX || !step_admit(&s, THROTTLE_MOVE)) return false;
-    struct catalog_replica *old = &s.to.replicas[catalog_replica_on_node(&q, node_id) - q.replicas];
-    ASSERT(old->store == store_addr(node_id, move->from) && old->roles != 0 && move->from != move->to);
-    s.to.replicas[s.to.count++] = (struct catalog_replica){.store = store_addr(node_id, move->to), .roles = old->roles};
-    old->roles = 0;
+    ASSERT(catalog_replica_on_node(&q, node_id)->store == store_addr(node_id, move->from));
+    step_change_store(&s, &s.to.replicas[catalog_replica_on_node(&q, node_id) - q.replicas], move->to);
     out->why = move->load_gain > move->size_gain ? PLAN_STORE_LOAD : PLAN_STORE_SIZE;
-    out->from_node = out->to_node = node_id;
-    out->from_store = move->from;
-    out->to_store = move->to;
-    out->bytes = r->bytes;
     out->to = catalog_partition_keep(&s.to);
     return true;
 }

@@ -20,6 +20,7 @@ struct planner_job {
         enum plan_health health;
         uint64_t room_bytes;
         bool reached;
+        struct plan_threads threads;
     } * nodes; /* in the order of catalog.nodes */
     struct plan_change *changes;
     size_t count;
@@ -48,6 +49,13 @@ static uint64_t room_bytes(void *ctx, uint64_t node_id)
     return n != NULL ? j->nodes[n - j->catalog->nodes].room_bytes : 0;
 }
 
+static const struct plan_threads *threads(void *ctx, uint64_t node_id)
+{
+    const struct planner_job *j = ctx;
+    const struct catalog_node *n = catalog_node(j->catalog, node_id);
+    return n != NULL ? &j->nodes[n - j->catalog->nodes].threads : NULL;
+}
+
 static void run(struct env_job *job)
 {
     struct planner_job *j = CONTAINER_OF(job, struct planner_job, job);
@@ -62,6 +70,7 @@ static void run(struct env_job *job)
                             .merge_below = j->merges ? &j->merge_below : NULL,
                             .room_bytes = room_bytes,
                             .store_sizes_wait = j->store_sizes_wait,
+                            .threads = threads,
                             .is_settling = j->is_settling};
     /* More at a time where a plan costs more, and a new table at once; but the loop proposes them all in one turn. */
     size_t max = CHANGES_MIN + MIN(catalog_count(j->catalog) / 16, TABLE_PARTITIONS_MAX) +
@@ -106,6 +115,8 @@ void planner_submit(struct env_worker *worker, struct env_loop *loop, const stru
         j->nodes[i].health = in->health(in->ctx, catalog->nodes[i].id);
         j->nodes[i].room_bytes = in->room_bytes != NULL ? in->room_bytes(in->ctx, catalog->nodes[i].id) : 0;
         j->nodes[i].reached = in->reaches(in->ctx, catalog->nodes[i].id);
+        const struct plan_threads *its = in->threads != NULL ? in->threads(in->ctx, catalog->nodes[i].id) : NULL;
+        j->nodes[i].threads = its != NULL ? *its : (struct plan_threads){0};
     }
     env_worker_submit(worker, loop, &j->job);
 }

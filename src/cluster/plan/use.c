@@ -160,6 +160,7 @@ static void count_partition(struct use *u, const struct catalog_partition *q, co
         n->paused_arrivals += q->held && !is_branch;
     }
     u->moving += gets && !is_branch;
+    u->has_spread = u->has_spread || (r != NULL && r->growth.is_spread);
     u->load += w.load;
     u->busy += w.busy;
     bool may_change = !follows && !q->held && q->merge.with == 0 && q->split.at.slot == 0;

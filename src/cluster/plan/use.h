@@ -85,6 +85,7 @@ struct use {
     unsigned taken_count;
     double load, busy;  /* of all partitions */
     unsigned leaving;   /* replicas on nodes that leave or are lost */
+    bool has_spread;    /* some partition is spread (plan_growth) */
     bool is_settling;   /* as in plan_input */
     bool leaders_leave; /* some lead on nodes that leave, though others could */
     bool leaders_open;  /* some partitions are about to be given a leader: until then the shares of leaders mislead */

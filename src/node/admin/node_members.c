@@ -190,8 +190,10 @@ static void explain(struct members_errand *e, struct control *control)
         json_put_u64(&j, "partition", p->to->id);
         json_put_u64(&j, "table", p->to->table);
         json_put_text(&j, "what",
-                      p->why == PLAN_LEAD || p->why == PLAN_HANDOVER || p->why == PLAN_CLIENTS_LEAD ? "leader"
-                                                                                                    : "copy");
+                      p->why == PLAN_LEAD || p->why == PLAN_HANDOVER || p->why == PLAN_CLIENTS_LEAD ||
+                              p->why == PLAN_GROWTH_LEAD
+                          ? "leader"
+                          : "copy");
         json_put_text(&j, "why", plan_why_text(p->why));
         json_put_u64(&j, "from", p->from_node);
         json_put_u64(&j, "to", p->to_node);

@@ -32,6 +32,9 @@ void put_interval(struct json *j, const struct point *lo, const struct point *hi
 void put_boundary(struct json *j, const char *unit, const struct point *p, bool hidden);
 /* Must the keys of the table with these rows be kept from the report's reader? */
 bool hides_keys_of(const struct shard *s, const struct node_report *r, uint32_t rows);
+/* node_growth.c; the first is for the metadata leader */
+void report_growth(const struct control *c, struct node_report *out);
+void put_growth(struct json *j, const struct shard *s, const struct node_report *r);
 void page_moves(struct shard *s, const struct node_report *r, struct buf *out); /* node_moves.c */
 
 void answer_error(struct http_exchange *x, int status, const char *text); /* node_http.c: {"error": text} */

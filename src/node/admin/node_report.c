@@ -6,6 +6,7 @@
 
 #include "backup/standby/fence.h"
 #include "base/mem.h"
+#include "node/admin/node_pages.h"
 #include "node/alert/alert.h"
 #include "node/init.h"
 #include "node/memory/node_memory.h"
@@ -254,6 +255,7 @@ static void fill_meta(struct shard *s, enum report_scope scope, struct node_repo
         struct plan_input in = control_planning(c);
         out->use = mem_zalloc((catalog->node_count + 1) * sizeof *out->use);
         out->use_count = explain_nodes(&in, out->use);
+        report_growth(c, out);
     }
     out->led = mem_zalloc((catalog_count(catalog) + 1) * sizeof *out->led);
     for (size_t at = 0; out->led_count < catalog_count(catalog) && control_each_report(c, &at, &led);) {
@@ -283,6 +285,7 @@ static void free_gathering(struct gathering *g)
     mem_free(g->report.nodes);
     mem_free(g->report.led);
     mem_free(g->report.use);
+    mem_free(g->report.growth);
     buf_deinit(&g->report.alert_metrics);
     mem_free(g);
 }

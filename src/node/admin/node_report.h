@@ -102,6 +102,8 @@ struct node_report {
     size_t led_count;
     struct explain_node *use; /* of the nodes */
     size_t use_count;
+    struct growth_table *growth; /* those that are spread, or can't grow */
+    size_t growth_count;
     struct buf alert_metrics; /* with REPORT_METRICS: lines of that page */
     /* not with REPORT_HEALTH */
     struct report_shard *shards;

@@ -584,6 +584,7 @@ void page_status(struct shard *s, const struct node_report *r, struct buf *out)
     put_regions(&j, s, r);
     put_losses(&j, s->catalog);
     put_tables(&j, s);
+    put_growth(&j, s, r);
     put_partitions(&j, s, r, &leaders);
     leaders_deinit(&leaders);
     put_replicas(&j, s, r);

@@ -11,6 +11,9 @@
 #include "model/op_table.h"
 #include "model/txn/txn.h"
 
+#define COMMIT_SAMPLES   4u    /* of the keys that a commit writes, … */
+#define COMMIT_ITEMS_MAX 1024u /* … among its first so many items */
+
 void hot_init(struct hot *h, uint64_t seed)
 {
     *h = (struct hot){.left = 1, .every = 1};
@@ -108,10 +111,11 @@ struct sample {
     unsigned keys;
 };
 
-static void add_load(const struct sample *p, const struct point *at, bool read)
+/* `cost` is that of one request, in reads. */
+static void add_load(const struct sample *p, const struct point *at, uint32_t cost)
 {
     struct hot *h = p->hot;
-    uint32_t reads = p->requests * (read ? 1u : LOAD_WRITE_COST);
+    uint32_t reads = p->requests * cost;
     if (at->slot == SLOT_ORDERED) load_units_add(&h->units, p->now_ns, p->table, at, reads, rng_next(&h->rng));
     else load_slots_add(&h->slots, p->now_ns, p->table, at->slot, reads);
 }
@@ -127,40 +131,49 @@ static bool sample_key(void *ctx, struct bytes key, bool read)
     if (*s == NULL) *s = mem_zalloc(sizeof **s);
     uint32_t count = count_in_rows(h, *s, hash, p->requests * LOAD_SLOT_UNIT);
     if (count != 0) keep_name(*s, hash, count, p->table, &at, key);
-    add_load(p, &at, read);
+    add_load(p, &at, read ? 1 : LOAD_WRITE_COST);
     return ++p->keys < HOT_KEYS_OF_OP;
 }
 
-/* Scans and commits name no keys to op_keys. A scan's load lies where it begins, and a commit's at one of the keys that it
- * writes, chosen at random: the first would always be a row, and never its index entry. */
-static void sample_transaction(const struct sample *p, const struct op *op)
+/* A commit's load lies at a few of the keys that it writes, chosen at random: the first would always be a row, and never its index
+ * entry. */
+static void sample_commit(const struct sample *p, struct reader items, uint32_t cost)
 {
-    struct reader body = reader_of(op->body);
-    struct txn_header header;
+    struct bytes chosen[COMMIT_SAMPLES], first = {0}, last = {0};
     struct txn_item item;
-    struct point at = {0};
-    bool commits = op_has(op->opcode, OP_HAS_ITEMS), makes_record;
-    if ((!commits && op->opcode != TXN_OP_SCAN) || !txn_header_get(&body, &header)) return;
-    if (!commits) {
-        if (header.at.slot == SLOT_ORDERED) add_load(p, &header.at, true);
-        return;
-    }
-    struct reader items = reader_of(txn_items_of(op->opcode, body, &makes_record));
-    uint64_t writes = 0;
-    struct bytes first = {0}, last = {0};
-    for (size_t i = 0; i < HOT_KEYS_OF_OP && txn_item_get(&items, &item); i++) {
+    struct point at;
+    uint32_t writes = 0;
+    for (size_t i = 0; i < COMMIT_ITEMS_MAX && txn_item_get(&items, &item); i++) {
         if (!txn_item_writes(item.kind)) continue;
         if (writes == 0 || bytes_compare(item.key, first) < 0) first = item.key;
         if (bytes_compare(item.key, last) > 0) last = item.key;
-        if (rng_below(&p->hot->rng, ++writes) == 0) place_of(p->by, item.key, &at);
+        uint64_t place = writes < COMMIT_SAMPLES ? writes : rng_below(&p->hot->rng, writes + 1);
+        if (place < COMMIT_SAMPLES) chosen[place] = item.key;
+        writes++;
     }
-    if (writes == 0) return;
-    add_load(p, &at, false);
-    if (p->by.kind != ORDERED) return;
+    uint32_t count = MIN(writes, COMMIT_SAMPLES);
+    for (uint32_t i = 0; i < count; i++) {
+        place_of(p->by, chosen[i], &at);
+        add_load(p, &at, (cost + count / 2) / count);
+    }
+    if (writes == 0 || p->by.kind != ORDERED) return;
     struct load_commit commit = {p->now_ns, p->table};
     place_of(p->by, first, &commit.first);
     place_of(p->by, last, &commit.last);
     load_units_add_commit(&p->hot->units, &commit, hash_u64(p->now_ns));
+}
+
+/* Scans and commits name no keys to op_keys. A scan's load lies where it begins. */
+static void sample_transaction(const struct sample *p, const struct op *op)
+{
+    struct reader body = reader_of(op->body);
+    struct txn_header header;
+    bool commits = op_has(op->opcode, OP_HAS_ITEMS), makes_record;
+    if ((!commits && op->opcode != TXN_OP_SCAN) || !txn_header_get(&body, &header)) return;
+    if (commits)
+        sample_commit(p, reader_of(txn_items_of(op->opcode, body, &makes_record)),
+                      LOAD_WRITE_COST + (uint32_t)load_of_bytes(op->body.n));
+    else if (header.at.slot == SLOT_ORDERED) add_load(p, &header.at, 1);
 }
 
 /* So many samples are taken that they are near HOT_SAMPLES in a period under load, and all requests if they are few. */

@@ -123,6 +123,28 @@ static uint64_t sum(const uint32_t *slots, uint32_t lo, uint32_t hi)
 
 static uint32_t permille(uint64_t part, uint64_t of) { return (uint32_t)((part * 1000 + of / 2) / of); }
 
+/* How far a cut with that part of the load below it is from leaving a third on one side; in permille. */
+static uint32_t off_third(uint32_t lower_permille)
+{
+    uint32_t smaller = MIN(lower_permille, 1000 - lower_permille);
+    return MAX(smaller, 333) - MIN(smaller, 333);
+}
+
+static struct point third_of_slots(const uint32_t *slots, uint32_t lo, uint32_t hi, uint64_t total)
+{
+    uint64_t below = 0;
+    uint32_t best = lo + 1, least = UINT32_MAX;
+    for (uint32_t i = lo; i + 1 < hi; i++) {
+        if (slots[i] == 0) continue;
+        below += slots[i];
+        uint32_t off = off_third(permille(below, total));
+        if (off >= least) continue;
+        least = off;
+        best = i + 1;
+    }
+    return point_of_slot(best);
+}
+
 struct load_cut load_cut(const uint32_t *slots, uint32_t lo, uint32_t hi)
 {
     ASSERT(lo < hi && hi <= SLOTS);
@@ -152,10 +174,12 @@ struct load_cut load_cut(const uint32_t *slots, uint32_t lo, uint32_t hi)
     if (hi - lo == 1 || permille(best, total) > LOAD_CUT_MOST) {
         out.kind = LOAD_CUT_ONE_SLOT;
         out.at = (struct point){0};
+        out.hot = point_of_slot(out.heaviest);
         return out;
     }
     out.kind = LOAD_CUT_AT;
     out.lower_permille = permille(best_below, total);
+    out.third = third_of_slots(slots, lo, hi, total);
     return out;
 }
 
@@ -208,12 +232,12 @@ static void crossings_init(struct crossings *c, const struct load_units *u, uint
 }
 
 /* The cuts of successive calls must not fall. */
-static bool few_cross(struct crossings *c, const struct point *cut)
+static uint32_t permille_crossing(struct crossings *c, const struct point *cut)
 {
     while (c->begun < c->count && point_compare(c->firsts[c->begun], cut) < 0) c->begun++;
     while (c->ended < c->count && point_compare(c->lasts[c->ended], cut) < 0) c->ended++;
     ASSERT(c->ended <= c->begun);
-    return 5 * (c->begun - c->ended) <= c->count || MUTATION("split_ignores_crossings");
+    return c->count != 0 && !MUTATION("split_ignores_crossings") ? permille(c->begun - c->ended, c->count) : 0;
 }
 
 enum period { EARLIER, LATER, PERIODS };
@@ -237,81 +261,97 @@ static int by_point(const void *a, const void *b)
     return order != 0 ? order : (int)x->period - (int)y->period;
 }
 
-/* In permille. */
-static uint32_t larger_part(uint64_t below, uint64_t total) { return permille(MAX(below, total - below), total); }
-
-/* With rising keys, any cut that divides one period's load leaves all of the other's on one side. Beside other
- * load, a cut within a run of rising keys may look even, but the run has passed it for good. There the units on both sides were
- * seen in one period only, so a cut must lie between samples of both periods. */
-static struct load_cut cut_units(const struct load_units *u, uint64_t now_ns, uint32_t table, const struct point *lo,
-                                 const struct point *hi, struct crossings *crossings)
+/* The recent samples of [lo, hi), in the order of their points. Returns how many; 0: too few to tell anything. */
+static size_t find_units(const struct load_units *u, uint64_t now_ns, uint32_t table, const struct point *lo,
+                         const struct point *hi, struct found_unit *out, uint64_t out_totals[PERIODS])
 {
-    struct found_unit found[LOAD_UNITS];
-    struct load_cut out = {.kind = LOAD_CUT_UNKNOWN};
-    uint64_t totals[PERIODS] = {0}, below[PERIODS] = {0}, total = 0, best_below = 0, unit = 0, heaviest = 0;
-    uint32_t best = UINT32_MAX, best_overall = UINT32_MAX;
-    size_t n = 0, cut = 0;
+    uint64_t total = 0;
+    size_t n = 0;
     for (size_t i = 0; i < u->count; i++) {
         const struct load_unit *s = &u->samples[i];
         if (s->table != table || s->at_ns + LOAD_UNITS_NS < now_ns || !point_in(&s->at, lo, hi)) continue;
-        found[n++] = (struct found_unit){s};
+        out[n++] = (struct found_unit){s};
         total += s->reads;
     }
-    if (n < LOAD_UNITS_MIN || total < LOAD_CUT_MIN) return out;
-    qsort(found, n, sizeof *found, by_time);
+    if (n < LOAD_UNITS_MIN || total < LOAD_CUT_MIN) return 0;
+    qsort(out, n, sizeof *out, by_time);
     for (size_t i = 0; i < n; i++) {
-        found[i].period = i < n / 2 ? EARLIER : LATER;
-        totals[found[i].period] += found[i].unit->reads;
+        out[i].period = i < n / 2 ? EARLIER : LATER;
+        out_totals[out[i].period] += out[i].unit->reads;
     }
-    ASSERT(totals[EARLIER] != 0 && totals[LATER] != 0);
-    qsort(found, n, sizeof *found, by_point);
+    ASSERT(out_totals[EARLIER] != 0 && out_totals[LATER] != 0);
+    qsort(out, n, sizeof *out, by_point);
+    return n;
+}
+
+/* In permille. */
+static uint32_t off_half(uint32_t lower_permille) { return MAX(lower_permille, 1000 - lower_permille) - 500; }
+static bool divides(uint32_t lower_permille) { return 500 + off_half(lower_permille) <= LOAD_CUT_MOST; }
+
+/* What speaks against a border, as so many permille of unevenness. Keys begin with their table or index, and then perhaps a tenant.
+ * So the shorter a border is, the larger are the things that it keeps whole, and the fewer scans cross it. */
+static uint32_t handicap_of(const struct point *border, struct crossings *crossings)
+{
+    enum { FOR_A_BYTE = 15, BYTES_MAX = 10, FOR_ALL_COMMITS = 200 };
+    uint32_t bytes = MUTATION("cut_ignores_tables") ? 0 : MIN(border->n, BYTES_MAX);
+    return FOR_A_BYTE * bytes + FOR_ALL_COMMITS * permille_crossing(crossings, border) / 1000;
+}
+
+struct best_border {
+    uint32_t cost, lower_permille;
+    struct point at;
+};
+
+static void keep_better(struct best_border *best, uint32_t cost, uint32_t lower_permille, const struct point *at)
+{
+    if (best->at.slot == 0 || cost < best->cost) *best = (struct best_border){cost, lower_permille, *at};
+}
+
+/* A cut within a run of rising keys may look even, but the run has passed it for good. So a cut is judged by the period in which it
+ * is worse. In one period the whole run lies on one side of such a cut, so a border at an end of the run is at least as good, and
+ * it is shorter. */
+struct load_cut load_cut_units(const struct load_units *u, uint64_t now_ns, uint32_t table, const struct point *lo,
+                               const struct point *hi)
+{
+    struct found_unit found[LOAD_UNITS];
+    struct crossings crossings;
+    struct best_border half = {0}, third = {0};
+    struct load_cut out = {.kind = LOAD_CUT_UNKNOWN};
+    uint64_t totals[PERIODS] = {0}, below[PERIODS] = {0}, unit = 0, heaviest = 0;
+    size_t n = find_units(u, now_ns, table, lo, hi, found, totals), median = 0;
+    uint64_t total = totals[EARLIER] + totals[LATER];
+    bool looks_divided = false;
+    if (n == 0) return out;
+    crossings_init(&crossings, u, now_ns, table, lo, hi);
     for (size_t i = 0; i < n; i++) {
         const struct load_unit *s = found[i].unit;
-        bool border = i != 0 && !point_equal(&found[i - 1].unit->at, &s->at);
-        if (border) {
-            uint32_t overall = larger_part(below[EARLIER] + below[LATER], total),
-                     worst = MAX(larger_part(below[EARLIER], totals[EARLIER]),
-                                 larger_part(below[LATER], totals[LATER]));
-            bool lasts = worst <= LOAD_CUT_MOST && found[i - 1].period != found[i].period;
-            if (MUTATION("rising_keys_split")) lasts = overall <= LOAD_CUT_MOST;
-            best_overall = MIN(best_overall, overall);
-            if (lasts && crossings != NULL) {
-                struct point at = point_between(&found[i - 1].unit->at, &s->at);
-                lasts = few_cross(crossings, &at);
-            }
-            if (lasts && overall < best) {
-                best = overall;
-                best_below = below[EARLIER] + below[LATER];
-                cut = i;
-            }
+        bool is_border = i != 0 && !point_equal(&found[i - 1].unit->at, &s->at);
+        uint32_t overall = permille(below[EARLIER] + below[LATER], total),
+                 earlier = permille(below[EARLIER], totals[EARLIER]), later = permille(below[LATER], totals[LATER]);
+        if (MUTATION("rising_keys_split")) earlier = later = overall;
+        if (overall <= 500) median = i;
+        looks_divided = looks_divided || (is_border && divides(overall));
+        if (is_border && divides(earlier) && divides(later)) {
+            struct point at = point_between(&found[i - 1].unit->at, &s->at);
+            uint32_t handicap = handicap_of(&at, &crossings), drift = MAX(earlier, later) - MIN(earlier, later);
+            keep_better(&half, MAX(off_half(earlier), off_half(later)) + handicap, overall, &at);
+            keep_better(&third, off_third(overall) + drift / 2 + handicap, overall, &at);
         }
-        unit = border ? s->reads : unit + s->reads;
+        unit = is_border ? s->reads : unit + s->reads;
         heaviest = MAX(heaviest, unit);
         below[found[i].period] += s->reads;
     }
     out.heaviest_permille = permille(heaviest, total);
-    if (cut == 0) {
-        out.kind = best_overall > LOAD_CUT_MOST ? LOAD_CUT_ONE_SLOT : LOAD_CUT_MOVING;
+    if (half.at.slot == 0) {
+        out.kind = looks_divided ? LOAD_CUT_MOVING : LOAD_CUT_ONE_SLOT;
+        out.hot = found[median].unit->at;
         return out;
     }
     out.kind = LOAD_CUT_AT;
-    out.at = point_between(&found[cut - 1].unit->at, &found[cut].unit->at);
-    out.lower_permille = permille(best_below, total);
+    out.at = half.at;
+    out.lower_permille = half.lower_permille;
+    out.third = third.at;
     return out;
-}
-
-struct load_cut load_cut_units(const struct load_units *u, uint64_t now_ns, uint32_t table, const struct point *lo,
-                               const struct point *hi)
-{
-    return cut_units(u, now_ns, table, lo, hi, NULL);
-}
-
-struct load_cut load_cut_uncrossed(const struct load_units *u, uint64_t now_ns, uint32_t table, const struct point *lo,
-                                   const struct point *hi)
-{
-    struct crossings crossings;
-    crossings_init(&crossings, u, now_ns, table, lo, hi);
-    return cut_units(u, now_ns, table, lo, hi, &crossings);
 }
 
 size_t load_heaviest(const uint32_t *slots, uint32_t lo, uint32_t hi, struct load_slot *out, size_t max)

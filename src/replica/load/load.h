@@ -25,6 +25,9 @@
 #define LOAD_WRITE_COST 6u
 #define LOAD_TABLES_MAX 64u
 
+/* What a write costs beyond LOAD_WRITE_COST, in reads. One op may hold many commits, and a commit many rows. */
+static inline uint64_t load_of_bytes(uint64_t write_bytes) { return write_bytes / 64; }
+
 /* The time that counts stand for. All zero: nothing was counted yet. */
 struct load_time {
     uint64_t began_ns; /* of the part that was not halved yet */
@@ -114,6 +117,8 @@ struct load_cut {
     uint32_t lower_permille;    /* … and what of the load is below it */
     uint32_t heaviest;          /* the slot with the most load, unless LOAD_CUT_UNKNOWN or in an ordered table */
     uint32_t heaviest_permille; /* … and its part */
+    struct point third; /* LOAD_CUT_AT: where a third of the load is below, or above; `at` if no cut does that better */
+    struct point hot;   /* LOAD_CUT_ONE_SLOT, LOAD_CUT_MOVING: where the load is */
 };
 #define LOAD_CUT_MIN  200u /* reads, lately: fewer tell nothing */
 #define LOAD_CUT_MOST 800u /* permille: if the larger part would have more than that, a cut does not help */
@@ -121,12 +126,10 @@ struct load_cut {
  * middle is taken, so that what is cold is halved as well. */
 struct load_cut load_cut(const uint32_t *slots, uint32_t lo, uint32_t hi);
 /* … of an ordered table: the cut is a short border between two units that were seen. It must divide both the earlier and
- * the later half of the samples. */
+ * the later half of the samples. It may be less even if it lies between two tables or indexes, or if fewer commits write on both
+ * sides of it. */
 struct load_cut load_cut_units(const struct load_units *u, uint64_t now_ns, uint32_t table, const struct point *lo,
                                const struct point *hi);
-/* … and at most a fifth of the commits may write on both sides of it: each of those would cost six log entries instead of one. */
-struct load_cut load_cut_uncrossed(const struct load_units *u, uint64_t now_ns, uint32_t table, const struct point *lo,
-                                   const struct point *hi);
 
 /* The heaviest slots of [lo, hi), the heaviest first; those without load are left out. Returns how many. */
 struct load_slot {

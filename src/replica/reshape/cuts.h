@@ -12,7 +12,7 @@ struct replica;
 uint64_t replica_history_bytes(const struct replica *r); /* of its superseded rows, as of the last flush */
 /* As replica_half, of a partition whose rows take more than the bound without their history. */
 struct point replica_live_half(struct replica *r, uint64_t bound_bytes);
-/* Where its load is divided, and few of its commits write on both sides. */
-struct point replica_uncrossed_cut(const struct replica *r);
+/* Do many ops of an automatic table name several slots? Hashing scatters their keys, so any cut would part most of them. */
+bool replica_ops_span_slots(const struct replica *r);
 
 #endif

@@ -7,8 +7,9 @@
 #include "replica/host/host_internal.h"
 #include "replica/reshape/cuts.h"
 
-#define EVEN_ONE_IN  32 /* a cut whose parts differ by so little of the whole ends the search */
-#define AGAIN_ONE_IN 8  /* it is searched again when the partition has changed by so much of the bound */
+#define EVEN_ONE_IN      32 /* a cut whose parts differ by so little of the whole ends the search */
+#define AGAIN_ONE_IN     8  /* it is searched again when the partition has changed by so much of the bound */
+#define STORAGE_ID_BYTES 4
 
 /* Without the record of changes: that lies at a partition's first point, wherever it is cut. */
 static uint64_t bytes_below(const struct half *h, const struct point *at)
@@ -49,10 +50,16 @@ static void bisect_slots(struct half *h)
     }
 }
 
+/* A database's keys begin with their table or index. A cut between two of those is worth some unevenness. */
+static bool parts_tables(const struct half *h, const struct point *tried)
+{
+    return h->live_only && tried->n == STORAGE_ID_BYTES && h->smaller >= h->total / 3;
+}
+
 static void bisect_units(struct half *h)
 {
     struct point at = point_of_slot(SLOT_ORDERED);
-    while (at.n < POINT_UNIT_MAX && !is_even(h)) {
+    while (at.n < POINT_UNIT_MAX && !is_even(h) && !parts_tables(h, &at)) {
         uint8_t *last = &at.unit[at.n++];
         unsigned lo = 0, hi = UINT8_MAX + 1;
         while (hi - lo > 1) {

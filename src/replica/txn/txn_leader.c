@@ -43,17 +43,18 @@
 #include "replica/txn/txn_leader_internal.h"
 #include "replica/txn/write_stamp.h"
 
-#define TICK_NS        (50 * NS_PER_MS)
-#define POLL_NS        (TXN_LOCK_POLL_MS * NS_PER_MS)
-#define LATE_TICK_NS   (100 * NS_PER_MS) /* a tick that is later than this shows that the leader stood still */
-#define SUSPECT_NS     (750 * NS_PER_MS) /* between looks for records without a lease; the second look reports one */
-#define IDLE_NS        NS_PER_S
-#define DRAIN_NS       (300 * NS_PER_MS)
-#define DRAIN_PAUSE_NS NS_PER_S
-#define CLAIMED_ITEMS  256u /* of a piece: later ones wait for others' locks, but take none */
-#define CLAIMS_MAX     4096u
-#define CLAIMS_FEW     2u /* in the simulator */
-#define LISTED_MAX     1000u
+#define TICK_NS         (50 * NS_PER_MS)
+#define POLL_NS         (TXN_LOCK_POLL_MS * NS_PER_MS)
+#define LATE_TICK_NS    (100 * NS_PER_MS) /* a tick that is later than this shows that the leader stood still */
+#define SUSPECT_NS      (750 * NS_PER_MS) /* between looks for records without a lease; the second look reports one */
+#define IDLE_NS         NS_PER_S
+#define DRAIN_NS        (300 * NS_PER_MS)
+#define DRAIN_STEPS_MAX 10u
+#define DRAIN_PAUSE_NS  NS_PER_S
+#define CLAIMED_ITEMS   256u /* of a piece: later ones wait for others' locks, but take none */
+#define CLAIMS_MAX      4096u
+#define CLAIMS_FEW      2u /* in the simulator */
+#define LISTED_MAX      1000u
 
 struct txn_leader *leader_needed(struct replica *r)
 {
@@ -837,13 +838,29 @@ static bool is_idle(const struct txn_leader *l, uint64_t now_ns)
            list_empty(&l->counters.all) && grace_is_idle(l);
 }
 
+static void begin_drain_step(struct txn_leader *l, uint64_t now_ns)
+{
+    l->drain_records = l->replica->counters.transactions + l->records_logging;
+    l->drain_until_ns = now_ns + DRAIN_NS;
+    l->drain_again_ns = l->drain_until_ns + DRAIN_PAUSE_NS + env_random_u64(l->replica->host->env) % DRAIN_PAUSE_NS;
+}
+
+/* In a saturated cluster the commits under way take longer than one step, so new ones wait for as long as the records get fewer.
+ * A record that lasts, or two partitions that hold back each other's decisions, end the drain. */
+static void end_drain_step(struct txn_leader *l, uint64_t now_ns)
+{
+    bool gets_on = l->replica->counters.transactions + l->records_logging < l->drain_records;
+    if (gets_on && ++l->drain_steps < DRAIN_STEPS_MAX) begin_drain_step(l, now_ns);
+    else l->drain_until_ns = 0;
+}
+
 void txn_leader_tick(struct replica *r, uint64_t now_ns)
 {
     if (txn_leader_due(r) > now_ns) return;
     struct txn_leader *l = leader_needed(r);
     uint64_t stood_still_ns = now_ns - MIN(now_ns, l->tick_ns + LATE_TICK_NS);
     l->tick_ns = now_ns + TICK_NS;
-    if (l->drain_until_ns <= now_ns) l->drain_until_ns = 0;
+    if (l->drain_until_ns != 0 && l->drain_until_ns <= now_ns) end_drain_step(l, now_ns);
     promises_tick(l, now_ns);
     holders_tick(l, now_ns, stood_still_ns);
     grace_tick(l, now_ns, stood_still_ns);
@@ -933,8 +950,8 @@ bool txn_leader_drained(struct replica *r)
     uint64_t now_ns = host_now(r->host);
     if (drained && l != NULL) l->drain_until_ns = 0;
     if (!drained && now_ns >= l->drain_again_ns) {
-        l->drain_until_ns = now_ns + DRAIN_NS;
-        l->drain_again_ns = l->drain_until_ns + DRAIN_PAUSE_NS + env_random_u64(r->host->env) % DRAIN_PAUSE_NS;
+        l->drain_steps = 0;
+        begin_drain_step(l, now_ns);
     }
     return drained;
 }

@@ -72,6 +72,8 @@ struct txn_leader {
     struct map suspects;    /* attempts whose record had no lease at the last look */
     uint64_t tick_ns, look_ns, used_ns;
     uint64_t drain_until_ns, drain_again_ns;
+    uint64_t drain_records; /* when the present step of the drain began */
+    unsigned drain_steps;
     uint64_t hold_until_ns; /* no commit begins before this, as a hand-over waits */
     bool retries_held;      /* the next turn admits the tickets that are held back again */
     bool awaits_endings;    /* one of those may be waiting for an ending holder */
