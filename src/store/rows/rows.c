@@ -352,6 +352,10 @@ static struct row *write_row(struct rows *r, struct bytes key, enum row_kind kin
     uint32_t hash = hash_of(r, key);
     struct row *w = rows_find(r, key, hash);
     bool again = w != NULL;
+    if (again && !w->dirty) {
+        latch_close(r->latch);
+        w->is_new = w->kind == ROW_ABSENT; /* store invariant 3 */
+    }
     if (!again) w = insert(r, key, hash, kind, value);
     else if (cold && can_spill(r, w, value)) spill(r, w, value);
     else w = set(r, w, kind, value);

@@ -3,10 +3,11 @@
 #include "base/mutation.h"
 #include "store/rows/rows_internal.h"
 
+/* A row that has come and gone since the last batch, as most of a two-phase commit's do, needs no tombstone. */
 static void batch_row(struct rows *r, const struct dirty *d)
 {
     if (d->row->kind == ROW_VALUE) engine_batch_put(r->batch, key_of(d->row), dirty_value(r, d));
-    else engine_batch_delete(r->batch, key_of(d->row));
+    else if (!d->row->is_new) engine_batch_delete(r->batch, key_of(d->row));
 }
 
 static void batch_past(struct rows *r)

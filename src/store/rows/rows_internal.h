@@ -48,6 +48,7 @@ struct row {
     bool cold : 1;    /* cut before others */
     bool brief : 1;   /* it leaves once the engine has it */
     bool stacked : 1; /* its hash is in rows.cold */
+    bool is_new : 1;  /* while it is dirty: the engine is known to have no such row */
     uint8_t bytes[];  /* the key, then the value */
 };
 

@@ -27,6 +27,7 @@ static bool all_busy;           /* writes are refused */
 static enum status disk_status; /* what reads from disk fail with */
 static unsigned memory_gets;
 static unsigned page_cache_gets; /* of those */
+static size_t written_rows;
 
 static enum status wrapped_get(struct engine *e, struct bytes key, enum engine_read mode, struct engine_value *out,
                                struct error *err)
@@ -40,6 +41,7 @@ static enum status wrapped_get(struct engine *e, struct bytes key, enum engine_r
 
 static enum status wrapped_write(struct engine *e, struct engine_batch *b, struct error *err)
 {
+    written_rows += all_busy ? 0 : engine_batch_count(b);
     return all_busy ? ST_BUSY : inner->write(e, b, err);
 }
 
@@ -133,6 +135,30 @@ static void fetch(struct fixture *f, const char *key, unsigned *done)
 }
 
 /* ---- rows ---- */
+
+static void a_row_that_comes_and_goes_between_batches_leaves_no_tombstone(void **state)
+{
+    struct fixture *f = *state;
+    struct engine_value stored;
+    put(f, "old", "1");
+    flush(f);
+    assert_row(f, "new", NULL);
+    written_rows = 0;
+    for (int round = 0; round < 2; round++) {
+        put(f, "new", "2");
+        put(f, "old", "2");
+        rows_delete(f->r, s("new"));
+        rows_delete(f->r, s("old"));
+    }
+    flush(f);
+    assert_int_equal(written_rows, 1);
+    assert_int_equal(engine_get(f->e, s("old"), ENGINE_DISK, &stored, NULL), ST_NOT_FOUND);
+    put(f, "new", "3");
+    flush(f);
+    rows_delete(f->r, s("new"));
+    flush(f);
+    assert_int_equal(engine_get(f->e, s("new"), ENGINE_DISK, &stored, NULL), ST_NOT_FOUND);
+}
 
 static void rows_are_kept_and_reach_the_engine(void **state)
 {
@@ -1392,6 +1418,7 @@ int main(void)
         TEST(rows_are_kept_and_reach_the_engine),
         TEST(rows_that_are_written_past_the_table_replace_those_in_it),
         TEST(absent_rows_are_remembered),
+        TEST(a_row_that_comes_and_goes_between_batches_leaves_no_tombstone),
         TEST(a_range_without_rows_is_found_absent_at_once),
         TEST(values_grow_and_shrink_in_place),
         TEST(many_rows_are_found),
