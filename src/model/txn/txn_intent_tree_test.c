@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "base/mutation.h"
 #include "model/txn/txn_intent_tree.h"
 #include "model/view/memory_view.h"
 
@@ -44,7 +45,8 @@ static uint8_t conflicting_modes(struct bytes held, struct bytes asked)
     return modes;
 }
 
-static void run_seed(uint64_t seed, unsigned *refused, uint32_t *leaves_max)
+/* Returns whether the tree has always found the right conflicts. */
+static bool run_seed(uint64_t seed, unsigned *refused, uint32_t *leaves_max)
 {
     struct memory_view m;
     struct rng rng;
@@ -54,6 +56,7 @@ static void run_seed(uint64_t seed, unsigned *refused, uint32_t *leaves_max)
     unsigned keys = seed % 3 == 0 ? 30 : 3000;
     memory_view_init_by(&m, 1, (struct partitioner){.kind = ORDERED});
     rng_init(&rng, seed);
+    bool agrees = true;
     for (unsigned step = 0; step < 400; step++) {
         uint64_t attempt = rng_below(&rng, HOLDERS);
         uint8_t found[HOLDERS] = {0};
@@ -63,7 +66,7 @@ static void run_seed(uint64_t seed, unsigned *refused, uint32_t *leaves_max)
             add_random_intent(&rng, keys, &some);
         assert_int_equal(intent_tree_find_conflicts(&m.base, &tree, buf_view(&some), note_conflict, found), ST_OK);
         for (unsigned i = 0; i < HOLDERS; i++)
-            assert_int_equal(found[i], conflicting_modes(buf_view(&held[i]), buf_view(&some)));
+            agrees = agrees && found[i] == conflicting_modes(buf_view(&held[i]), buf_view(&some));
         if (held[attempt].n != 0 && !rng_chance(&rng, 4)) {
             assert_int_equal(intent_tree_remove(&m.base, &tree, buf_view(&held[attempt]), attempt), ST_OK);
             buf_clear(&held[attempt]);
@@ -85,14 +88,22 @@ static void run_seed(uint64_t seed, unsigned *refused, uint32_t *leaves_max)
     assert_int_equal(m.rows.count, 0);
     buf_deinit(&some);
     memory_view_deinit(&m);
+    return agrees;
 }
 
 static void test_the_tree_finds_exactly_the_conflicts_and_leaves_nothing(void **state)
 {
     unsigned refused = 0;
     uint32_t leaves_max = 0;
-    for (uint64_t seed = 0; seed < 30; seed++) run_seed(seed, &refused, &leaves_max);
+    for (uint64_t seed = 0; seed < 30; seed++) assert_true(run_seed(seed, &refused, &leaves_max));
     assert_true(refused != 0 && leaves_max >= 10);
+#ifdef CAIRN_MUTATIONS
+    mutation_set("txn_split_leaf_loses_ranges");
+    assert_false(run_seed(1, &refused, &leaves_max));
+    mutation_set("txn_shared_intent_goes_with_one_holder");
+    assert_false(run_seed(3, &refused, &leaves_max));
+    mutation_set(NULL);
+#endif
 }
 
 int main(void)
