@@ -391,6 +391,13 @@ static bool frees_space(const struct txn *t)
            t->written.note_bytes <= NOTES_BYTES + NOTES_BYTES_PER_DELETE * t->written.freed_keys;
 }
 
+/* The simulator mixes both kinds of record, as a cluster does while its version rises. */
+static bool indexes_records(const struct txn *t)
+{
+    if (t->data->shard->options.few_intents && t->attempt & 4) return false;
+    return gate_has_feature(t->data->gate, FEATURE_SHARED_COMMITS);
+}
+
 static struct txn_header header_for(const struct commit *c, const struct participant *p)
 {
     bool feeds = !p->table.internal || c->txn->commit.feeds_changes;
@@ -400,7 +407,7 @@ static struct txn_header header_for(const struct commit *c, const struct partici
     header.flags |= tuples_flag_for(&p->table);
     if (frees_space(c->txn)) header.flags |= TXN_FLAG_FREES_SPACE;
     if (c->txn->locks.need_confirming) header.flags |= TXN_FLAG_CONFIRMS;
-    header.flags |= gate_has_feature(c->txn->data->gate, FEATURE_SHARED_COMMITS) ? TXN_FLAG_INDEXED : TXN_FLAG_OWN_ROW;
+    header.flags |= indexes_records(c->txn) ? TXN_FLAG_INDEXED : TXN_FLAG_OWN_ROW;
     if (c->txn->commit.is_group && gate_has_feature(c->txn->data->gate, FEATURE_SHARED_COMMITS))
         header.flags |= TXN_FLAG_SHARED;
     journal_fill_header(c->txn, &header);

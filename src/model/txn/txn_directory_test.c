@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "model/txn/txn_directory.h"
+#include "model/txn/txn_follow.h"
 #include "model/txn/txn_test_util.h"
 
 #define INDEXED TXN_FLAG_INDEXED
@@ -213,6 +214,36 @@ static void test_a_snapshot_waits_only_for_what_was_prepared_by_then(void **stat
     txn_bench_deinit(&b);
 }
 
+/* Whether a read of the index entry brings its row along. */
+static bool follows_entry(struct txn_bench *b, struct bytes entry)
+{
+    begin(b, 0, TXN_FLAG_FOLLOWS, 0);
+    txn_follow_put(&(struct txn_follow){.prefix = BYTES_LIT("k")}, &b->body);
+    buf_put_varint(&b->body, b->now);
+    buf_put_lp(&b->body, entry);
+    hlc_t snapshot = b->now;
+    struct txn_answer answer = txn_bench_end(b, TXN_OP_READ, OP_READ);
+    assert_int_equal(answer.verdict, VERDICT_OK);
+    assert_int_equal(answer.number, snapshot);
+    return get_u32(answer.rest.p + answer.rest.n - 4) != 0;
+}
+
+static void test_an_index_entry_brings_its_row_unless_that_has_an_intent(void **state)
+{
+    struct txn_bench b;
+    char space[16];
+    txn_bench_init(&b);
+    txn_bench_commit(&b, &(struct txn_item){ITEM_PUT, BYTES_LIT("entry"), BYTES_LIT("0000001")});
+    txn_bench_commit(&b, &(struct txn_item){ITEM_PUT, numbered(1, space), BYTES_LIT("old")});
+    prepare(&b, 1, INDEXED, 0, 2, 2);
+    assert_true(follows_entry(&b, BYTES_LIT("entry")));
+    begin_prepare(&b, 2, INDEXED);
+    txn_item_put(&(struct txn_item){ITEM_PUT, numbered(1, space), BYTES_LIT("new")}, &b.body);
+    succeed(&b, TXN_OP_PREPARE);
+    assert_false(follows_entry(&b, BYTES_LIT("entry")));
+    txn_bench_deinit(&b);
+}
+
 static void test_a_piece_that_finds_the_tree_full_widens_its_intents(void **state)
 {
     struct txn_bench b;
@@ -273,6 +304,7 @@ int main(void)
         cmocka_unit_test(test_an_op_reads_as_many_rows_beside_500_records_as_beside_one),
         cmocka_unit_test(test_a_piece_of_many_members_blocks_only_its_own_keys),
         cmocka_unit_test(test_a_snapshot_waits_only_for_what_was_prepared_by_then),
+        cmocka_unit_test(test_an_index_entry_brings_its_row_unless_that_has_an_intent),
         cmocka_unit_test(test_a_piece_that_finds_the_tree_full_widens_its_intents),
         cmocka_unit_test(test_records_of_both_cluster_versions_lie_side_by_side),
         cmocka_unit_test(test_a_refused_op_still_drops_the_decisions_that_it_carries),

@@ -62,14 +62,27 @@ static bool add_row(struct txn_run *run, struct bytes key, struct bytes fields, 
     return out->n != before;
 }
 
+/* A prepared transaction may yet commit a row below the read's time. Later intents count too, as the row may be used in a gap of the snapshot. */
+static bool are_free_of_intents(struct txn_run *run, struct bytes rows)
+{
+    if (run->kv.view->counters->transactions == 0 || rows.n == 0 || MUTATION("followed_row_passes_intent")) return true;
+    buf_clear(&run->intents.encoded);
+    for (struct reader in = reader_of(rows); reader_left(&in) != 0;) {
+        intents_add_key(&run->intents, run->kv.view, reader_lp(&in), INTENT_READ);
+        reader_varint(&in);
+        reader_lp(&in);
+    }
+    struct intent_query query = {.intents = buf_view(&run->intents.encoded), .prepared_up_to = UINT64_MAX};
+    return txn_directory_blocks(run->kv.view, &query, &(uint64_t){0}) == ST_OK;
+}
+
 void txn_follow_entries(struct txn_run *run, const struct txn_read_options *options)
 {
     const struct txn_follow *follow = &options->follow;
     struct buf *rows = kv_temp(&run->kv), *key = kv_temp(&run->kv), *row = kv_temp(&run->kv);
     struct reader answer = reader_of(buf_view(&run->rest));
     struct bytes value;
-    /* A prepared transaction may yet commit a row below the read's time, and only the index was checked for its intents. */
-    bool goes_on = run->kv.view->counters->transactions == 0;
+    bool goes_on = true;
     for (unsigned count = 0; goes_on && next_entry_value(run, &answer, &value); count++) {
         struct reader framed = reader_of(value);
         if (follow->is_framed) value = reader_lp(&framed);
@@ -80,6 +93,7 @@ void txn_follow_entries(struct txn_run *run, const struct txn_read_options *opti
                   (value.n == 0 || add_row(run, buf_view(key), options->fields, row, rows)) &&
                   rows->n < FOLLOWED_BYTES && count + 1 < FOLLOWED_ROWS_MAX;
     }
+    if (!are_free_of_intents(run, buf_view(rows))) buf_clear(rows);
     buf_put_bytes(&run->rest, buf_view(rows));
     buf_put_u32(&run->rest, (uint32_t)rows->n);
 }
