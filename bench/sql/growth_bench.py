@@ -221,7 +221,7 @@ def compare(run: Run, comparison: Comparison, hosts: Sequence[Host], options: ar
 
 
 def parse() -> argparse.Namespace:
-    parser = arguments(__doc__, rounds=3, seconds=4, percent=10, clients=64, quiet_seconds=70)
+    parser = arguments(__doc__, rounds=3, seconds=4, percent=10, clients=64, quiet_seconds=30)
     parser.add_argument("--nodes", type=lambda text: list(map(int, text.split(","))), default=[3, 6, 9, 12],
                         metavar="N,…", help="the others are compared with the least [3,6,9,12]")
     parser.add_argument("--only", nargs="+", default=[], metavar="NAME",
