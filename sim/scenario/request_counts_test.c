@@ -200,7 +200,6 @@ static const char *const failing[] = {
     "MongoDB aggregate",
     "MongoDB transaction",
     "CQL BATCH",
-    "S3 ListObjects",
     /* Known fault: ddl-asks-all-nodes */
     "SQL REPEATABLE READ reader",
     "SQL REPEATABLE READ writer",

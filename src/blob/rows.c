@@ -6,6 +6,8 @@
 #include "blob/digest.h"
 #include "blob/service_internal.h"
 #include "data/clock.h"
+#include "data/txn/first_read.h"
+#include "data/txn/snapshot.h"
 #include "model/catalog/catalog.h"
 #include "router/admin/table_change.h"
 
@@ -47,26 +49,34 @@ struct transaction {
     struct blob_client *client;
     enum status (*body)(struct blob_client *c, void *ctx);
     void *ctx;
+    bool may_restart;
 };
 
 static enum status run_body(struct data_session *session, void *ctx, struct error *err)
 {
     struct transaction *t = ctx;
+    if (t->may_restart) {
+        txn_reads_only(session, t->client->table);
+        txn_allow_restart(session, t->client->table);
+        t->may_restart = false;
+    }
     return t->body(t->client, t->ctx);
 }
 
 enum status blob_transact(struct blob_client *c, enum blob_mode mode,
                           enum status (*body)(struct blob_client *c, void *ctx), void *ctx)
 {
-    struct transaction t = {c, body, ctx};
+    static const enum txn_isolation isolations[] = {
+        [BLOB_LATEST] = TXN_READ_COMMITTED, [BLOB_SNAPSHOT] = TXN_SERIALIZABLE, [BLOB_READING] = TXN_REPEATABLE_READ};
+    struct transaction t = {c, body, ctx, mode == BLOB_READING};
     enum status st = find_table(c);
     if (st != ST_OK) return st;
     if (txn_active(c->session)) { /* that of blob_client_join, or a read-only one at a snapshot */
-        ASSERT(mode == (c->read_flags != 0 ? BLOB_LATEST : BLOB_SNAPSHOT));
+        ASSERT((mode == BLOB_LATEST) == (c->read_flags != 0));
         return body(c, ctx);
     }
     c->read_flags = mode == BLOB_LATEST ? DATA_LATEST | DATA_VALIDATE : 0;
-    st = txn_run(c->session, mode == BLOB_LATEST ? TXN_READ_COMMITTED : TXN_SERIALIZABLE, run_body, &t, &c->err);
+    st = txn_run(c->session, isolations[mode], run_body, &t, &c->err);
     c->read_flags = 0;
     return st;
 }

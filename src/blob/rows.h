@@ -10,10 +10,11 @@
 
 #define BLOB_TABLE "files"
 
-/* Both are serializable once they commit. */
+/* All are serializable once they commit. */
 enum blob_mode {
     BLOB_LATEST,   /* each read sees the newest state, and is validated at commit: saves the trip for a snapshot */
     BLOB_SNAPSHOT, /* all reads see one moment: for bodies that may fail or only read, after reading several rows */
+    BLOB_READING, /* as BLOB_SNAPSHOT, for a body that only reads. It first tries without asking for a snapshot (first_read.h) */
 };
 
 /* Runs body in a transaction, again after a conflict. If the session has one open, the body is a part of it. */

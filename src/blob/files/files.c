@@ -419,7 +419,7 @@ enum status file_get_version(struct blob_client *c, struct file_name name, const
     bool seems_absent = !values[1].found && !bucket_has_versions(out_bucket);
     if (seems_absent && version_id == NULL) return no_such_file(c, name);
     /* A version moves between two rows, so both must be read at one moment. Versioning may have begun since the bucket was read. */
-    st = blob_transact(c, BLOB_SNAPSHOT, get_version_body, &(struct file_change){name, version_id, out});
+    st = blob_transact(c, BLOB_READING, get_version_body, &(struct file_change){name, version_id, out});
     return seems_absent && st == ST_NOT_FOUND && c->fault == BLOB_NO_VERSION ? no_such_file(c, name) : st;
 }
 

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "blob/files/files_internal.h"
 #include "blob/files/permit.h"
+#include "data/txn/first_read.h"
 
 enum { SKIP_MAX = 16 }; /* rows of a rolled-up prefix that are read and passed over before a new scan seeks past it */
 
@@ -89,11 +90,30 @@ static void seek_past_marker(const struct blob_client *c, struct walk *w, struct
     buf_put_u8(from, 1); /* no path holds a zero, and in an upload's key one follows the path */
 }
 
+static void count_span(void *count, struct data_range span, uint64_t leader_node) { ++*(size_t *)count; }
+
+/* Under a tentative snapshot, one partition could show a file that was put after another that a second one does not show. So a
+ * page that spans partitions is read again, at a snapshot that their leaders have agreed on. */
+static enum status require_one_moment(struct blob_client *c, const struct walk *w, struct data_range read)
+{
+    struct buf last = {0};
+    size_t spans = 0;
+    if (!txn_snapshot_is_tentative(c->session)) return ST_OK;
+    if (w->listing->truncated) {
+        name_key(c, w->kind, (struct file_name){w->listing->bucket, ""}, "", &last);
+        buf_put_bytes(&last, buf_view(&w->path));
+        read.hi = buf_view(&last);
+    }
+    if (bytes_compare(read.lo, read.hi) < 0) data_spans(data_of(c->session), c->table, read, count_span, &spans);
+    buf_deinit(&last);
+    return spans > 1 ? txn_restart(c->session, &c->err) : ST_OK;
+}
+
 static enum status walk_body(struct blob_client *c, void *ctx)
 {
     struct walk *w = ctx;
     struct listing *listing = w->listing;
-    struct buf first = {0}, end = {0}, from = {0};
+    struct buf first = {0}, end = {0}, from = {0}, start = {0};
     struct data_range all = blob_prefix_range(
         name_key(c, w->kind, (struct file_name){listing->bucket, listing->prefix}, "", &first), &end);
     buf_clear(&w->found);
@@ -101,6 +121,7 @@ static enum status walk_body(struct blob_client *c, void *ctx)
     w->count = 0;
     listing->truncated = false;
     if (listing->after[0] != 0) seek_past_marker(c, w, &from);
+    buf_put_bytes(&start, bytes_compare(buf_view(&from), all.lo) > 0 ? buf_view(&from) : all.lo);
     enum status st = file_permit_in(
         c, (struct file_request){FILE_LIST, {listing->bucket, listing->prefix}, listing->delimiter});
     for (bool again = true, sought = false; st == ST_OK && again; sought = w->seek) {
@@ -118,6 +139,8 @@ static enum status walk_body(struct blob_client *c, void *ctx)
             buf_put_bytes(&from, buf_view(&w->path)); /* with its zero: the next key */
         }
     }
+    if (st == ST_OK) st = require_one_moment(c, w, (struct data_range){buf_view(&start), all.hi});
+    buf_deinit(&start);
     buf_deinit(&first);
     buf_deinit(&end);
     buf_deinit(&from);
@@ -160,7 +183,7 @@ static enum status end_walk(struct walk *w, enum status st)
 static enum status list(struct blob_client *c, struct listing *listing, enum blob_row kind, const char *after_id)
 {
     struct walk w = {.listing = listing, .kind = kind, .after_id = after_id};
-    return end_walk(&w, blob_transact(c, BLOB_SNAPSHOT, walk_body, &w));
+    return end_walk(&w, blob_transact(c, BLOB_READING, walk_body, &w));
 }
 
 enum status file_list(struct blob_client *c, struct listing *listing) { return list(c, listing, ROW_LISTING, ""); }
