@@ -1,7 +1,7 @@
 /* growth_storm_test.c - a database splits and spreads over nine nodes, under kills, cuts and pauses, and loses nothing.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Each node has several SQL clients, so that their commits across partitions can share ops. All use the seed's isolation level.
+ * Each node has many SQL clients, which begin in bursts, so that their commits share ops. All use the seed's isolation level.
  *
  *   lists    are appended to and read, by key and through indexes. cycles.h judges them
  *   bank     transfers stay within a family, and insert a row with a serial id. Every audit finds the same total
@@ -18,7 +18,8 @@
 #include "sim/workload/caller.h"
 #include "sim/workload/pg_client.h"
 
-enum { NODES = 9, CLIENTS = 8 * NODES, TXNS_MAX = 60000, STEPS_MAX = 3, REST_MS_MAX = 160 };
+enum { NODES = 9, CLIENTS = 20 * NODES, TXNS_MAX = 60000, STEPS_MAX = 3 };
+enum { BURST_EVERY_MS = 450, BURST_MS = 8, REST_MS_MAX = BURST_MS };
 enum { EPOCH_MS = 500, EPOCHS = 200 /* clients use the lists and customers of the present epoch */ };
 enum { LISTS_AT_ONCE = 8, LISTS = EPOCHS * LISTS_AT_ONCE, LIST_ITEMS_MAX = 200 };
 enum { CUSTOMERS_AT_ONCE = 6, CUSTOMERS = EPOCHS * CUSTOMERS_AT_ONCE };
@@ -113,8 +114,12 @@ static void choose_lists(struct attempt *t, uint32_t number, struct buf *sql)
 static void choose_transfer(struct attempt *t, uint32_t number, struct buf *sql)
 {
     uint32_t payer = below(ACCOUNTS), payee = (payer + FAMILIES * (1 + below(FAMILY_SIZE - 1))) % ACCOUNTS;
-    buf_printf(sql, "UPDATE accounts SET balance = balance - 1 WHERE id = %u;", payer);
-    buf_printf(sql, "UPDATE accounts SET balance = balance + 1 WHERE id = %u;", payee);
+    bool payer_is_first = payer < payee || below(20) == 0; /* deadlocks are rare, or their queues would never end */
+    for (int i = 0; i < 2; i++) {
+        bool pays = (i == 0) == payer_is_first;
+        buf_printf(sql, "UPDATE accounts SET balance = balance %c 1 WHERE id = %u;", pays ? '-' : '+',
+                   pays ? payer : payee);
+    }
     buf_printf(sql, "INSERT INTO transfers (txn, payer, payee) VALUES (%u, %u, %u) RETURNING id;", number, payer,
                payee);
 }
@@ -233,7 +238,10 @@ static void on_error(struct pg_client *pg, const char *sqlstate, const char *mes
     end_txn(number, is_unknown ? LIST_UNKNOWN : LIST_ABORTED);
 }
 
-static bool is_wanted(struct pg_client *pg) { return !now.is_ending; }
+static bool is_wanted(struct pg_client *pg)
+{
+    return !now.is_ending && world_now_ns(now.rig.w) / NS_PER_MS % BURST_EVERY_MS < BURST_MS;
+}
 
 static void start_clients(void *ctx)
 {
@@ -473,6 +481,20 @@ static void judge_key_tables(void)
     }
 }
 
+/* Since the last start of each node. */
+static unsigned count_shared_commits(void)
+{
+    uint64_t count = 0;
+    for (const struct sim_server *server = now.rig.c->servers; server < now.rig.c->servers + NODES; server++) {
+        for (unsigned shard = 0; shard < server->node->shard_count; shard++) {
+            struct data_stats stats;
+            data_stats(server->node->shards[shard].data, &stats);
+            count += stats.commits_grouped;
+        }
+    }
+    return (unsigned)count;
+}
+
 /* The run must have done what it is for. */
 static void judge_coverage(uint64_t seed)
 {
@@ -488,9 +510,10 @@ static void judge_coverage(uint64_t seed)
     for (struct catalog_at at = {0}; catalog_each_of(catalog, rows, &at, &p); partitions++)
         for (size_t i = 0; i < p.count; i++) nodes |= 1u << store_addr_node(p.replicas[i].store);
     printf("seed %d: %u partitions on %d nodes; of %u transactions, %u on lists, %u transfers, %u audits and %u orders "
-           "committed, %u met a duplicate, %u unknown\n",
+           "committed, %u shared a commit, %u met a duplicate, %u unknown\n",
            (int)seed, partitions, __builtin_popcount(nodes), now.txn_count, committed[ON_LISTS], committed[TRANSFER],
-           committed[AUDIT], committed[ORDER], duplicates, unknown);
+           committed[AUDIT], committed[ORDER], count_shared_commits(), duplicates, unknown);
+    if (now.isolation == TXN_READ_COMMITTED && count_shared_commits() == 0) FIND("no commit was shared");
     if (partitions < 4 || __builtin_popcount(nodes) <= 3) FIND("the database has not spread");
     if (committed[ON_LISTS] == 0 || committed[TRANSFER] == 0 || committed[AUDIT] == 0 || duplicates == 0)
         FIND("some kind of transaction never ended");
@@ -526,8 +549,9 @@ static void open_cluster(uint64_t seed)
     now.rig.c = sim_cluster_new(w, &(struct sim_cluster_options){.nodes = NODES,
                                                                  .shards = 1 + (seed % 4 == 3),
                                                                  .partitions = 2,
-                                                                 .fault_every_ns = 3 * NS_PER_S / 2,
+                                                                 .fault_every_ns = NS_PER_S,
                                                                  .faults = now.has_faults ? faults : 0});
+    for (unsigned i = 0; i < NODES; i++) sim_disk_options(now.rig.c->servers[i].machine)->sync_ns_max = 5 * NS_PER_MS;
     now.admin = (struct scripted_client){world_node_new(w, "10.9.0.1"), now.rig.c->servers[0].address,
                                          .database = "cairn"};
     world_start(now.admin.machine, 1, NULL, NULL);
@@ -579,6 +603,8 @@ static bool survives(uint64_t seed, bool has_faults)
 
 static uint64_t first_seed = 1, last_seed;
 
+static bool survives_splits(uint64_t seed) { return survives(seed, false); }
+
 static void test_a_storm_loses_nothing(void **state)
 {
     unsigned failed = 0;
@@ -586,7 +612,13 @@ static void test_a_storm_loses_nothing(void **state)
     assert_int_equal(failed, 0);
 }
 
-static void test_splits_and_moves_alone_cause_no_error(void **state) { assert_true(survives(first_seed, false)); }
+static void test_splits_and_moves_alone_cause_no_error(void **state)
+{
+    assert_true(survives_splits(first_seed));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("group_members_overlap", survives_splits, 1));
+#endif
+}
 
 int main(int argc, char **argv)
 {
