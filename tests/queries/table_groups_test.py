@@ -11,7 +11,6 @@ SCHEMA = """
 CREATE TABLE shop (id int PRIMARY KEY, sold int);
 CREATE TABLE "Sale" ("shop, id" bigint REFERENCES shop, id int, note text, PRIMARY KEY ("shop, id", id),
     UNIQUE ("shop, id", note));
-CREATE INDEX by_note ON "Sale" (note);
 CREATE TABLE visit (amount int, shop int);
 INSERT INTO shop SELECT generate_series(1, 20), 0;
 """
@@ -53,6 +52,7 @@ def check_advice(connections):
     assert rows(cairn, ADVICE) == []
     sell(connections, range(60))
     statements = [statement for statement, in rows(cairn, ADVICE, True)]
+    rows(cairn, """CREATE INDEX by_note ON "Sale" (note)""")  # with it, no sale would stay in one partition
     assert len(statements) == 3 and "key = 'shop', colocate_with = 'public.shop'" in statements[2], statements
     rows(cairn, statements[0])
     assert rows(cairn, ADVICE, True) == [(statement,) for statement in statements[1:]]

@@ -3,7 +3,8 @@
  *
  * Each table gets the column whose value other tables of the same transaction have most often. Two tables are linked if they mostly
  * agree in those columns. Linked tables are advised as a group only if that makes most of their transactions local: one table that
- * all of them write under another key would make each commit cross partitions, which costs more than the group gains. */
+ * all of them write under another key would make each commit cross partitions, which costs more than the group gains. So would an
+ * index that stays in the database's own partitions. */
 #include "sql/catalog/placement/group_advice.h"
 
 #include <stdlib.h>
@@ -91,17 +92,18 @@ static void read_sample(struct advice *a, struct bytes sample)
 
 /* ---- columns ---- */
 
+static bool has_value(const struct write *write) { return write->column != 0 && write->column < SAMPLED_INDEX; }
+
 static void count_agreements(struct advice *a, const struct transaction *t, const struct write *write)
 {
-    if (write->table == NO_TABLE || write->column == 0) return;
+    if (write->table == NO_TABLE || !has_value(write)) return;
     struct table *table = &a->tables[write->table];
     size_t at = 0;
     while (at < COLUMNS_MAX && table->columns[at].number != write->column && table->columns[at].number != 0) at++;
     if (at == COLUMNS_MAX) return;
     table->columns[at].number = write->column;
     for (const struct write *other = t->writes; other < t->writes + t->count; other++)
-        table->columns[at].agreements += other->table != write->table && other->column != 0 &&
-                                         other->hash == write->hash;
+        table->columns[at].agreements += other->table != write->table && has_value(other) && other->hash == write->hash;
 }
 
 static void choose_columns(struct advice *a)
@@ -150,6 +152,23 @@ struct keys {
     size_t count;
 };
 
+static uint32_t bucket_of(uint32_t hash, uint32_t partitions)
+{
+    return placement_bucket_of(partitions, placement_hash_of((uint64_t)hash << 32));
+}
+
+/* While the number of partitions is not chosen, no two values are taken to share one. */
+static bool share_partition(const struct write *a, const struct write *b, uint32_t partitions)
+{
+    return partitions != 0 ? bucket_of(a->hash, partitions) == bucket_of(b->hash, partitions) : a->hash == b->hash;
+}
+
+static bool changes_global_index(const struct advice *a, const struct write *write)
+{
+    return write->column >= SAMPLED_INDEX && write->column != SAMPLED_READ &&
+           write->column - SAMPLED_INDEX != a->tables[write->table].column;
+}
+
 static void count_transaction(const struct advice *a, const struct transaction *t, unsigned group,
                               struct advised_group *out, struct keys *keys)
 {
@@ -157,9 +176,10 @@ static void count_transaction(const struct advice *a, const struct transaction *
     bool writes_group = false, crosses = false;
     for (const struct write *write = t->writes; write < t->writes + t->count; write++) {
         bool is_member = write->table != NO_TABLE && a->tables[write->table].group == group;
-        writes_group = writes_group || is_member;
+        writes_group = writes_group || (is_member && write->column != SAMPLED_READ);
         if (is_member && is_chosen(a, write) && first == NULL) first = write;
-        crosses = crosses || !is_member || (is_chosen(a, write) && write->hash != first->hash);
+        crosses = crosses || !is_member || changes_global_index(a, write) ||
+                  (is_chosen(a, write) && !share_partition(write, first, out->partitions));
     }
     out->transactions += writes_group;
     if (first == NULL || crosses) return;
@@ -174,7 +194,7 @@ static size_t count_collisions(const struct keys *keys, uint32_t partitions)
     bool taken[PARTITIONS_MAX] = {0};
     size_t collisions = 0;
     for (size_t i = 0; i < keys->count; i++) {
-        uint32_t bucket = placement_bucket_of(partitions, placement_hash_of((uint64_t)keys->hashes[i] << 32));
+        uint32_t bucket = bucket_of(keys->hashes[i], partitions);
         collisions += taken[bucket];
         taken[bucket] = true;
     }
@@ -210,6 +230,8 @@ static bool judge_group(struct advice *a, unsigned group, unsigned nodes, struct
     qsort(out->tables, out->table_count, sizeof *out->tables, by_oid);
     for (size_t i = 0; i < a->transaction_count; i++) count_transaction(a, &a->transactions[i], group, out, &keys);
     out->partitions = choose_partitions(&keys, nodes);
+    out->transactions = out->local = 0;
+    for (size_t i = 0; i < a->transaction_count; i++) count_transaction(a, &a->transactions[i], group, out, &keys);
     return out->transactions >= TRANSACTIONS_MIN && 100 * out->local >= LOCAL_PERCENT_MIN * out->transactions &&
            keys.count >= KEYS_MIN;
 }

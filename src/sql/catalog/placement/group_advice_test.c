@@ -34,6 +34,11 @@ static void commit(void)
 
 static size_t advise(void) { return group_advice(buf_view(&now.sample), 3, &now.arena, &now.groups); }
 
+static uint32_t bucket_of(uint64_t value)
+{
+    return placement_bucket_of(now.groups->partitions, (uint16_t)(hash_of(value) >> 16));
+}
+
 /* The log has no primary key, and names the shop in its second column. */
 static void sell(uint64_t shop, uint64_t sold_in)
 {
@@ -68,11 +73,11 @@ static void test_each_table_gets_the_column_that_the_others_repeat(void **state)
     assert_int_equal(now.groups->tables[2].oid, LOG);
     assert_int_equal(now.groups->tables[2].column, 2);
     assert_int_equal(now.groups->transactions, RUNS);
-    assert_int_equal(now.groups->local, RUNS - RUNS / 10);
+    unsigned local = 0;
+    for (uint64_t i = 0; i < RUNS; i++) local += i % 10 != 0 || bucket_of(99) == bucket_of(i % 8);
+    assert_int_equal(now.groups->local, local);
     for (uint64_t a = 0; a < 8; a++)
-        for (uint64_t b = 0; b < a; b++)
-            assert_int_not_equal(placement_bucket_of(now.groups->partitions, (uint16_t)(hash_of(a) >> 16)),
-                                 placement_bucket_of(now.groups->partitions, (uint16_t)(hash_of(b) >> 16)));
+        for (uint64_t b = 0; b < a; b++) assert_int_not_equal(bucket_of(a), bucket_of(b));
 }
 
 static void test_unrelated_tables_form_groups_of_their_own(void **state)
@@ -96,6 +101,18 @@ static void test_nothing_is_advised_if_commits_would_cross(void **state)
         commit();
     }
     assert_int_equal(advise(), 0);
+}
+
+static void test_other_indexes_and_validated_reads_cross(void **state)
+{
+    for (uint64_t i = 0; i < RUNS; i++) {
+        sell(i % 8, i % 8);
+        sampled_write_add(&now.writes, (struct sampled_write){SALE, SAMPLED_INDEX + (i < 5 ? 0 : i < 10 ? 2 : 1)});
+        sampled_write_add(&now.writes, (struct sampled_write){i >= RUNS - 5 ? AUDIT : SHOP, SAMPLED_READ});
+        commit();
+    }
+    assert_int_equal(advise(), 1);
+    assert_int_equal(now.groups->local, RUNS - 15);
 }
 
 static void test_nothing_is_advised_for_one_key_or_few_transactions(void **state)
@@ -138,6 +155,7 @@ int main(void)
         TEST(test_each_table_gets_the_column_that_the_others_repeat),
         TEST(test_unrelated_tables_form_groups_of_their_own),
         TEST(test_nothing_is_advised_if_commits_would_cross),
+        TEST(test_other_indexes_and_validated_reads_cross),
         TEST(test_nothing_is_advised_for_one_key_or_few_transactions),
         TEST(test_any_sample_gives_well_formed_groups),
     };

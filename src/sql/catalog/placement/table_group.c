@@ -39,11 +39,22 @@ static bool begins_with_partition_key(const struct relation *table, const struct
     return true;
 }
 
+static bool may_be_local_by_itself(const struct relation *table, const struct index *index)
+{
+    return !index->primary && index->method == INDEX_BTREE && index->buckets == 0 && !index_is_of_elements(index) &&
+           exclusion_of_index(table, index) == NULL;
+}
+
 static bool is_local_by_itself(const struct relation *table, const struct index *index)
 {
-    return table_is_in_group(table) && !index->primary && index->method == INDEX_BTREE && index->buckets == 0 &&
-           !index_is_of_elements(index) && exclusion_of_index(table, index) == NULL &&
-           begins_with_partition_key(table, index);
+    return table_is_in_group(table) && may_be_local_by_itself(table, index) && begins_with_partition_key(table, index);
+}
+
+uint16_t group_key_that_localizes(const struct relation *table, const struct index *index)
+{
+    const struct index_key *first = &index->keys[0];
+    bool may = may_be_local_by_itself(table, index) && first->column >= 0 && first->sort_locale == NULL;
+    return may ? (uint16_t)table->columns[first->column].number : 0;
 }
 
 void group_localize_index(const struct relation *table, struct index *index)

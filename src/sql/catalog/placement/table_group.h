@@ -39,6 +39,8 @@ void group_put_head(const struct placement *placement, uint32_t bucket, uint32_t
 void group_localize_index(const struct relation *table, struct index *index);
 void group_localize_indexes(struct relation *table);
 void group_reset_indexes(struct relation *table); /* undoes that, before the table gets another placement */
+/* The number of the column by which a group would make the index local; 0: there is none. */
+uint16_t group_key_that_localizes(const struct relation *table, const struct index *index);
 
 /* ---- the stored keys of any table's rows ---- */
 

@@ -2,10 +2,13 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/catalog/placement/write_sample.h"
 
+#include "base/cluster_version.h"
 #include "base/mem.h"
+#include "router/gate/gate.h"
 #include "scalar/value/scalar.h"
 #include "sql/catalog/placement/group_advice.h"
 #include "sql/catalog/placement/regional.h"
+#include "sql/catalog/placement/table_group.h"
 #include "sql/catalog/txn/usage.h"
 
 enum { ONE_IN = 32, ROWS_MAX = 400, KEYLESS_COLUMNS_MAX = 8 };
@@ -49,8 +52,7 @@ static void note_columns(const struct relation *table, const struct value *value
     if (noted == 0) sampled_write_add(writes, (struct sampled_write){table->oid});
 }
 
-void write_sampling_note_row(struct sql_txn *txn, struct write_sampling *sampling, const struct relation *table,
-                             const struct value *values)
+static bool samples(struct sql_txn *txn, struct write_sampling *sampling, const struct relation *table)
 {
     if (sampling->state == SAMPLING_UNDECIDED) {
         struct write_sample *sample = usage_write_sample(txn);
@@ -58,15 +60,50 @@ void write_sampling_note_row(struct sql_txn *txn, struct write_sampling *samplin
         bool is_due = value_hash(TYPE_INT8, value_int((int64_t)sample->seen++), 0) % ONE_IN == 0;
         sampling->state = is_due || sample->kept < SAMPLED_TRANSACTIONS ? SAMPLING_ON : SAMPLING_OFF;
     }
-    if (sampling->state == SAMPLING_OFF || table->temporary) return;
-    note_columns(table, values, &sampling->writes);
-    if (++sampling->rows > ROWS_MAX || sampling->writes.n > (size_t)SAMPLED_WRITES_MAX * SAMPLED_WRITE_BYTES)
+    return sampling->state == SAMPLING_ON && !table->temporary;
+}
+
+static void check_bounds(struct write_sampling *sampling)
+{
+    if (sampling->rows > ROWS_MAX || sampling->writes.n > (size_t)SAMPLED_WRITES_MAX * SAMPLED_WRITE_BYTES)
         sampling->state = SAMPLING_OFF;
+}
+
+void write_sampling_note_row(struct sql_txn *txn, struct write_sampling *sampling, const struct relation *table,
+                             const struct value *values)
+{
+    if (!samples(txn, sampling, table)) return;
+    note_columns(table, values, &sampling->writes);
+    sampling->rows++;
+    check_bounds(sampling);
+}
+
+static void note_use(struct sql_txn *txn, struct write_sampling *sampling, const struct relation *table, uint16_t use)
+{
+    if (!gate_has_feature(data_gate(data_of(txn->data)), FEATURE_PROMISED_LOCKS)) return;
+    sampled_write_add(&sampling->writes, (struct sampled_write){table->oid, use});
+    check_bounds(sampling);
+}
+
+void write_sampling_note_index(struct sql_txn *txn, struct write_sampling *sampling, const struct relation *table,
+                               const struct index *index)
+{
+    if (!samples(txn, sampling, table)) return;
+    uint16_t key = group_key_that_localizes(table, index);
+    bool was_made_local = index->local_id != 0 &&
+                          !(table_is_in_group(table) && key == (uint16_t)table->placement.key_numbers[0]);
+    if (!was_made_local) note_use(txn, sampling, table, SAMPLED_INDEX + key);
+}
+
+void write_sampling_note_validated_read(struct sql_txn *txn, struct write_sampling *sampling,
+                                        const struct relation *table)
+{
+    if (samples(txn, sampling, table)) note_use(txn, sampling, table, SAMPLED_READ);
 }
 
 void write_sampling_end(struct sql_txn *txn, struct write_sampling *sampling, bool committed)
 {
-    if (committed && sampling->state == SAMPLING_ON && sampling->writes.n != 0) {
+    if (committed && sampling->state == SAMPLING_ON && sampling->rows != 0) {
         struct write_sample *sample = usage_write_sample(txn);
         if (sample->transactions == NULL) sample->transactions = mem_zalloc(SAMPLED_TRANSACTIONS * sizeof(struct buf));
         struct buf *slot = &sample->transactions[sample->kept++ % SAMPLED_TRANSACTIONS];

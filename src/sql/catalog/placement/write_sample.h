@@ -19,7 +19,7 @@ struct write_sample {
 void write_sample_deinit(struct write_sample *sample);
 void write_sample_put(const struct write_sample *sample, struct buf *out); /* as group_advice reads it */
 
-/* Of the transaction that is open. All zero before its first write. */
+/* Of the transaction that is open. All zero before its first write or validated read. */
 struct write_sampling {
     enum { SAMPLING_UNDECIDED, SAMPLING_ON, SAMPLING_OFF } state;
     unsigned rows;
@@ -27,6 +27,10 @@ struct write_sampling {
 };
 void write_sampling_note_row(struct sql_txn *txn, struct write_sampling *sampling, const struct relation *table,
                              const struct value *values);
+void write_sampling_note_index(struct sql_txn *txn, struct write_sampling *sampling, const struct relation *table,
+                               const struct index *index); /* whose entries have changed */
+void write_sampling_note_validated_read(struct sql_txn *txn, struct write_sampling *sampling,
+                                        const struct relation *table);
 void write_sampling_end(struct sql_txn *txn, struct write_sampling *sampling, bool committed);
 
 #endif

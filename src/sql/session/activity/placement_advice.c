@@ -67,9 +67,9 @@ static void put_group(struct sql_txn *txn, const struct advised_group *group, st
     const struct advised_table *end = group->tables + group->table_count;
     const struct relation *base = NULL;
     struct buf statement = {0};
-    const char *reason = arena_printf(
-        &txn->arena, "%u of %u sampled transactions on these %zu tables write rows with one value of the key",
-        group->local, group->transactions, group->table_count);
+    const char *reason = arena_printf(&txn->arena,
+                                      "%u of %u sampled transactions on these %zu tables would commit in one partition",
+                                      group->local, group->transactions, group->table_count);
     for (const struct advised_table *advised = group->tables; advised < end; advised++) {
         const struct relation *table = find_table(txn, advised);
         if (table == NULL) return;

@@ -262,6 +262,8 @@ struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_option
     catalog_guard_for_locks(txn, true);
     if (relation->kind != OBJECT_VIRTUAL) (scan->only_reads ? catalog_guard_read : catalog_guard)(txn, relation);
     catalog_guard_for_locks(txn, false);
+    if (txn->settings->isolation == SQL_SERIALIZABLE && relation->kind == OBJECT_TABLE)
+        write_sampling_note_validated_read(txn, &txn->storage->sampling, relation);
     return scan;
 }
 

@@ -196,6 +196,14 @@ static bool queue_events(struct table_writer *holder, const struct row_change *c
 
 /* Runs all steps in one table. If step 3 finds that the row must move, it stops there and sets *out_moves_to. `moves_out` marks the
  * delete that is the first half of such a move. */
+/* An update may move its row to another key. */
+static void sample_change(const struct table_writer *holder, const struct row_change *change)
+{
+    struct write_sampling *sampling = &holder->txn->storage->sampling;
+    if (change->old != NULL) write_sampling_note_row(holder->txn, sampling, holder->table, old_values(change));
+    if (change->values != NULL) write_sampling_note_row(holder->txn, sampling, holder->table, change->values);
+}
+
 static bool run_steps(struct table_writer *writer, struct table_writer *holder, struct row_change *change,
                       bool moves_out, const struct relation **out_moves_to, struct sql_error *err)
 {
@@ -226,9 +234,7 @@ static bool run_steps(struct table_writer *writer, struct table_writer *holder, 
     if (!write_row(holder, change, moves_out, &kept, err)) return false;
     if (!kept) return true;
     change->outcome = ROW_WRITTEN;
-    if (!holder->rewriting)
-        write_sampling_note_row(holder->txn, &holder->txn->storage->sampling, holder->table,
-                                change->values != NULL ? change->values : old_values(change));
+    if (!holder->rewriting) sample_change(holder, change);
     return queue_events(holder, change, moves_out, err) && require(change->check_option, change, err) &&
            pending_make_room(holder->txn, err);
 }

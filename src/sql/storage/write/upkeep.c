@@ -189,6 +189,9 @@ bool index_keep(struct sql_txn *txn, const struct relation *table, const struct 
         if (index->valid || strncmp(err->sqlstate, "22", 2) != 0) return false;
         before = (struct entry_list){0};
     }
-    return row_entries(txn, table, index, new_row, scratch, &after, err) &&
-           entry_list_change(before, after, (struct entry_writer){remove_pending, add_pending, &upkeep});
+    if (!row_entries(txn, table, index, new_row, scratch, &after, err) ||
+        !entry_list_change(before, after, (struct entry_writer){remove_pending, add_pending, &upkeep}))
+        return false;
+    if (upkeep.changes != 0) write_sampling_note_index(txn, &txn->storage->sampling, table, index);
+    return true;
 }
