@@ -298,6 +298,29 @@ static void test_a_rival_sees_a_commit_that_was_on_its_way(void **state)
     expect(rival_waits_after_an_unknown_outcome, "doubt_released_as_abort");
 }
 
+static void share_key(struct actor *a)
+{
+    txn_begin(a->s, (struct txn_options){0});
+    OK(lock_key(a, "guard", DATA_KEY_SHARE, DATA_KEYS_ONLY));
+}
+
+static bool bundled_grants_have_the_floor(uint64_t seed)
+{
+    struct actor sharers[8] = {0};
+    bool all_have = true;
+    start(seed);
+    for (size_t i = 0; i < ARRAY_COUNT(sharers); i++) actor_start(&now.rig, now.third_node, &sharers[i], share_key);
+    for (size_t i = 0; i < ARRAY_COUNT(sharers); i++) actor_wait(&sharers[i]);
+    hlc_t floor = leader_of(locks_leader())->promises.floor;
+    for (size_t i = 0; i < ARRAY_COUNT(sharers); i++) all_have = all_have && sharers[i].s->floor == floor;
+    return end(all_have && floor != 0);
+}
+
+static void test_a_grant_in_a_bundle_names_the_floor(void **state)
+{
+    expect(bundled_grants_have_the_floor, "bundle_lacks_floor");
+}
+
 /* ---- other leaders ---- */
 
 static bool next_leader_starts_above_the_promise(void)
@@ -440,6 +463,7 @@ int main(void)
         cmocka_unit_test(test_a_missed_deadline_falls_back_on_a_prepare),
         cmocka_unit_test(test_a_commit_does_not_outlast_its_promise),
         cmocka_unit_test(test_a_rival_sees_a_commit_that_was_on_its_way),
+        cmocka_unit_test(test_a_grant_in_a_bundle_names_the_floor),
         cmocka_unit_test(test_later_leaders_start_above_a_promise),
         cmocka_unit_test(test_a_change_of_guarded_keys_waits_for_promises),
         cmocka_unit_test(test_no_promise_passes_a_write_that_is_on_its_way),

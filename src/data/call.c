@@ -3,6 +3,7 @@
 #include "base/large.h"
 #include "base/mem.h"
 #include "data/data_internal.h"
+#include "data/txn/bundles.h"
 #include "data/txn/follower_reads.h"
 #include "data/txn/forgets.h"
 #include "data/txn/promises.h"
@@ -235,10 +236,15 @@ static void run_calls(struct data *d, struct data_session *s, struct call *calls
 
 void calls_run(struct data *d, struct call *calls, size_t count) { run_calls(d, NULL, calls, count); }
 
-void session_calls_run(struct data_session *s, struct call *calls, size_t count)
+void session_calls_run_alone(struct data_session *s, struct call *calls, size_t count)
 {
     for (size_t i = 0; s->patient && i < count; i++) calls[i].request.timeout_ns = session_timeout_ns(s);
     run_calls(s->data, s, calls, count);
+}
+
+void session_calls_run(struct data_session *s, struct call *calls, size_t count)
+{
+    if (count != 1 || !bundle_run(s, calls)) session_calls_run_alone(s, calls, count);
     for (const struct call *c = calls; c < calls + count; c++)
         if (c->status == ST_OK && asks_for_locks(&c->request))
             session_raise_floor(s, txn_floor_get(buf_view(&c->result)));

@@ -230,6 +230,7 @@
     X(TXN_OP_READ_AT,       txn_op_read_at,       READS,   ONE,   SERVED,   0) \
     X(TXN_OP_AWAIT,         txn_op_await,         READS,   ONE,   SERVED,   0) \
     X(TXN_OP_DRAW,          txn_op_draw,          READS,   ONE,   SERVED,   0) \
+    X(TXN_OP_BUNDLE,        NULL,                 READS,   ONE,   SERVED,   OP_USES_LOCKS) \
     X(TXN_OP_LOCK_FREE,     NULL,                 READS,   ONE,   SERVED,   OP_USES_LOCKS)
 
 /* opcode, function, effect, traits */

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/data_internal.h"
+#include "data/txn/bundles.h"
 #include "data/txn/promises.h"
 
 /* A leader that is silent for so long is being replaced, and an ended transaction reclaims nothing from its successor. */
@@ -63,6 +64,7 @@ void release_sites(struct data_session *s, struct txn *t)
         struct call c;
         call_init(&c, &(struct txn_address){site->address.table, site->address.rows, site->lo}, TXN_OP_RELEASE, header);
         if (has_locks && !site->knows_of_end) release_send(s, &c, &site->hi);
+        else if (site->knows_of_end) bundle_send_release(t->data, &c, site);
         else call_send_up_to(t->data, &c, &site->hi);
     }
     buf_clear(&t->beat.sites);

@@ -69,6 +69,7 @@ enum txn_opcode {
     TXN_OP_RECLAIM,                     /* txn_reclaim.h */
     TXN_OP_READ_AT = OPCODE_TXN + 0x50, /* txn_read_at.h */
     TXN_OP_AWAIT = OPCODE_TXN + 0x58,   /* txn_await.h */
+    TXN_OP_BUNDLE = OPCODE_TXN + 0x68,  /* txn_bundle.h */
 };
 static inline bool txn_is_op(uint16_t opcode) { return (opcode & 0xff00) == OPCODE_TXN; }
 

@@ -34,6 +34,7 @@
 #include "model/kv/kv_span.h"
 #include "model/op_table.h"
 #include "model/txn/txn.h"
+#include "model/txn/txn_bundle.h"
 #include "model/txn/txn_promise.h"
 #include "model/txn/txn_reclaim.h"
 #include "replica/txn/free_locks.h"
@@ -166,6 +167,12 @@ static void release_aborted(struct txn_leader *l, struct holder *h)
 /* ---- tickets ---- */
 
 static bool is_plain(const struct txn_ticket *t) { return !txn_is_op(t->op.opcode); }
+
+static bool has_valid_header(struct txn_ticket *t)
+{
+    return txn_header_get(&t->body, &t->header) && t->header.owner != 0 &&
+           txn_flags_are_known(t->op.opcode, t->header.flags);
+}
 
 static void ticket_unlink(struct txn_ticket *t)
 {
@@ -697,6 +704,48 @@ static bool admit(struct txn_ticket *t, bool expired)
     }
 }
 
+/* ---- bundles: see model/txn/txn_bundle.h ---- */
+
+/* A part is admitted as it would be alone, with a ticket that lasts only for this call. It leaves no place in a queue. */
+static void answer_part(const struct txn_ticket *bundle, const struct op *op, struct buf *out)
+{
+    struct txn_leader *l = bundle->leader;
+    struct txn_ticket part = {
+        .leader = l, .request = bundle->request, .op = *op, .body = reader_of(op->body), .came_ns = bundle->came_ns};
+    if (!has_valid_header(&part)) return;
+    if (op->opcode == TXN_OP_LOCK) part.header.flags |= TXN_FLAG_NOWAIT;
+    if (admit(&part, false)) {
+        if (replica_read_leased(l->replica, op, out) && op->opcode == TXN_OP_CONFIRM) promises_answer(l, op, out, 0);
+    } else if (part.state == TICKET_ANSWERED && part.status == ST_OK && op->opcode != TXN_OP_LOCK) {
+        buf_put_bytes(out, buf_view(&part.result));
+    }
+    bool asks_for_locks = op->opcode == TXN_OP_LOCK || op->opcode == TXN_OP_LOCK_FREE;
+    hlc_t floor = out->n != 0 && asks_for_locks && !MUTATION("bundle_lacks_floor") ? promises_floor_for(&part) : 0;
+    if (floor != 0) result_int(out, (int64_t)floor);
+    l->replica->host->stats.lock_requests += asks_for_locks;
+    ticket_unlink(&part);
+    buf_deinit(&part.result);
+    buf_deinit(&part.lenders);
+}
+
+static void answer_bundle(struct txn_ticket *t)
+{
+    struct buf results = {0}, result = {0};
+    struct reader in = t->body;
+    struct op op;
+    for (unsigned i = 0; i < TXN_BUNDLE_PARTS_MAX && reader_left(&in) != 0 && txn_bundle_get(&in, &op); i++) {
+        buf_clear(&result);
+        answer_part(t, &op, &result);
+        buf_put_lp(&results, buf_view(&result));
+    }
+    if (reader_done(&in)) ticket_verdict(t, VERDICT_OK, 0, buf_view(&results));
+    else refuse_malformed(t);
+    buf_deinit(&results);
+    buf_deinit(&result);
+}
+
+/* ---- requests ---- */
+
 /* The request goes on to the replica. */
 static void ticket_pass(struct txn_ticket *t)
 {
@@ -753,10 +802,10 @@ bool txn_leader_holds_back(struct replica *r, struct replica_request *q)
     if (is_plain(t)) lock_owner_join(&l->locks, &t->plain, 0);
     else l->used_ns = now_ns;
     r->host->stats.lock_requests += op.opcode == TXN_OP_LOCK || op.opcode == TXN_OP_LOCK_FREE;
-    bool well_formed = is_plain(t) || (txn_header_get(&t->body, &t->header) && t->header.owner != 0 &&
-                                       txn_flags_are_known(op.opcode, t->header.flags));
-    if (!well_formed) refuse_malformed(t);
-    bool passes = well_formed && admit(t, false);
+    bool passes = false;
+    if (!is_plain(t) && !has_valid_header(t)) refuse_malformed(t);
+    else if (op.opcode == TXN_OP_BUNDLE) answer_bundle(t);
+    else passes = admit(t, false);
     if (passes) ticket_pass(t);
     wake_if_needed(l);
     return !passes;
