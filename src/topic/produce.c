@@ -7,7 +7,6 @@
 
 #include "base/mutation.h"
 #include "data/clock.h"
-#include "data/shared_read.h"
 #include "data/txn/deferred.h"
 #include "topic/topic_internal.h"
 
@@ -139,19 +138,14 @@ static const struct deferred_type deferred_records = {DEFERRED_RECORDS, append_b
 
 /* ---- noting a record ---- */
 
-static enum status open_topic(struct data_session *s, struct bytes name, void *out, struct error *err)
-{
-    return topic_open(s, name, MAY_WRITE, out, err);
-}
-
 /* The definition is read outside the transaction, which a change of the topic's settings is not to fail. */
 static enum status note_topic(struct data_session *s, struct data_session *outside, struct bytes name,
                               struct arena_budget *budget, struct error *err)
 {
     struct used_topic used;
-    enum status st = data_read_shared(outside, open_topic, name, &used.topic, sizeof used.topic, err);
+    enum status st = topic_open_shared(outside, name, MAY_WRITE, &used.topic, err);
     used.is_new = st == ST_NOT_FOUND;
-    if (used.is_new) st = open_topic(s, name, &used.topic, err);
+    if (used.is_new) st = topic_open(s, name, MAY_WRITE, &used.topic, err);
     if (st != ST_OK) return st;
     if (topic_setting_number(&used.topic.settings, TOPIC_MIN_INSYNC_REPLICAS) > 1 &&
         topic_replica_count(data_of(s), used.topic.table) == 1)

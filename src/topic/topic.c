@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "data/audited.h"
+#include "data/shared_read.h"
 #include "router/gate/gate.h"
 #include "topic/topic_await.h"
 #include "topic/topic_internal.h"
@@ -94,15 +95,26 @@ static enum status read_definition(struct data_session *s, uint32_t table, struc
     return value.found ? decode(table, name, value.value, out, err) : not_found(name, err);
 }
 
+static enum status find_definition(struct data_session *s, struct bytes name, void *out, struct error *err)
+{
+    uint32_t table;
+    enum status st = topic_table(s, false, &table, err);
+    if (st == ST_NOT_FOUND) return not_found(name, err);
+    return st == ST_OK ? read_definition(s, table, name, DATA_NO_LOCK, out, err) : st;
+}
+
 enum status topic_open(struct data_session *s, struct bytes name, unsigned privileges, struct topic *out,
                        struct error *err)
 {
-    uint32_t table;
     enum status st = topic_authorize(s, name, privileges, err);
-    if (st != ST_OK) return st;
-    st = topic_table(s, false, &table, err);
-    if (st == ST_NOT_FOUND) return not_found(name, err);
-    return st == ST_OK ? read_definition(s, table, name, DATA_NO_LOCK, out, err) : st;
+    return st == ST_OK ? find_definition(s, name, out, err) : st;
+}
+
+enum status topic_open_shared(struct data_session *s, struct bytes name, unsigned privileges, struct topic *out,
+                              struct error *err)
+{
+    enum status st = topic_authorize(s, name, privileges, err);
+    return st == ST_OK ? data_read_shared(s, find_definition, name, out, sizeof *out, err) : st;
 }
 
 void topic_await_definition(struct data_session *s, const struct topic *known, struct wakeup *wakeup)

@@ -46,6 +46,9 @@ bool topic_is_name(struct bytes name);
 enum status topic_authorize(struct data_session *s, struct bytes name, unsigned privileges, struct error *err);
 enum status topic_open(struct data_session *s, struct bytes name, unsigned privileges, struct topic *out,
                        struct error *err);
+/* The same for those who write and read records. They share a read that is under way, so the definition may be a moment old. */
+enum status topic_open_shared(struct data_session *s, struct bytes name, unsigned privileges, struct topic *out,
+                              struct error *err);
 /* For each topic that the session may read, by name, until `each` returns false. It may use the session. */
 enum status topic_each(struct data_session *s, bool (*each)(void *ctx, const struct topic *topic), void *ctx,
                        struct error *err);

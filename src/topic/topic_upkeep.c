@@ -9,8 +9,10 @@
 #include "base/mem.h"
 #include "data/bulk/erase.h"
 #include "data/clock.h"
+#include "router/gate/gate.h"
 #include "topic/topic_hold.h"
 #include "topic/topic_internal.h"
+#include "topic/topic_spread.h"
 
 #define PERIOD_NS           (2 * NS_PER_S)
 #define PRODUCERS_PERIOD_NS (600 * NS_PER_S)
@@ -131,6 +133,15 @@ static bool forget_batch(void *ctx, uint64_t now_ms)
 
 /* ---- passes ---- */
 
+/* A partition is the task of the node that leads its oldest batch. Only its head tells which batch that is. */
+static bool may_be_led_here(const struct topic_log *log)
+{
+    const struct gate_partition *place = topic_log_place(log);
+    struct log_key first;
+    return place == NULL || place->leader_node == gate_self(data_gate(data_of(log->session))) ||
+           bytes_compare(log_key_of(&first, log, LOG_BATCH, 0), point_unit(&place->lo)) < 0;
+}
+
 static bool visit_topic(void *ctx, const struct topic *topic)
 {
     const struct task *model = ctx;
@@ -138,9 +149,13 @@ static bool visit_topic(void *ctx, const struct topic *topic)
     struct topic_log *logs = mem_alloc(topic->partition_count * sizeof *logs);
     struct topic_head *heads = mem_alloc(topic->partition_count * sizeof *heads);
     struct error err;
-    for (uint32_t i = 0; i < topic->partition_count; i++) logs[i] = (struct topic_log){s, topic, i};
-    bool was_read = succeeded(topic_log_heads(logs, topic->partition_count, heads, &err), &err);
-    for (uint32_t i = 0; was_read && i < topic->partition_count; i++) {
+    size_t count = 0;
+    for (uint32_t i = 0; i < topic->partition_count; i++) {
+        logs[count] = (struct topic_log){s, topic, i};
+        count += may_be_led_here(&logs[count]);
+    }
+    bool was_read = succeeded(topic_log_heads(logs, count, heads, &err), &err);
+    for (size_t i = 0; was_read && i < count; i++) {
         struct task task = {model->chore, model->sweep, &logs[i]};
         struct log_key key;
         if (heads[i].exists && model->chore->is_due(topic, &heads[i], data_wall_ms(data_of(s))))
@@ -242,4 +257,5 @@ void topic_upkeep_start(struct data *d)
     sweeper_start(d, (struct sweep_source){PRODUCERS_PERIOD_NS, topic_find_table, visit_producers, &producers});
     sweeper_start(d, (struct sweep_source){PERIOD_NS, topic_find_table, visit_open_transactions});
     sweeper_start(d, (struct sweep_source){PERIOD_NS, topic_find_table, erase_deleted_topics});
+    sweeper_start(d, (struct sweep_source){PERIOD_NS, topic_find_table, topic_spread_sweep});
 }

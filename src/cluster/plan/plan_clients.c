@@ -7,6 +7,7 @@
 #include "cluster/control/leads.h"
 #include "cluster/plan/plan_step_internal.h"
 #include "model/catalog/catalog_database.h"
+#include "model/catalog/catalog_runs.h"
 
 #define CLIENTS_USE_MAX     1.5 /* a node gets replicas for its clients until it has so many times its share of the data */
 #define COPY_SECONDS_MIN    15u        /* that clients must have stayed before a replica is moved to them, … */
@@ -47,11 +48,13 @@ static bool would_be_crowded(struct planning *p, const struct catalog_partition 
 
 struct use_node *clients_node_of(struct planning *p, const struct catalog_partition *q, const struct plan_report *r)
 {
-    struct use_node *n = r != NULL && !p->joins ? use_node(&p->use, r->demand.clients_node) : NULL;
+    uint64_t of_run = catalog_run_leader(p->in->catalog, q); /* Kafka's clients are sent there */
+    struct use_node *n = r != NULL && !p->joins ? use_node(&p->use, of_run != 0 ? of_run : r->demand.clients_node)
+                                                : NULL;
     if (n == NULL || !use_may_get(n) || use_is_slow(n) || n->barred) return NULL;
     bool has_home = p->goal.voters != 0 && p->goal.region >= 0;
     if (has_home && n->named_region != p->goal.region) return NULL;
-    return would_be_crowded(p, q, n) ? NULL : n;
+    return of_run == 0 && would_be_crowded(p, q, n) ? NULL : n;
 }
 
 /* A copy costs more than an election, so the clients must have stayed longer: for a large partition, a minute. */
@@ -66,7 +69,8 @@ struct catalog_replica *clients_replica_to_move(struct step *s)
     const struct use_node *to = p->clients;
     struct catalog_partition *q = &s->to;
     struct catalog_replica *best = NULL;
-    if (to == NULL || !have_stayed(s->r) || q->count < 2 || !clone_may_go_to(p, q->id, s->w, to)) return NULL;
+    if (to == NULL || q->count < 2 || !clone_may_go_to(p, q->id, s->w, to)) return NULL;
+    if (!have_stayed(s->r) && catalog_run_leader(p->in->catalog, q) == 0) return NULL;
     double size = use_with_clones(&p->use, q->id, s->w).size;
     for (struct catalog_replica *m = q->replicas; m < q->replicas + q->count; m++) {
         const struct use_node *from = holder_of(p, m);

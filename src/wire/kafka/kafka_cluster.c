@@ -94,13 +94,14 @@ static bool is_listed(const struct kafka_message *message, uint64_t node_id)
     return false;
 }
 
-/* The leader is that of the Raft group which takes the appends, as that saves a hop. */
+/* The leader is the node that leads the Raft group which takes the appends, or soon will, as that saves a hop. */
 static void describe_partition(struct kafka_request *request, const struct topic *topic, struct kafka_partition *out)
 {
-    const struct gate_partition *place = topic_log_place(
-        &(struct topic_log){request->session, topic, (uint32_t)out->index});
-    bool has_leader = place != NULL && is_listed(&request->message, place->leader_node);
-    out->leader = (int32_t)(has_leader ? place->leader_node : gate_self(gate_of(request)));
+    struct topic_log log = {request->session, topic, (uint32_t)out->index};
+    uint64_t leader = topic_spread_leader(&request->server->spread, &log);
+    const struct gate_partition *place = topic_log_place(&log);
+    if (place != NULL && !is_listed(&request->message, leader)) leader = place->leader_node;
+    out->leader = (int32_t)(is_listed(&request->message, leader) ? leader : gate_self(gate_of(request)));
     for (size_t i = 0; place != NULL && i < place->replica_count; i++) {
         KAFKA_ADD(kafka_number, &request->arena, out->replicas)->value = (int32_t)place->replica_nodes[i];
         if (is_listed(&request->message, place->replica_nodes[i]))
@@ -111,6 +112,7 @@ static void describe_partition(struct kafka_request *request, const struct topic
 static void describe_topic(struct kafka_request *request, const struct topic *topic, struct kafka_topic *out)
 {
     struct kafka_partition *partitions = ARENA_ARRAY(&request->arena, struct kafka_partition, topic->partition_count);
+    topic_spread_refresh(&request->server->spread, request->session, topic);
     out->id = kafka_topic_uuid(topic->id);
     out->operations = kafka_operations(request, ON_TOPIC, out->name, request->message.wants_operations);
     out->partitions = (struct kafka_array){partitions, topic->partition_count};

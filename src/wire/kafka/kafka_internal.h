@@ -6,12 +6,14 @@
 #include "base/bytes_map.h"
 #include "data/access/access.h"
 #include "topic/topic_log.h"
+#include "topic/topic_spread.h"
 #include "topic/transaction.h"
 #include "wire/kafka/group.h"
 #include "wire/kafka/kafka_server.h"
 
 struct kafka_server {
     struct gathering *gatherings; /* topic/gathering.h */
+    struct topic_spread spread;
     struct data *data;
     struct env *env;
     struct kafka_server *of_default; /* that of the default project */

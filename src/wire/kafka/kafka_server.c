@@ -338,5 +338,6 @@ void kafka_server_configure(struct kafka_server *server, bool creates_topics, ui
 void kafka_server_free(struct kafka_server *server)
 {
     if (server == NULL) return;
+    topic_spread_deinit(&server->spread);
     mem_free(server);
 }

@@ -41,8 +41,11 @@ const struct topic *kafka_open_topic(struct kafka_request *request, struct kafka
                                      enum kafka_error passing)
 {
     struct topic topic;
-    enum status st = kafka_go_on(request) ? topic_open(request->session, asked->name, privileges, &topic, &request->err)
-                                          : ST_STOPPED;
+    bool is_frequent = request->message.call == KAFKA_PRODUCE || request->message.call == KAFKA_FETCH;
+    enum status st = ST_STOPPED;
+    if (kafka_go_on(request))
+        st = (is_frequent ? topic_open_shared : topic_open)(request->session, asked->name, privileges, &topic,
+                                                            &request->err);
     if (st == ST_OK) return arena_copy(&request->arena, &topic, sizeof topic);
     asked->error = kafka_topic_error(st, passing);
     if (st != ST_STOPPED) asked->error_text = kafka_error_text(request);
