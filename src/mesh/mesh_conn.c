@@ -227,6 +227,22 @@ static void on_ping(struct mesh_conn *c, struct mesh_frame *f)
 }
 
 /* Returns false if the connection is gone. */
+static bool on_bundle(struct mesh_conn *c, struct bytes body)
+{
+    struct mesh_frame f;
+    uint16_t shard;
+    c->frames++;
+    for (struct reader in = reader_of(body); reader_left(&in) != 0;) {
+        if (!mesh_bundle_next(&in, &f)) return conn_refuse(c, MESH_REFUSED_FAULT, "a bundle that makes no sense");
+        f.from_node = c->hello.from_node;
+        f.from_shard = c->hello.shard;
+        if (mesh_shard_of(c->mesh, f.endpoint, &shard)) mesh_arrived(c->mesh, &f, c->hello.lane);
+        else c->mesh->stats.unknown++;
+    }
+    return true;
+}
+
+/* Returns false if the connection is gone. */
 static bool on_frame(void *ctx, struct mesh_frame *f)
 {
     struct mesh_conn *c = ctx;
@@ -240,6 +256,7 @@ static bool on_frame(void *ctx, struct mesh_frame *f)
     if (f->kind <= MESH_PONG || (f->kind >= MESH_ANSWER))
         return conn_refuse(c, MESH_REFUSED_FAULT, "a frame of a kind that only the mesh itself sends");
     bool call = c->id != 0;
+    if (f->kind == MESH_BUNDLE && !call) return on_bundle(c, f->body);
     if (call &&
         (c->asked || (c->hello.from_node == 0 && f->kind != MESH_JOIN && f->kind != MESH_WHO && f->kind != MESH_EMPTY)))
         return conn_refuse(c, MESH_REFUSED_FAULT,

@@ -12,7 +12,7 @@
 #include "base/hex.h"
 #include "base/large.h"
 
-_Static_assert((unsigned)MESH_KIND_COUNT < (unsigned)MESH_ANSWER,
+_Static_assert((unsigned)MESH_KIND_COUNT < (unsigned)MESH_BUNDLE,
                "kinds of the layers above stay below the mesh's own");
 
 void mesh_frame_put(struct buf *out, uint8_t kind, uint16_t endpoint, struct bytes head, struct bytes body,
@@ -21,7 +21,12 @@ void mesh_frame_put(struct buf *out, uint8_t kind, uint16_t endpoint, struct byt
     size_t at = out->n;
     mesh_frame_put_head(out, kind, endpoint, head, body, false);
     buf_put_bytes(out, body);
-    if (with_crc) put_u32(out->p + at + 4, crc32c(0, out->p + at + 8, out->n - at - 8));
+    if (with_crc) mesh_frame_seal(out, at);
+}
+
+void mesh_frame_seal(struct buf *out, size_t at)
+{
+    put_u32(out->p + at + 4, crc32c(0, out->p + at + 8, out->n - at - 8));
 }
 
 void mesh_frame_put_head(struct buf *out, uint8_t kind, uint16_t endpoint, struct bytes head, struct bytes body,
@@ -63,6 +68,40 @@ enum status mesh_frame_decode(struct bytes b, bool with_crc, struct mesh_frame *
         .body = bytes_of(b.p + MESH_HEADER_BYTES, b.n - MESH_HEADER_BYTES),
     };
     return ST_OK;
+}
+
+static void put_bundled_head(uint8_t *p, uint8_t kind, uint16_t endpoint, size_t bytes)
+{
+    ASSERT(mesh_kind_is_bundled(kind) && bytes <= UINT16_MAX);
+    p[0] = kind;
+    put_u16(p + 1, endpoint);
+    put_u16(p + 3, (uint16_t)bytes);
+}
+
+void mesh_bundle_add(struct buf *out, size_t at, uint8_t kind, uint16_t endpoint, struct bytes head, struct bytes body)
+{
+    size_t size = get_u32(out->p + at);
+    ASSERT(at + MESH_HEADER_BYTES + size == out->n);
+    if (out->p[at + 8] != MESH_BUNDLE) {
+        buf_extend(out, MESH_BUNDLED_HEAD_BYTES);
+        uint8_t *frame = out->p + at, *first = frame + MESH_HEADER_BYTES;
+        memmove(first + MESH_BUNDLED_HEAD_BYTES, first, size);
+        put_bundled_head(first, frame[8], get_u16(frame + 10), size);
+        frame[8] = MESH_BUNDLE;
+        put_u16(frame + 10, MESH_NODE);
+    }
+    put_bundled_head(buf_extend(out, MESH_BUNDLED_HEAD_BYTES), kind, endpoint, head.n + body.n);
+    buf_put_bytes(out, head);
+    buf_put_bytes(out, body);
+    put_u32(out->p + at, (uint32_t)(out->n - at - MESH_HEADER_BYTES));
+}
+
+bool mesh_bundle_next(struct reader *in, struct mesh_frame *out)
+{
+    *out = (struct mesh_frame){.kind = reader_u8(in)};
+    out->endpoint = reader_u16(in);
+    out->body = reader_bytes(in, reader_u16(in));
+    return !in->failed && mesh_kind_is_bundled(out->kind);
 }
 
 /* Between a lane and its number in a hello, both ways: calls had the number 2 before there was a lane for files. */

@@ -30,6 +30,11 @@
  *   refusal  0       1     enum mesh_refusal
  *            1       n     varint length, then the text for the log
  *
+ *   bundle   0       1     kind of a message; the frame's own endpoint is MESH_NODE
+ *            1       2     its endpoint
+ *            3       2     bytes of its body
+ *            5       n     its body, and then the next message. From cluster version 7
+ *
  *   ping     0       8     the sender's clock; the pong carries it back unchanged
  *
  * Errors:     ST_TOO_LARGE, ST_CORRUPT, ST_VERSION with a text. Nothing is read outside the bytes given.
@@ -46,6 +51,7 @@ enum {
     MESH_FORMAT = 6, /* also raised when what frames carry is no longer understood by older nodes */
     MESH_MAGIC_BYTES = 8,
     MESH_HEADER_BYTES = 12,
+    MESH_BUNDLED_HEAD_BYTES = 5,
     MESH_HELLO_BYTES = 44,               /* without the lineage */
     MESH_GREETING_BODY_MAX = 1024,       /* of a frame before the hello was accepted, and of all that come back */
     MESH_KEEP_LARGE_BYTES = 1024 * 1024, /* … where large frames are usual */
@@ -54,6 +60,7 @@ enum {
 
 /* Kinds that never leave the mesh; they are above enum mesh_kind. */
 enum {
+    MESH_BUNDLE = 0xfc, /* several messages */
     MESH_ANSWER = 0xfd, /* between shards: take this answer to a connection that you own */
     MESH_REFUSE = 0xfe,
 };
@@ -75,6 +82,18 @@ void mesh_frame_put_head(struct buf *out, uint8_t kind, uint16_t endpoint, struc
 enum status mesh_frame_size(struct bytes b, size_t body_max, size_t *out, struct error *err);
 /* b is exactly one frame. Fills kind, endpoint and body (borrowed); the rest of out is zero. ST_CORRUPT. */
 enum status mesh_frame_decode(struct bytes b, bool with_crc, struct mesh_frame *out, struct error *err);
+
+/* The kinds that are sent for each partition, so that work on a whole table sends many at once. */
+static inline bool mesh_kind_is_bundled(uint8_t kind)
+{
+    return kind == MESH_RAFT || kind == MESH_REQUEST || kind == MESH_REPLY;
+}
+/* Adds a message to the last frame of `out`, which begins at `at`, has no checksum yet, and becomes a bundle if it is none. Both must be
+ * of a bundled kind, and shorter than 64 KiB. */
+void mesh_bundle_add(struct buf *out, size_t at, uint8_t kind, uint16_t endpoint, struct bytes head, struct bytes body);
+void mesh_frame_seal(struct buf *out, size_t at); /* gives that frame its checksum */
+/* Takes the next message from the body of a bundle, and fills `out` as mesh_frame_decode does. False: it is malformed. */
+bool mesh_bundle_next(struct reader *in, struct mesh_frame *out);
 
 enum { MESH_LANE_CALL = MESH_LANES, MESH_HELLO_LANES };
 

@@ -32,6 +32,9 @@ static bool each(void *ctx, struct mesh_frame *f)
         buf_deinit(&b);
         if (mesh_hello_check(&mine, &hello, "peer", &err) != ST_OK) ASSERT(err.text[0] != 0);
     }
+    struct mesh_frame part;
+    for (struct reader in = reader_of(f->body); mesh_bundle_next(&in, &part);)
+        s->crc = crc32c(s->crc, part.body.p, part.body.n);
     if (mesh_refuse_decode(f->body, &why, text, sizeof text) == ST_OK) ASSERT(strlen(text) < sizeof text);
     return true;
 }

@@ -22,7 +22,9 @@ enum {
     MESH_ADDRESS_MAX = 256,
     MESH_SLICE_BYTES = 256 * 1024,      /* given to the stream at once … */
     MESH_BULK_TURN_BYTES = 1024 * 1024, /* … and, of the bulk lane, in one go, before urgent ones are looked at again */
-    MESH_BATCHES_KEPT = 4,              /* empty ones, per mailbox */
+    MESH_BUNDLED_BYTES = 4 * 1024,      /* a larger message has a frame of its own */
+    MESH_BUNDLE_BYTES = 32 * 1024,
+    MESH_BATCHES_KEPT = 4, /* empty ones, per mailbox */
 };
 #define MESH_CONNECT_NS       (5 * NS_PER_S)    /* to connect, then to greet */
 #define MESH_BACKOFF_MIN_NS   (100 * NS_PER_MS) /* the delay is random between half of it and all of it */
@@ -82,6 +84,8 @@ struct mesh_link {
     struct mesh_part *spare; /* an empty one */
     size_t out_bytes;        /* in them */
     uint64_t out_frames;
+    size_t
+        open_bytes; /* not 0: the size of the last frame in `out`, which has no checksum yet and can take more messages */
     struct link dirty; /* in mesh.dirty: to be written at the end of the turn */
     uint64_t backoff_ns;
     unsigned failures;    /* in a row */

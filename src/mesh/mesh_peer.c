@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/cluster_version.h"
 #include "base/diag.h"
 #include "base/large.h"
 #include "base/mem.h"
@@ -45,6 +46,7 @@ static void out_clear(struct mesh_link *l)
     for (struct link *k; (k = list_first(&l->out)) != NULL;) part_drop(l, CONTAINER_OF(k, struct mesh_part, link));
     l->out_bytes = 0;
     l->out_frames = 0;
+    l->open_bytes = 0;
 }
 
 static void link_mark(struct mesh_link *l)
@@ -71,11 +73,44 @@ static struct mesh_part *out_part(struct mesh_link *l, size_t frame_bytes)
     return part;
 }
 
+static struct mesh_part *last_part(struct mesh_link *l)
+{
+    return CONTAINER_OF(list_last(&l->out), struct mesh_part, link);
+}
+
+static void close_frame(struct mesh_link *l)
+{
+    if (l->open_bytes == 0) return;
+    struct buf *own = &last_part(l)->own;
+    mesh_frame_seal(own, own->n - l->open_bytes);
+    l->open_bytes = 0;
+}
+
+/* False: no frame is open, or it is full. */
+static bool join_frame(struct mesh_link *l, uint16_t endpoint, uint8_t kind, struct bytes head, struct bytes body)
+{
+    size_t bytes_max = MIN((size_t)MESH_BUNDLE_BYTES, l->peer->mesh->o.frame_bytes_max);
+    if (l->open_bytes == 0 || l->open_bytes + MESH_HEADER_BYTES + head.n + body.n > bytes_max) return false;
+    struct mesh_part *part = last_part(l);
+    size_t before = part->own.n;
+    mesh_bundle_add(&part->own, before - l->open_bytes, kind, endpoint, head, body);
+    l->open_bytes += part->own.n - before;
+    l->out_bytes += part->own.n - before;
+    return true;
+}
+
 static void out_put(struct mesh_link *l, uint16_t endpoint, uint8_t kind, struct bytes head, struct mesh_body *body)
 {
     size_t n = MESH_HEADER_BYTES + head.n + body->bytes.n;
+    bool may_share = mesh_kind_is_bundled(kind) && n <= MESH_BUNDLED_BYTES &&
+                     l->peer->mesh->cluster_version >= FEATURE_STORE_REQUESTS;
+    if (may_share && join_frame(l, endpoint, kind, head, body->bytes)) return;
+    close_frame(l);
     struct mesh_part *part = out_part(l, n);
-    if (body->release != NULL && body->bytes.n != 0) {
+    if (may_share) {
+        mesh_frame_put(&part->own, kind, endpoint, head, body->bytes, false);
+        l->open_bytes = n;
+    } else if (body->release != NULL && body->bytes.n != 0) {
         mesh_frame_put_head(&part->own, kind, endpoint, head, body->bytes, true);
         part->body = *body;
         body->release = NULL;
@@ -136,6 +171,7 @@ void mesh_link_write(struct mesh_link *l)
 {
     size_t written = 0;
     if (l->state != LINK_READY) return;
+    close_frame(l);
     while (l->out_bytes > 0 && env_stream_queued(l->stream) == 0) {
         if (l->lane != MESH_URGENT && written >= MESH_BULK_TURN_BYTES) {
             link_mark(l);

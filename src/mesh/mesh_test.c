@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "base/cluster_version.h"
 #include "base/diag.h"
 #include "env/fake_env.h"
 #include "mesh/mesh_internal.h"
@@ -309,6 +310,32 @@ static void test_a_turn_is_one_write(void **state)
     assert_int_equal(p.dropped_frames, 0);
     uint64_t received = peer_stats(shard(w, 2, 0), 1).received_frames + peer_stats(shard(w, 2, 1), 1).received_frames;
     assert_int_equal(received, 1001);
+    world_free(w);
+}
+
+/* Also those for different endpoints, and beside larger ones. */
+static void test_short_messages_share_frames_in_their_order(void **state)
+{
+    enum { MESSAGES = 1000, LARGE_EVERY = 500, SHORT_BYTES = 100 };
+    struct world *w = world_of(2);
+    struct shard *from = shard(w, 1, 0), *to = shard(w, 2, 0);
+    assert_int_equal(send_number(from, 2, 0, MESH_URGENT, 0, 8), ST_OK);
+    fake_run(w->f); /* connected */
+    from->mesh->cluster_version = FEATURE_STORE_REQUESTS;
+    for (uint64_t i = 1; i <= MESSAGES; i++)
+        assert_int_equal(send_number(from, 2, i % 2 != 0 ? 0 : MESH_SHARD, MESH_URGENT, i,
+                                     i % LARGE_EVERY != 0 ? SHORT_BYTES : MESH_BUNDLED_BYTES),
+                         ST_OK);
+    fake_run(w->f);
+    assert_int_equal(to->seen_count, 1 + MESSAGES);
+    for (uint64_t i = 1; i <= MESSAGES; i++) {
+        assert_int_equal(to->seen[i].number, i);
+        assert_int_equal(to->seen[i].endpoint, i % 2 != 0 ? 0 : MESH_SHARD);
+        assert_int_equal(to->seen[i].size, i % LARGE_EVERY != 0 ? SHORT_BYTES : MESH_BUNDLED_BYTES);
+        assert_int_equal(to->seen[i].from_node, 1);
+    }
+    assert_int_equal(peer_stats(from, 2).sent_frames, 1 + 2 * 3); /* two bundles before each large one */
+    assert_int_equal(peer_stats(from, 2).queued[MESH_URGENT], 0);
     world_free(w);
 }
 
@@ -1138,6 +1165,7 @@ int main(void)
         cmocka_unit_test(test_order_whatever_the_reads),
         cmocka_unit_test(test_disturbed_frames),
         cmocka_unit_test(test_a_turn_is_one_write),
+        cmocka_unit_test(test_short_messages_share_frames_in_their_order),
         cmocka_unit_test(test_no_allocation_in_steady_state),
         cmocka_unit_test(test_bulk_does_not_delay_urgent),
         cmocka_unit_test(test_a_stalled_peer_costs_its_own_queue),

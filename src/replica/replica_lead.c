@@ -16,6 +16,7 @@
 #include "replica/repair/loss.h"
 #include "replica/replica_lead_internal.h"
 #include "replica/serve/proofs.h"
+#include "replica/serve/quiet_partitions.h"
 #include "replica/serve/written_keys.h"
 #include "replica/shared/permits.h"
 #include "replica/txn/node_time.h"
@@ -391,6 +392,7 @@ bool replica_read_now(struct replica *r, const struct op *op, struct consistency
     if (!read_leased(r, op, c, out, &began, &ended)) return false;
     if (txn_leader_finish_read(r, op, out, result_at) != ST_OK) return false;
     strong_receipt(r, c);
+    if (op->opcode == TXN_OP_AWAIT) quiet_partitions_answer(r->host, op, out, result_at);
     if (op->opcode == KV_WRITTEN) written_keys_answer(r, op, out, result_at); /* no split would lessen this load */
     else load_count_read(r, op, ended, ended - began);
     return true;
@@ -508,6 +510,7 @@ static bool serve_read(struct replica *r, struct replica_request *q, hlc_t ts, s
         rows_set_worker_repeats_scans(r->host->rows, false);
         q->seen_hi = *view.hi;
         if (st == ST_OK && !q->near) st = txn_leader_finish_read(r, &op, &result, 0);
+        if (st == ST_OK && !q->near && op.opcode == TXN_OP_AWAIT) quiet_partitions_answer(r->host, &op, &result, 0);
         if (st == ST_OK && !q->near && op.opcode == KV_WRITTEN) written_keys_answer(r, &op, &result, 0);
         if (st == ST_STALE) st = ST_MOVED;
         if (st == ST_LOCKED && waits_for_intent(r, q)) done = false;

@@ -3,11 +3,12 @@
  *
  * A feed is ordered by the time at which a write was applied, which for a two-phase commit is later than its commit
  * timestamp. So the reader first waits until everything up to the snapshot has been applied, and then reads each feed up
- * to the present. */
+ * to the present. It does neither where one request to each store has shown that a partition is quiet. */
 #include "data/changes/changes.h"
 
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "data/changes/quiet.h"
 #include "data/data_internal.h"
 #include "model/catalog/catalog.h"
 #include "model/kv/kv_build.h"
@@ -15,6 +16,7 @@
 #include "model/result.h"
 
 enum { PAGE_KEYS = 1024, PAGE_BYTES = 1 << 20 };
+enum { QUIET_PARTITIONS_MIN = 3 }; /* of fewer, asking costs as much as it may save */
 
 struct feed_reader {
     struct data_session *session;
@@ -22,6 +24,7 @@ struct feed_reader {
     struct table_ref table;
     hlc_t present; /* no partition's clock was later when all had been applied; 0: not asked for yet */
     struct buf answer, keys;
+    struct buf spans; /* struct quiet_span: the partitions that may have changes of the range, or none */
     struct error *err;
 };
 
@@ -37,13 +40,42 @@ static struct point end_of_range(const struct feed_reader *r)
     return r->request->range.hi.n != 0 ? table_point(&r->table, r->request->range.hi) : end;
 }
 
+static void ask_who_is_quiet(struct feed_reader *r)
+{
+    struct quiet_span span = {r->table, .since = r->request->after};
+    struct point end = end_of_range(r);
+    struct buf calls = {0};
+    for (place_all(r->table.by, &span.lo, &span.hi); point_compare(&span.lo, &end) < 0; span.lo = span.hi) {
+        span.hi = table_partition(r->session->data, &r->table, &span.lo).hi;
+        buf_put(&r->spans, &span, sizeof span);
+    }
+    size_t count = BUF_COUNT(r->spans, struct quiet_span);
+    if (count >= QUIET_PARTITIONS_MIN)
+        quiet_ask(r->session, BUF_ITEMS(r->spans, struct quiet_span), count, r->request->up_to, &calls);
+    buf_deinit(&calls);
+}
+
+/* Moves the point past quiet partitions. One that is quiet up to the snapshot has applied nothing for the reader, and whatever it
+ * applies later commits above the snapshot. `*passed` counts the spans that lie before the point. Returns whether it is before the end. */
+static bool pass_quiet(const struct feed_reader *r, size_t *passed, struct point *at, const struct point *end)
+{
+    for (; *passed < BUF_COUNT(r->spans, struct quiet_span); ++*passed) {
+        const struct quiet_span *span = &BUF_ITEMS(r->spans, struct quiet_span)[*passed];
+        if (point_compare(&span->hi, at) <= 0) continue;
+        if (span->until < r->request->up_to) break;
+        *at = span->hi;
+    }
+    return point_compare(at, end) < 0;
+}
+
 /* A scan at a snapshot waits for all intents in its range that could commit at or below it, however few rows it takes. */
 static enum status wait_until_applied(struct feed_reader *r)
 {
     const struct data_changes *request = r->request;
     struct point at = table_point(&r->table, request->range.lo), end = end_of_range(r);
     enum status st = ST_OK;
-    while (st == ST_OK && point_compare(&at, &end) < 0 && (st = session_check(r->session, r->err)) == ST_OK) {
+    size_t passed = 0;
+    while (st == ST_OK && pass_quiet(r, &passed, &at, &end) && (st = session_check(r->session, r->err)) == ST_OK) {
         struct txn_address to = table_address(&r->table, &at);
         struct call call;
         call_init(&call, &to, TXN_OP_SCAN, (struct txn_header){.owner = 1, .flags = TXN_FLAG_KEYS_ONLY});
@@ -116,7 +148,8 @@ static enum status read_feeds(struct feed_reader *r)
         .text = r->request->range.lo, .count_max = PAGE_KEYS, .bytes_max = PAGE_BYTES, .how = KV_CHANGES_NOW};
     struct point end = end_of_range(r);
     enum status st = ST_OK;
-    for (place_all(r->table.by, &ask.first, &ask.end); st == ST_OK && point_compare(&ask.first, &end) < 0;
+    size_t passed = 0;
+    for (place_all(r->table.by, &ask.first, &ask.end); st == ST_OK && pass_quiet(r, &passed, &ask.first, &end);
          ask.first = ask.end) {
         ask.end = end;
         st = read_interval(r, &ask);
@@ -169,10 +202,12 @@ enum status data_changes(struct data_session *s, const struct data_changes *requ
         return error_set(err, ST_TOO_OLD, "the table is a copy, and lacks the changes of its source");
     struct feed_keeper *keeper = feed_keeper_open(s, request->after);
     feed_keeper_add(keeper, request->table);
+    ask_who_is_quiet(&r);
     if (!MUTATION("changes_not_awaited")) st = wait_until_applied(&r);
     if (st == ST_OK) st = read_feeds(&r);
     feed_keeper_close(keeper, 0, 0);
     buf_deinit(&r.answer);
     buf_deinit(&r.keys);
+    buf_deinit(&r.spans);
     return st;
 }

@@ -39,7 +39,7 @@
 #include "data/changes/versions.h"
 #include "data/changes/wakeup.h"
 #include "data/clock.h"
-#include "data/data_internal.h"
+#include "data/each_partition.h"
 #include "model/catalog/catalog.h"
 #include "model/catalog/catalog_project.h"
 #include "model/catalog/catalog_project_hold.h"
@@ -287,31 +287,41 @@ static void list_tables(struct data *d, const struct catalog_hold *hold, struct 
 }
 
 /* Raises *latest to the times at which the table's partitions were told. */
+struct telling {
+    uint64_t epoch;
+    enum hold_need need; /* by that catalog */
+    hlc_t *latest;
+};
+
+static void build_hold(void *ctx, const struct txn_address *to, struct call *out)
+{
+    const struct telling *telling = ctx;
+    call_init(out, to, TXN_OP_HOLD, (struct txn_header){.owner = 1});
+    buf_put_varint(&out->request.body, telling->epoch);
+    buf_put_varint(&out->request.body, telling->need);
+}
+
+static enum status take_hold(void *ctx, const struct call *call, struct point *done_to, struct error *err)
+{
+    const struct telling *telling = ctx;
+    if (call->status != ST_OK || call->answer.verdict != VERDICT_OK) return call_error(call, err);
+    struct reader in = reader_of(call->answer.rest);
+    *done_to = point_get(&in);
+    *telling->latest = MAX(*telling->latest, call->answer.number);
+    return in.failed ? call_error(call, err) : ST_OK;
+}
+
 static enum status tell_partitions(struct data_session *s, uint32_t table_id, hlc_t *latest, struct error *err)
 {
     struct data *d = s->data;
     struct table_ref table;
-    struct point at, end;
     enum status st = table_ref_of(d, table_id, &table, err);
     if (st != ST_OK) return st;
-    for (place_all(table.by, &at, &end); st == ST_OK && point_compare(&at, &end) < 0;) {
-        struct txn_address to = table_address(&table, &at);
-        struct call call;
-        call_init(&call, &to, TXN_OP_HOLD, (struct txn_header){.owner = 1});
-        buf_put_varint(&call.request.body, data_holds(d)->epoch);
-        buf_put_varint(&call.request.body, catalog_held(data_holds(d), gate_table(d->gate, table_id)).need);
-        calls_run(d, &call, 1);
-        if (call.status == ST_OK && call.answer.verdict == VERDICT_OK) {
-            struct reader in = reader_of(call.answer.rest);
-            at = point_get(&in);
-            *latest = MAX(*latest, call.answer.number);
-            st = in.failed ? call_error(&call, err) : session_check(s, err);
-        } else {
-            st = call_error(&call, err);
-        }
-        call_deinit(&call);
-    }
-    return st;
+    struct telling telling = {data_holds(d)->epoch, catalog_held(data_holds(d), gate_table(d->gate, table_id)).need,
+                              latest};
+    struct partition_calls each = {&table, .build = build_hold, .take = take_hold, .ctx = &telling};
+    place_all(table.by, &each.lo, &each.hi);
+    return partition_calls_run(s, &each, err);
 }
 
 static void note_time(void *ctx, const struct txn_answer *answer)

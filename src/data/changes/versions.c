@@ -3,12 +3,16 @@
  *
  * A row of a log stays at the point where it was written, whatever splits and merges follow. So the reader divides each table into
  * *sources*, intervals of points that together are all of it, and has its own place in each. A source that meets the end of a
- * partition is divided there. A row is given once every source without waiting rows is closed up to it. */
+ * partition is divided there. A row is given once every source without waiting rows is closed up to it.
+ *
+ * So news in one source needs a later closed time from all others. Those whose awaits still stand most likely have no news, and one
+ * request to each store closes them all (quiet.h). Only where that fails is a source read. */
 #include "data/changes/versions.h"
 
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/changes/journal_internal.h"
+#include "data/changes/quiet.h"
 #include "data/changes/wakeup.h"
 #include "model/kv/kv.h"
 #include "model/kv/kv_build.h"
@@ -30,7 +34,8 @@ struct source {
     struct version_mark closed; /* all its rows up to here have been fetched */
     bool more;                  /* it has later ones already */
     struct buf answer;
-    struct reader rows; /* in `answer`: those that wait */
+    struct reader rows;                                              /* in `answer`: those that wait */
+    enum { SOURCE_RESTS, SOURCE_IS_READ, SOURCE_MAY_BE_QUIET } step; /* within a fetch */
 };
 
 struct version_reader {
@@ -229,6 +234,7 @@ static enum status take_answer(struct version_reader *r, struct source source, s
     bool more = answered && reader_u8(&in) != 0;
     struct version_mark closed = answered ? version_mark_get(&in) : source.closed;
     const struct point *end = &call->request.seen_hi;
+    source.step = SOURCE_RESTS;
     if (!answered || in.failed || point_compare(end, &source.lo) <= 0) {
         buf_put(sources, &source, sizeof source);
         if (answered) return error_set(err, ST_CORRUPT, "a partition's versions can't be read");
@@ -249,6 +255,52 @@ static enum status take_answer(struct version_reader *r, struct source source, s
 
 static bool is_due(const struct source *source, bool all) { return !has_rows(source) && (all || source->more); }
 
+/* Returns whether the source has yet to be read. */
+static bool take_quiet_time(struct source *source, const struct quiet_span *span)
+{
+    struct version_mark closed = version_mark_after(span->until);
+    if (span->until != 0 && version_mark_compare(&closed, &source->closed) > 0) source->closed = closed;
+    source->step = span->until != 0 ? SOURCE_RESTS : SOURCE_IS_READ;
+    return span->until == 0;
+}
+
+/* Takes the step of each source, in one round trip. *out_has_more: some have another. */
+static enum status take_steps(struct version_reader *r, bool *out_has_more, struct error *err)
+{
+    struct buf calls = {0}, spans = {0}, sources = {0};
+    enum status st = ST_OK;
+    for (size_t i = 0; i < source_count(r); i++) {
+        const struct source *source = source_at(r, i);
+        if (source->step == SOURCE_IS_READ)
+            build_call(r, source, (struct call *)buf_extend(&calls, sizeof(struct call)));
+        if (source->step == SOURCE_MAY_BE_QUIET)
+            buf_put(&spans,
+                    &(struct quiet_span){source->table, source->lo, source->hi, version_mark_covers(&source->closed)},
+                    sizeof(struct quiet_span));
+    }
+    quiet_ask(r->session, BUF_ITEMS(spans, struct quiet_span), BUF_COUNT(spans, struct quiet_span), r->hurry, &calls);
+    struct call *call = BUF_ITEMS(calls, struct call);
+    const struct quiet_span *span = BUF_ITEMS(spans, struct quiet_span);
+    *out_has_more = false;
+    for (size_t i = 0; i < source_count(r); i++) {
+        struct source *source = source_at(r, i);
+        if (source->step != SOURCE_IS_READ) {
+            if (source->step == SOURCE_MAY_BE_QUIET && take_quiet_time(source, span++)) *out_has_more = true;
+            buf_put(&sources, source, sizeof *source);
+            continue;
+        }
+        struct error ignored;
+        enum status taken = take_answer(r, *source, call, &sources, st == ST_OK ? err : &ignored);
+        if (st == ST_OK) st = taken;
+        call_deinit(call++);
+    }
+    buf_deinit(&calls);
+    buf_deinit(&spans);
+    buf_deinit(&r->sources);
+    r->sources = sources;
+    return st;
+}
+
 /* Asks the sources that have no rows waiting: all of them, or those that are known to have more. */
 static enum status fetch(struct version_reader *r, bool all, struct error *err)
 {
@@ -261,25 +313,14 @@ static enum status fetch(struct version_reader *r, bool all, struct error *err)
         else st = session_permit(r->session, table, TABLE_READ, err);
     }
     if (st != ST_OK) return st;
-    struct call *calls = mem_alloc(source_count(r) * sizeof *calls), *call = calls;
-    struct buf sources = {0};
-    for (size_t i = 0; i < source_count(r); i++)
-        if (is_due(source_at(r, i), all)) build_call(r, source_at(r, i), call++);
-    session_calls_run(r->session, calls, (size_t)(call - calls));
-    call = calls;
     for (size_t i = 0; i < source_count(r); i++) {
-        if (!is_due(source_at(r, i), all)) {
-            buf_put(&sources, source_at(r, i), sizeof(struct source));
-            continue;
-        }
-        struct error ignored;
-        enum status taken = take_answer(r, *source_at(r, i), call, &sources, st == ST_OK ? err : &ignored);
-        if (st == ST_OK) st = taken;
-        call_deinit(call++);
+        struct source *source = source_at(r, i);
+        source->step = is_due(source, all) ? SOURCE_IS_READ : SOURCE_RESTS;
+        if (source->step == SOURCE_IS_READ && !source->more &&
+            wakeup_awaits_versions(r->wakeup, source->table.id, &source->lo, &source->hi))
+            source->step = SOURCE_MAY_BE_QUIET;
     }
-    mem_free(calls);
-    buf_deinit(&r->sources);
-    r->sources = sources;
+    for (bool has_more = true; st == ST_OK && has_more;) st = take_steps(r, &has_more, err);
     return st;
 }
 

@@ -3,10 +3,14 @@
  *
  * Why no wake-up is lost. An await carries the reader's position, and a leader first compares that with its rows. So it does not
  * matter what was committed between the read and the await, or under another leader: the router sends the same await to the next.
- * A partition that has been split answers, and the next round follows the new map. */
+ * A partition that has been split answers, and the next round follows the new map.
+ *
+ * An await of the last round may stand in for a new one that differs only by a later position: whatever is news for the new one is news
+ * for the old one too. It does so only in the first half of its time. So the awaits of an idle reader end together, and wake it once. */
 #include "data/changes/wakeup.h"
 
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "data/data_internal.h"
 #include "model/txn/txn_await.h"
 #include "model/view/version_log.h"
@@ -25,7 +29,10 @@ struct sent_await {
     struct wakeup *wakeup;
     struct request request;
     size_t key_count;
-    bool is_under_way;
+    struct buf name;              /* what it waits for, without the position. If it is empty, the body tells */
+    struct version_mark position; /* in a feed or a version log */
+    uint64_t ends_ns;
+    bool is_under_way, is_of_last_round;
 };
 
 struct wakeup {
@@ -42,7 +49,8 @@ struct wakeup {
         hlc_t time;
         struct buf feed_keys;
     } round;
-    struct list awaits; /* of the round */
+    struct list awaits;  /* of the round */
+    struct map standing; /* the hash of a name → an await of the last round; empty once this round has been sent */
 };
 
 static uint64_t now_ns(const struct wakeup *w) { return env_now_ns(w->data->env); }
@@ -57,14 +65,41 @@ struct wakeup *wakeup_new(struct data *d)
     return w;
 }
 
+/* NULL is fine. */
+static void drop_await(struct sent_await *await)
+{
+    if (await == NULL) return;
+    if (await->is_under_way) gate_cancel(await->wakeup->gate, &await->request);
+    buf_deinit(&await->request.body);
+    buf_deinit(&await->name);
+    mem_free(await);
+}
+
+static void drop_standing(struct wakeup *w)
+{
+    uint64_t hash;
+    void *await;
+    for (size_t i = 0; map_each(&w->standing, &i, &hash, &await);) drop_await(await);
+    map_deinit(&w->standing);
+    w->standing = (struct map){0};
+}
+
+static struct bytes name_of(const struct sent_await *await)
+{
+    return buf_view(await->name.n != 0 ? &await->name : &await->request.body);
+}
+
+static uint64_t hash_of_name(uint32_t table, struct bytes name) { return hash64(name, table) | 1; }
+
 static void end_round(struct wakeup *w)
 {
     ASSERT(w->waiter == NULL);
     for (struct link *link; (link = list_pop_front(&w->awaits)) != NULL;) {
         struct sent_await *await = CONTAINER_OF(link, struct sent_await, link);
-        if (await->is_under_way) gate_cancel(w->gate, &await->request);
-        buf_deinit(&await->request.body);
-        mem_free(await);
+        await->is_of_last_round = true;
+        /* The answer to a lone await may list the keys since its position. */
+        if (!await->is_under_way || w->round.await_count == 1) drop_await(await);
+        else drop_await(map_set(&w->standing, hash_of_name(await->request.table, name_of(await)), await));
     }
     map_deinit(&w->round.of_keys);
     buf_deinit(&w->round.feed_keys);
@@ -75,6 +110,7 @@ void wakeup_free(struct wakeup *w)
 {
     if (w == NULL) return;
     end_round(w);
+    drop_standing(w);
     mem_free(w);
 }
 
@@ -98,8 +134,9 @@ static void on_answered(struct request *r)
     struct sent_await *await = CONTAINER_OF(r, struct sent_await, request);
     struct wakeup *w = await->wakeup;
     struct txn_answer answer;
-    ASSERT(await->is_under_way && w->round.is_sent);
+    ASSERT(await->is_under_way && w->round.is_sent != await->is_of_last_round);
     await->is_under_way = false;
+    if (await->is_of_last_round) return;
     if (r->status == ST_OK && txn_answer_get(r->result, &answer) &&
         (answer.verdict == VERDICT_OK || answer.verdict == VERDICT_BLOCKED)) {
         w->round.was_answered = true;
@@ -204,13 +241,42 @@ void wakeup_on_feed(struct wakeup *w, uint32_t table, struct data_range range, h
     place_all(ref.by, &at, &end);
     if (range.hi.n != 0 && place_ordered(ref.by)) end = table_point(&ref, range.hi);
     while (point_compare(&at, &end) < 0 && w->round.await_count <= AWAITS_MAX) {
-        struct buf *body = &add_await(w, table, &at, AWAIT_FEED)->request.body;
+        struct sent_await *await = add_await(w, table, &at, AWAIT_FEED);
+        struct buf *body = &await->request.body;
         at = table_partition(w->data, &ref, &at).hi;
         point_put(point_compare(&at, &end) < 0 ? &at : &end, body);
+        buf_put_bytes(&await->name, buf_view(body));
         buf_put_varint(body, after);
+        size_t range_at = body->n;
         buf_put_lp(body, range.lo);
         buf_put_lp(body, range.hi);
+        buf_put(&await->name, body->p + range_at, body->n - range_at);
+        await->position = version_mark_after(after);
     }
+}
+
+static void name_versions(const struct point *lo, const struct point *hi, hlc_t wanted, struct buf *out)
+{
+    point_put(lo, out);
+    point_put(hi, out);
+    buf_put_u64(out, wanted);
+}
+
+/* NULL: there is none. */
+static struct sent_await *find_standing(const struct wakeup *w, uint32_t table, struct bytes name)
+{
+    struct sent_await *await = w->standing.count != 0 ? map_get(&w->standing, hash_of_name(table, name)) : NULL;
+    if (await == NULL || await->request.table != table || !bytes_equal(name_of(await), name)) return NULL;
+    return await->is_under_way || MUTATION("answered_await_stands") ? await : NULL;
+}
+
+bool wakeup_awaits_versions(const struct wakeup *w, uint32_t table, const struct point *lo, const struct point *hi)
+{
+    struct buf name = {0};
+    name_versions(lo, hi, 0, &name);
+    bool stands = find_standing(w, table, buf_view(&name)) != NULL;
+    buf_deinit(&name);
+    return stands;
 }
 
 void wakeup_on_versions(struct wakeup *w, uint32_t table, const struct point *lo, const struct point *hi,
@@ -218,7 +284,10 @@ void wakeup_on_versions(struct wakeup *w, uint32_t table, const struct point *lo
 {
     struct table_ref ref;
     if (!find_table(w, table, &ref)) return;
-    struct buf *body = &add_await(w, table, lo, AWAIT_VERSIONS)->request.body;
+    struct sent_await *await = add_await(w, table, lo, AWAIT_VERSIONS);
+    struct buf *body = &await->request.body;
+    name_versions(lo, hi, wanted, &await->name);
+    await->position = *mark;
     buf_put_varint(body, wanted);
     point_put(hi, body);
     buf_put(body, mark->bytes, sizeof mark->bytes);
@@ -238,6 +307,27 @@ static uint64_t round_ns(const struct wakeup *w)
     return MIN(ms * NS_PER_MS, ROUND_NS_MAX);
 }
 
+/* Adds the await to the round, or one that stands in for it. */
+static void send_await(struct wakeup *w, struct sent_await *await, uint64_t kept_ns)
+{
+    uint32_t table = await->request.table;
+    struct sent_await *old = w->round.await_count > 1 ? find_standing(w, table, name_of(await)) : NULL;
+    if (old != NULL && old->ends_ns >= w->round.sent_ns + kept_ns / 2 &&
+        version_mark_compare(&old->position, &await->position) <= 0) {
+        map_remove(&w->standing, hash_of_name(table, name_of(old)));
+        old->is_of_last_round = false;
+        list_push_back(&w->awaits, &old->link);
+        drop_await(await);
+        return;
+    }
+    await->is_under_way = true;
+    await->ends_ns = w->round.sent_ns + kept_ns;
+    await->request.since_ns = w->round.sent_ns;
+    await->request.timeout_ns = kept_ns;
+    list_push_back(&w->awaits, &await->link);
+    gate_submit(w->gate, &await->request);
+}
+
 void wakeup_begin(struct wakeup *w)
 {
     ASSERT(!w->round.is_sent);
@@ -248,13 +338,9 @@ void wakeup_begin(struct wakeup *w)
     due_by(w, round->polls || !asks ? next_poll_ns(w) : round->sent_ns + round_ns(w) + LATE_NS);
     /* If its withdrawal is lost, an await should not outlast the round by much. */
     uint64_t kept_ns = MIN(round_ns(w), round->due_ns - MIN(round->due_ns, round->sent_ns) + LATE_NS);
-    for (struct link *link = list_first(&w->awaits); asks && link != NULL; link = list_next(&w->awaits, link)) {
-        struct sent_await *await = CONTAINER_OF(link, struct sent_await, link);
-        await->is_under_way = true;
-        await->request.since_ns = round->sent_ns;
-        await->request.timeout_ns = kept_ns;
-        gate_submit(w->gate, &await->request);
-    }
+    for (size_t i = 0; asks && i < round->await_count; i++)
+        send_await(w, CONTAINER_OF(list_pop_front(&w->awaits), struct sent_await, link), kept_ns);
+    drop_standing(w);
 }
 
 bool wakeup_is_pending(const struct wakeup *w) { return w->round.is_sent && now_ns(w) < w->round.due_ns; }

@@ -4,6 +4,8 @@
  * Purpose:    in each *round*, a reader names what it has read and up to where, and waits until the wake-up is *due*. Then it
  *             reads again. The first wait sends those positions to the partitions' leaders (model/txn/txn_await.h), which
  *             answer once they have applied something later. A round may outlast several waits, and so several requests of a client.
+ *             Awaits that were not answered *stand*: the next round keeps those that it names again. So news in one partition
+ *             costs one new await.
  * Promise:    a wake-up may be due without news. A round lasts up to five seconds for each partition that it names, so the requests
  *             of an idle reader do not grow with their number. A lost message delays it by some seconds (replica/serve/long_awaits.h).
  *             If leaders can't be asked, as beyond a limit, it *polls*: it is due after 50 ms, or
@@ -42,6 +44,8 @@ void wakeup_on_feed(struct wakeup *w, uint32_t table, struct data_range range, h
 /* The version log at the points [lo, hi) of one partition has a row above the mark, or can be closed up to `wanted` (0: none). */
 void wakeup_on_versions(struct wakeup *w, uint32_t table, const struct point *lo, const struct point *hi,
                         const struct version_mark *mark, hlc_t wanted);
+/* Between two rounds: whether the last named those points, with no `wanted`, and their leader has not answered so far. */
+bool wakeup_awaits_versions(const struct wakeup *w, uint32_t table, const struct point *lo, const struct point *hi);
 /* That time has passed. */
 void wakeup_within(struct wakeup *w, uint64_t ns);
 /* For a reader that also depends on something which no leader tells. A round that names nothing polls too. */

@@ -96,11 +96,12 @@ struct commit {
     hlc_t promised_until; /* the earliest end of the attempt's promises; 0: it has none */
     bool shuns_promises;
     uint64_t guards_advanced; /* the transaction's count when the attempt began */
-    bool large;
-    bool deciding;      /* all items have been added */
-    bool only_confirms; /* it commits nothing: its pieces have the locks alone, and go in CONFIRMs */
-    bool announces_end; /* those have TXN_FLAG_ENDS */
-    bool lost_lock;     /* that has ended the attempt; it may be one that can be taken again */
+    bool large;               /* it opens a record at its decider first, and lists its intents exactly */
+    bool is_bulk;             /* it is large because of its many pieces, which workers run */
+    bool deciding;            /* all items have been added */
+    bool only_confirms;       /* it commits nothing: its pieces have the locks alone, and go in CONFIRMs */
+    bool announces_end;       /* those have TXN_FLAG_ENDS */
+    bool lost_lock;           /* that has ended the attempt; it may be one that can be taken again */
     /* If deferred writes have ended the attempt: what to do before the next. */
     enum status (*remedy)(struct data_session *s, struct error *err);
     unsigned key_reruns;
@@ -125,7 +126,7 @@ static struct txn_address address_of(const struct participant *p) { return table
 /* See model/txn/txn_sorted.h. Internal tables hold strings alone. */
 static bool has_sorted_pieces(const struct commit *c, const struct participant *p)
 {
-    return c->large && p->table.internal && !c->txn->commit.feeds_changes;
+    return c->is_bulk && p->table.internal && !c->txn->commit.feeds_changes;
 }
 
 /* ---- cutting into pieces ---- */
@@ -448,7 +449,7 @@ static void build_prepare(struct commit *c, const struct piece *piece, struct ca
     else if (decider.table != to.table) header.flags |= TXN_FLAG_CROSS_TABLE;
     if (c->large) header.flags |= TXN_FLAG_EXACT;
     if (has_sorted_pieces(c, p)) header.flags |= TXN_FLAG_SORTED | TXN_FLAG_STACKS;
-    if (c->large && piece->items.n != 0) header.flags |= TXN_FLAG_BULK;
+    if (c->is_bulk && piece->items.n != 0) header.flags |= TXN_FLAG_BULK;
     if (c->txn->data->shard->options.few_intents) header.flags |= TXN_FLAG_FEW_INTENTS;
     p->sent = true;
     heartbeat_add_site(c->txn, &p->table, &p->at);
@@ -571,6 +572,7 @@ static enum status prepare_if_due(struct commit *c, struct error *err)
     size_t at_once = MIN(PIECES_AT_ONCE, c->txn->data->shard->options.piece_items / 4 + 2); /* the simulator has few */
     if (c->buffered < BUFFERED_MAX && BUF_COUNT(c->pieces, struct piece) < at_once) return ST_OK;
     if (c->buffered >= BUFFERED_MAX) close_all_pieces(c);
+    c->is_bulk = !c->only_confirms;
     enum status st = c->decider == NONE && !c->only_confirms ? open_at_decider(c, err) : ST_OK;
     return st == ST_OK ? prepare_pieces(c, BUF_COUNT(c->pieces, struct piece), err) : st;
 }
@@ -977,7 +979,7 @@ static struct resolution resolution_of(const struct commit *c)
         struct txn_address address = address_of(participant(c, i));
         if (participant(c, i)->sent) buf_put(&r.participants, &address, sizeof address);
     }
-    if (c->large) r.flags = TXN_FLAG_BULK;
+    if (c->is_bulk) r.flags = TXN_FLAG_BULK;
     r.has_decision = c->commit_ts != 0 && r.participants.n != 0;
     if (r.has_decision) r.decider = address_of(participant(c, c->decider));
     return r;

@@ -7,7 +7,7 @@
  * already, and commits above their timestamps. */
 #include "base/mem.h"
 #include "base/mutation.h"
-#include "data/data_internal.h"
+#include "data/each_partition.h"
 #include "data/txn/snapshot.h"
 
 #define GUARDED_RANGES_MAX 256u /* each costs a round trip, so beyond this the whole table is visited */
@@ -45,33 +45,46 @@ void txn_changes_guarded_ranges(struct data_session *s, uint32_t table, const st
     }
 }
 
+struct awaited_range {
+    const struct txn *txn;
+    const struct range_check *range;
+    hlc_t *above;
+};
+
+static void build_await(void *ctx, const struct txn_address *to, struct call *out)
+{
+    const struct awaited_range *a = ctx;
+    call_init(out, to, TXN_OP_SCAN,
+              (struct txn_header){.owner = a->txn->owner, .attempt = a->txn->attempt, .flags = TXN_FLAG_AWAIT_RECORDS});
+    buf_put_varint(&out->request.body, 0);
+    buf_put_varint(&out->request.body, 1);
+    buf_put_lp(&out->request.body, buf_view(&a->range->lo));
+    buf_put_lp(&out->request.body, buf_view(&a->range->hi));
+}
+
+static enum status take_await(void *ctx, const struct call *c, struct point *done_to, struct error *err)
+{
+    const struct awaited_range *a = ctx;
+    /* The transaction in the way may be waiting for this one elsewhere. */
+    if (c->status == ST_OK && c->answer.verdict == VERDICT_BLOCKED) return ST_BUSY;
+    if (c->status != ST_OK || c->answer.verdict != VERDICT_OK) return call_error(c, err);
+    *a->above = MAX(*a->above, c->answer.number);
+    *done_to = c->request.seen_hi;
+    return ST_OK;
+}
+
 static enum status await_range(struct data_session *s, const struct range_check *range, hlc_t *above, struct error *err)
 {
     struct table_ref table;
     enum status st = txn_table(s->txn, range->table, &table, err);
     if (st != ST_OK) return st;
-    struct point at = table_point(&table, buf_view(&range->lo));
-    while (st == ST_OK && at.slot == SLOT_ORDERED &&
-           (range->hi.n == 0 || bytes_compare(point_unit(&at), buf_view(&range->hi)) < 0)) {
-        struct txn_address to = table_address(&table, &at);
-        struct txn_header header = {
-            .owner = s->txn->owner, .attempt = s->txn->attempt, .flags = TXN_FLAG_AWAIT_RECORDS};
-        struct call c;
-        call_init(&c, &to, TXN_OP_SCAN, header);
-        buf_put_varint(&c.request.body, 0);
-        buf_put_varint(&c.request.body, 1);
-        buf_put_lp(&c.request.body, buf_view(&range->lo));
-        buf_put_lp(&c.request.body, buf_view(&range->hi));
-        session_calls_run(s, &c, 1);
-        if (c.status == ST_OK && c.answer.verdict == VERDICT_OK) {
-            *above = MAX(*above, c.answer.number);
-            at = c.request.seen_hi;
-        } else { /* the transaction in the way may be waiting for this one elsewhere */
-            st = c.status == ST_OK && c.answer.verdict == VERDICT_BLOCKED ? ST_BUSY : call_error(&c, err);
-        }
-        call_deinit(&c);
-    }
-    return st;
+    struct awaited_range awaited = {s->txn, range, above};
+    struct partition_calls each = {&table, .build = build_await, .take = take_await, .ctx = &awaited};
+    ASSERT(table.by.kind == ORDERED && range->hi.n <= POINT_UNIT_MAX); /* so the range ends exactly at a point */
+    place_all(table.by, &each.lo, &each.hi);
+    each.lo = table_point(&table, buf_view(&range->lo));
+    if (range->hi.n != 0) each.hi = table_point(&table, buf_view(&range->hi));
+    return partition_calls_run(s, &each, err);
 }
 
 enum status guarded_await_records(struct data_session *s, hlc_t *above, struct error *err)

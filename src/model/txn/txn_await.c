@@ -156,6 +156,7 @@ enum status txn_op_await(struct txn_run *run)
     case AWAIT_FEED: return await_feed(run);
     case AWAIT_VERSIONS: return await_versions(run);
     case AWAIT_ROWS: return await_rows(run);
+    case AWAIT_QUIET: return txn_verdict(run, VERDICT_OK, 0); /* the leader adds the rest */
     default: return txn_malformed(run);
     }
 }

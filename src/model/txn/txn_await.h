@@ -14,16 +14,22 @@
  *            the request's time. VERDICT_MOVED: the partition does not have all that it names.
  *            VERSIONS: the number is the partition's time.
  *            FEED: unless the number is 0, all commits of the range up to that time are applied, and the rest lists their keys (lp).
+ * Quiet:     from cluster version 7, the subject QUIET asks the store that answers about other partitions too, and never waits. To
+ *            the end of the body come spans: a partition's id, two points, and a time. The rest of the answer has a time for each span.
+ *            Unless that is 0, the store leads that partition, which has all of the span, no transaction records, and no entry after
+ *            the span's time and up to this one (replica/serve/quiet_partitions.c).
  * Threading: pure. */
 #ifndef CAIRN_MODEL_TXN_AWAIT_H
 #define CAIRN_MODEL_TXN_AWAIT_H
 
 #include "model/txn/txn_op.h"
 
-enum await_subject { AWAIT_NOTHING, AWAIT_KEYS, AWAIT_FEED, AWAIT_VERSIONS, AWAIT_ROWS };
+enum await_subject { AWAIT_NOTHING, AWAIT_KEYS, AWAIT_FEED, AWAIT_VERSIONS, AWAIT_ROWS, AWAIT_QUIET };
 
-#define TXN_AWAIT_MS       4000u /* how long a reader of one partition waits */
-#define TXN_AWAIT_KEYS_MAX 256u  /* that an op names, or that an answer lists */
+#define TXN_AWAIT_MS        4000u /* how long a reader of one partition waits */
+#define TXN_AWAIT_KEYS_MAX  256u  /* that an op names, or that an answer lists */
+
+#define TXN_QUIET_SPANS_MAX 256u
 
 /* Calls `each` with the prefixes of the keys whose writes may be news. For AWAIT_VERSIONS any entry may be. Returns AWAIT_NOTHING for
  * another op. */

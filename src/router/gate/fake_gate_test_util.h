@@ -193,6 +193,7 @@ void gate_cancel(struct gate *g, struct request *r)
 }
 
 void gate_give_up(struct gate *g, struct request *r, const char *why) { ASSERT(false); }
+uint64_t gate_leader_store(const struct gate *g, uint64_t partition_id) { return 0; }
 uint64_t gate_writer(const struct gate *g, const struct request *r) { return 0; }
 void gate_pass_on(struct gate *g, const struct request *r) { ASSERT(r->kind == REQUEST_AWAIT); }
 

@@ -185,6 +185,12 @@ const struct gate_partition *gate_partition_of(struct gate *g, uint32_t table, c
     return lo < map.partition_count && point_compare(&map.partitions[lo].lo, at) <= 0 ? &map.partitions[lo] : NULL;
 }
 
+uint64_t gate_leader_store(const struct gate *g, uint64_t partition_id)
+{
+    const struct place *place = map_get(&g->places, partition_id);
+    return place != NULL ? place->leader : 0;
+}
+
 bool gate_leads(struct gate *g, uint32_t table, const struct point *at)
 {
     const struct gate_partition *p = gate_partition_of(g, table, at);
