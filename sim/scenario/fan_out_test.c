@@ -109,7 +109,7 @@ static void test_costs_grow_with_the_stores_at_most(void **state)
         struct cost few = measure(kind, FEW), many = measure(kind, many_partitions);
         bool reads = kind->read != NULL || kind->job != NULL;
         bool holds = reads ? many.frames <= 1.6 * few.frames && many.requests <= 1.6 * few.requests
-                           : many.frames <= 2.5 * few.frames;
+                           : many.frames <= 1.6 * few.frames;
         printf("%s: %.1f and %.1f frames, %.1f and %.1f requests%s\n", kind->name, few.frames, many.frames,
                few.requests, many.requests, holds ? "" : ": WRONG");
         fflush(stdout);

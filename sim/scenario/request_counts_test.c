@@ -52,7 +52,7 @@ static const struct step {
              "'GlobalSecondaryIndexes': [{'IndexName': 'by_tag', 'Projection': {'ProjectionType': 'ALL'}, "
              "'KeySchema': [{'AttributeName': 'tag', 'KeyType': 'HASH'}]}]}\n"
              "PutItem {" ITEM "'Item': {'id': {'N': '1'}, 'part': {'N': '1'}, 'tag': {'N': '1'}}}"},
-    {KAFKA, "create events\nproduce events\ncommit events"},
+    {KAFKA, "create events\nproduce events\ncommit events\ncreate second\ncreate third"}, /* enough to be spread */
     {S3, "PUT /photos\nPUT /photos/first content"},
 };
 

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Reads go to all their partitions at once. Locks are taken one partition after another, in the order of the keys, so that two
- * calls never deadlock with each other. */
+ * calls never deadlock with each other. The exception is in range_locks.h. */
 #include <stdlib.h>
 
 #include "base/mem.h"
@@ -16,6 +16,7 @@
 #include "data/txn/free_locks.h"
 #include "data/txn/patch_bases.h"
 #include "data/txn/prefetch.h"
+#include "data/txn/range_locks.h"
 #include "data/txn/reclaim.h"
 #include "data/txn/regional_internal.h"
 #include "data/txn/snapshot.h"
@@ -658,22 +659,33 @@ static void note_range_lock(struct txn *t, uint32_t table, struct data_range ran
     t->locks.need_confirming = true;
 }
 
+static void build_range_lock(struct txn *t, const struct table_ref *table, struct data_range range, unsigned flags,
+                             const struct point *at, struct call *out)
+{
+    struct txn_address to = table_address(table, at);
+    heartbeat_add_site(t, table, at);
+    struct txn_header header = txn_header_for(t, table->id,
+                                              (flags & DATA_NOWAIT ? TXN_FLAG_NOWAIT : 0) | TXN_FLAG_CONFIRMS);
+    savepoint_name(t, &header);
+    call_init(out, &to, TXN_OP_LOCK_RANGE, header);
+    txn_waiter_put(&t->beat.waiter, &out->request.body);
+    buf_put_lp(&out->request.body, range.lo);
+    buf_put_lp(&out->request.body, range.hi);
+}
+
+static bool range_goes_on_at(struct data_range range, const struct point *at)
+{
+    return at->slot == SLOT_ORDERED && (range.hi.n == 0 || bytes_compare(point_unit(at), range.hi) < 0);
+}
+
 /* Locks the range in the partition that has `at`, and moves `at` to that partition's end. */
 static enum status lock_range_at(struct data_session *s, const struct table_ref *table, struct data_range range,
                                  unsigned flags, struct point *at, struct lock_wait *wait, struct error *err)
 {
     struct txn *t = s->txn;
-    struct txn_address to = table_address(table, at);
     struct call c;
     uint64_t asked_ns = env_now_ns(s->data->env);
-    heartbeat_add_site(t, table, at);
-    struct txn_header header = txn_header_for(t, table->id,
-                                              (flags & DATA_NOWAIT ? TXN_FLAG_NOWAIT : 0) | TXN_FLAG_CONFIRMS);
-    savepoint_name(t, &header);
-    call_init(&c, &to, TXN_OP_LOCK_RANGE, header);
-    txn_waiter_put(&t->beat.waiter, &c.request.body);
-    buf_put_lp(&c.request.body, range.lo);
-    buf_put_lp(&c.request.body, range.hi);
+    build_range_lock(t, table, range, flags, at, &c);
     wait->reclaims = reclaim_count(t);
     session_calls_run(s, &c, 1);
     enum status st = ST_OK;
@@ -703,11 +715,78 @@ enum status data_lock_range(struct data_session *s, uint32_t table_id, struct da
     if (!place_ordered(table.by)) return error_set(err, ST_UNSUPPORTED, "only an ordered table has ranges of keys");
     struct point at = table_point(&table, range.lo);
     begin_wait(s->txn);
-    while (st == ST_OK && at.slot == SLOT_ORDERED &&
-           (range.hi.n == 0 || bytes_compare(point_unit(&at), range.hi) < 0)) {
+    while (st == ST_OK && range_goes_on_at(range, &at)) {
         st = session_check(s, err);
         if (st == ST_OK) st = lock_range_at(s, &table, range, flags, &at, &wait, err);
     }
     end_wait(s, &wait, st);
     return txn_end_call(s, false, st, err);
+}
+
+/* The part of a range in one partition, by this node's map. */
+struct range_part {
+    const struct data_range *range;
+    struct point lo, hi;
+    bool is_locked;
+};
+
+static enum status lock_free_parts(struct data_session *s, const struct table_ref *table, struct range_part *parts,
+                                   size_t count, unsigned flags, struct error *err)
+{
+    struct txn *t = s->txn;
+    struct call *calls = mem_alloc(count * sizeof *calls);
+    struct lock_wait wait = {.reclaims = reclaim_count(t)};
+    enum status st = ST_OK;
+    begin_wait(t);
+    for (size_t i = 0; i < count; i++)
+        build_range_lock(t, table, *parts[i].range, flags | DATA_NOWAIT, &parts[i].lo, &calls[i]);
+    session_calls_run(s, calls, count);
+    for (size_t i = 0; i < count; i++) {
+        const struct call *c = &calls[i];
+        const struct point *end = &c->request.seen_hi;
+        if (c->status != ST_OK && st == ST_OK) st = call_error(c, err);
+        if (c->status == ST_OK && c->answer.verdict == VERDICT_OK && wait.reclaims == reclaim_count(t) &&
+            point_compare(end, &parts[i].lo) > 0) {
+            note_range_lock(t, table->id, *parts[i].range, &parts[i].lo, end, c->answer.number,
+                            (flags & DATA_LOCK_RETAKEN) != 0);
+            data_see(s, c->answer.number);
+            parts[i].is_locked = point_compare(end, &parts[i].hi) >= 0;
+        }
+        call_deinit(&calls[i]);
+    }
+    mem_free(calls);
+    end_wait(s, &wait, st);
+    return txn_end_call(s, false, st, err);
+}
+
+enum status data_lock_ranges(struct data_session *s, uint32_t table_id, const struct data_range *ranges, size_t count,
+                             unsigned flags, struct error *err)
+{
+    enum { PARTS_AT_ONCE = 256 };
+    struct table_ref table;
+    struct buf list = {0};
+    ASSERT(s->txn != NULL);
+    enum status st = session_table(s, table_id, TABLE_WRITE, &table, err);
+    for (const struct data_range *range = ranges; st == ST_OK && range < ranges + count; range++) {
+        struct range_part part = {range, table_point(&table, range->lo)};
+        ASSERT(place_ordered(table.by));
+        for (; range_goes_on_at(*range, &part.lo); part.lo = part.hi) {
+            part.hi = table_partition(s->data, &table, &part.lo).hi;
+            buf_put(&list, &part, sizeof part);
+        }
+    }
+    struct range_part *parts = BUF_ITEMS(list, struct range_part);
+    size_t total = BUF_COUNT(list, struct range_part);
+    bool is_at_once = flags & DATA_LOCK_AT_ONCE && total > 1;
+    for (size_t i = 0; is_at_once && i < total && st == ST_OK && (st = session_check(s, err)) == ST_OK;
+         i += PARTS_AT_ONCE)
+        st = lock_free_parts(s, &table, parts + i, MIN(total - i, (size_t)PARTS_AT_ONCE), flags, err);
+    const struct data_range *awaited = NULL;
+    for (size_t i = 0; st == ST_OK && i < total; i++) {
+        if (parts[i].is_locked || parts[i].range == awaited) continue;
+        awaited = parts[i].range;
+        st = data_lock_range(s, table_id, *awaited, flags, err);
+    }
+    buf_deinit(&list);
+    return st;
 }

@@ -3,6 +3,8 @@
  *
  * The relation's lock comes first, also for DDL that only depends on a table. So whoever holds a definition is a holder of that lock,
  * and passes the DDL that is queued there, instead of meeting it in a deadlock. */
+#include "base/mem.h"
+#include "data/txn/range_locks.h"
 #include "data/txn/retake.h"
 #include "sql/catalog/locks/locks_internal.h"
 #include "sql/catalog/placement/placement.h"
@@ -32,12 +34,14 @@ bool catalog_lock_definition(struct sql_txn *txn, const struct relation *object,
 
 bool catalog_lock_rows(struct sql_txn *txn, const struct relation *table, unsigned flags, struct sql_error *err)
 {
-    struct rows_range_keys space;
-    uint32_t rows_table;
-    enum status st = ST_OK;
+    uint32_t rows_table, count = rows_range_count(table);
     if (!placement_table(txn, table, &rows_table, err)) return false;
-    for (uint32_t i = 0; st == ST_OK && i < rows_range_count(table); i++)
-        st = data_lock_range(txn->data, rows_table, rows_range(&space, table, i), flags, &txn->data_error);
+    struct rows_range_keys *spaces = mem_alloc(count * sizeof *spaces);
+    struct data_range *ranges = mem_alloc(count * sizeof *ranges);
+    for (uint32_t i = 0; i < count; i++) ranges[i] = rows_range(&spaces[i], table, i);
+    enum status st = data_lock_ranges(txn->data, rows_table, ranges, count, flags, &txn->data_error);
+    mem_free(ranges);
+    mem_free(spaces);
     return lock_was_taken(txn, table, (flags & DATA_NOWAIT) == 0, st, err);
 }
 
@@ -59,7 +63,7 @@ static bool lock_table(struct sql_txn *txn, const struct relation *table, struct
         return false;
     if (!catalog_lock_definition(txn, table, DATA_EXCLUSIVE, DATA_LOCK_RETAKEN, err)) return false;
     return is_down || has_rows_locked || relation_admits_lockers(txn, table) ||
-           catalog_lock_rows(txn, table, DATA_LOCK_RETAKEN, err);
+           catalog_lock_rows(txn, table, DATA_LOCK_RETAKEN | DATA_LOCK_AT_ONCE, err);
 }
 
 static bool lock_against_readers(struct sql_txn *txn, const struct relation *table, struct sql_error *err)

@@ -17,6 +17,7 @@
 
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "data/txn/range_locks.h"
 #include "data/txn/snapshot.h"
 #include "data/txn/writers.h"
 #include "sql/catalog/locks/locks_internal.h"
@@ -256,8 +257,9 @@ static bool lock_strongly(struct sql_txn *txn, struct request_for_lock *request,
     if (!is_of_rows) return true;
     step = held_find(txn, step->oid);
     if (!check_notice(txn, request, step, err)) return false;
+    unsigned flags = (request->flags & RELATION_NOWAIT ? DATA_NOWAIT : 0) | (locks_rows ? DATA_LOCK_AT_ONCE : 0);
     if (is_relied_on(request) && (locks_rows || step->must_fence) &&
-        !catalog_lock_rows(txn, request->relation, request->flags & RELATION_NOWAIT ? DATA_NOWAIT : 0, err))
+        !catalog_lock_rows(txn, request->relation, flags, err))
         return false;
     return !step->must_fence || fence_table(txn, request->relation, step, err);
 }

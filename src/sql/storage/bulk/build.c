@@ -1,5 +1,6 @@
 /* build.c - the passes over a whole table that DDL needs: rewrite it, and build an index.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "data/txn/range_locks.h"
 #include "data/txn/retake.h"
 #include "sql/catalog/placement/regional.h"
 #include "sql/storage/bulk/online.h"
@@ -18,7 +19,8 @@ struct pass {
 
 bool lock_rows_surely(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
 {
-    return table->placement.kind == PLACED_IN_DATABASE || catalog_lock_rows(txn, table, DATA_LOCK_RETAKEN, err);
+    return table->placement.kind == PLACED_IN_DATABASE ||
+           catalog_lock_rows(txn, table, DATA_LOCK_RETAKEN | DATA_LOCK_AT_ONCE, err);
 }
 
 const bool *index_columns_read(struct sql_txn *txn, const struct relation *table, const struct index *index)
