@@ -358,6 +358,9 @@ static enum status start(struct data_session *s, struct catalog_hold *hold, stru
     enum { TELL, AWAIT_COMMITS, RAISE };
     for (int pass = TELL; pass <= RAISE; pass++) {
         if (pass == AWAIT_COMMITS && (hold->need != HOLD_NEEDS_VERSIONS || !hold_names_table(hold))) continue;
+        /* Or it could lie among the times of a later commit's members (journal.h), of which a slot would then skip the first. */
+        if (pass == RAISE && hold->need == HOLD_NEEDS_VERSIONS)
+            active.position += -active.position % STREAMED_COMMIT_STEP;
         for (size_t i = 0; st == ST_OK && i < count; i++) {
             uint32_t table = BUF_ITEMS(tables, uint32_t)[i];
             hlc_t time = active.position;

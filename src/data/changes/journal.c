@@ -7,11 +7,17 @@
  * older than the hold. So a commit that has no journal for some scope names the epoch of the catalog in which nobody followed it. A
  * partition that has been told of a hold at a later epoch refuses it, and the coordinator looks again with that catalog. It then makes
  * the entries from the write set, which has every write under its sequence number. A commit that its decider has accepted before it was
- * told lies below the hold's position. */
+ * told lies below the hold's position.
+ *
+ * Members of a shared commit. Streamed commits lie STREAMED_COMMIT_STEP timestamps apart, so the step below a shared commit is free. Each
+ * member takes the next part of it, one timestamp for each message that a stream may send. That depends on the journal alone, so a
+ * member has the same time for every reader. */
+#include "base/cluster_version.h"
 #include "base/mutation.h"
 #include "data/changes/holds.h"
 #include "data/changes/journal_internal.h"
 #include "model/catalog/catalog.h"
+#include "model/txn/txn_versions.h"
 
 enum {
     CHUNK_BYTES = 64 << 10,
@@ -19,6 +25,9 @@ enum {
     MEMORY_SHARE = 4, /* of what the write set may use */
     KEYS_PER_READ = 128,
     ENTRIES_PER_TURN = 256,
+    LSNS_BESIDE_ENTRIES = 3, /* BEGIN, the commit and its end */
+    MEMBER_ENTRIES_MAX = 100,
+    MEMBER_BYTES_MAX = 64 << 10,
 };
 
 /* ---- who follows ---- */
@@ -67,7 +76,8 @@ bool journal_entry_get(struct reader *in, struct data_version *out)
     out->detail = reader_lp(in);
     out->before = reader_lp(in);
     out->after = reader_lp(in);
-    return !in->failed && origin >= ORIGIN_CHANGE && origin <= ORIGIN_MESSAGE;
+    return !in->failed && origin >= ORIGIN_CHANGE && origin <= ORIGIN_MEMBER &&
+           (origin != ORIGIN_MEMBER || out->detail.n == 1);
 }
 
 /* In the set, the scope and the table (u32 each) precede an entry. */
@@ -137,6 +147,120 @@ enum status journal_remark(struct data_session *s, uint32_t scope, struct bytes 
                err);
 }
 
+/* ---- shared commits ---- */
+
+void journal_stand_alone(struct data_session *s) { s->txn->journal.stands_alone = true; }
+
+hlc_t journal_member_time(const struct data_version *entry)
+{
+    ASSERT(entry->origin == ORIGIN_MEMBER);
+    return entry->ts % STREAMED_COMMIT_STEP == 0 ? entry->ts - entry->detail.p[0] : entry->ts;
+}
+
+struct stored_entry {
+    uint32_t scope;
+    struct bytes encoded;
+    struct data_version version;
+};
+
+static struct stored_entry decode_stored(struct bytes stored)
+{
+    struct reader in = reader_of(stored);
+    struct stored_entry entry = {reader_be32(&in)};
+    entry.version.table = reader_be32(&in);
+    entry.encoded = bytes_of(in.p, reader_left(&in));
+    bool decoded = journal_entry_get(&in, &entry.version);
+    ASSERT(decoded);
+    return entry;
+}
+
+/* Whether it keeps that scope's journal; with 0, any scope's. */
+static bool keeps(const struct journal *j, uint32_t scope)
+{
+    const struct journal_scope *scopes = BUF_ITEMS(j->scopes, struct journal_scope);
+    for (size_t i = 0; i < BUF_COUNT(j->scopes, struct journal_scope); i++)
+        if (scopes[i].is_kept && (scope == 0 || scopes[i].table == scope)) return true;
+    return false;
+}
+
+/* Calls `each` for the entries of a journal that has not spilled, until it returns false. Returns whether it never did. */
+static bool all_entries(const struct journal *j, bool (*each)(void *ctx, const struct stored_entry *entry), void *ctx)
+{
+    struct key_state state;
+    bool all = true;
+    if (j->entries == NULL) return true;
+    struct write_set_iterator *it = write_set_iterate(j->entries, BYTES_LIT(""), BYTES_LIT(""), false, UINT64_MAX);
+    while (all && write_set_next(it, &state, NULL) == ST_OK) {
+        if (state.write.kind == 0) continue;
+        struct stored_entry entry = decode_stored(state.write.value);
+        all = each(ctx, &entry);
+    }
+    write_set_iterator_free(it);
+    return all;
+}
+
+static bool weigh_entry(void *ctx, const struct stored_entry *entry)
+{
+    size_t *bytes = ctx;
+    *bytes += entry->encoded.n;
+    return *bytes <= MEMBER_BYTES_MAX &&
+           (entry->version.origin == ORIGIN_CHANGE || entry->version.origin == ORIGIN_REMARK);
+}
+
+bool journal_may_be_shared(struct txn *t, unsigned *out_lsns)
+{
+    const struct journal *j = &t->journal;
+    bool is_kept = keeps(j, 0);
+    if (j->count > MEMBER_ENTRIES_MAX || (j->entries != NULL && write_set_spilled_bytes(j->entries) != 0)) return false;
+    if (is_kept && (j->stands_alone || !gate_has_feature(t->data->gate, FEATURE_SHARED_COMMITS))) return false;
+    *out_lsns = is_kept ? (unsigned)j->count + LSNS_BESIDE_ENTRIES : 0;
+    return all_entries(j, weigh_entry, &(size_t){0});
+}
+
+bool journal_has_room(const struct txn *group, unsigned lsns)
+{
+    return group->journal.member_lsns + lsns <= STREAMED_COMMIT_STEP;
+}
+
+struct member_copy {
+    struct txn *group;
+    const struct journal *from;
+    uint32_t table; /* of the last entry; 0: none */
+};
+
+static struct bytes value_if(bool exists, struct bytes value)
+{
+    return !exists ? (struct bytes){0} : value.p != NULL ? value : BYTES_LIT("");
+}
+
+/* A reader gets only the entries of its own tables, so each table has the member's beginning. */
+static bool copy_entry(void *ctx, const struct stored_entry *stored)
+{
+    struct member_copy *copy = ctx;
+    const struct data_version *v = &stored->version;
+    uint8_t below = (uint8_t)(STREAMED_COMMIT_STEP - copy->group->journal.member_lsns);
+    struct journal_entry beginning = {v->table, v->key, .detail = bytes_of(&below, 1)};
+    struct journal_entry entry = {v->table, v->key, value_if(v->existed, v->before), value_if(v->exists, v->after),
+                                  v->detail};
+    if (!keeps(copy->from, stored->scope)) return true;
+    bool begins = v->table != copy->table && !MUTATION("journal_joins_members");
+    copy->table = v->table;
+    return (!begins || add(copy->group, stored->scope, ORIGIN_MEMBER, &beginning, NULL) == ST_OK) &&
+           add(copy->group, stored->scope, v->origin, &entry, NULL) == ST_OK;
+}
+
+bool journal_add_member(struct data_session *group, struct txn *member, unsigned lsns)
+{
+    const struct journal_scope *scopes = BUF_ITEMS(member->journal.scopes, struct journal_scope);
+    struct journal *j = &group->txn->journal;
+    ASSERT(journal_has_room(group->txn, lsns));
+    for (size_t i = 0; i < BUF_COUNT(member->journal.scopes, struct journal_scope); i++)
+        if (journal_is_kept(group, scopes[i].table) != scopes[i].is_kept) return false;
+    j->member_lsns += lsns;
+    j->stands_alone = j->stands_alone || member->journal.stands_alone;
+    return all_entries(&member->journal, copy_entry, &(struct member_copy){group->txn, &member->journal});
+}
+
 /* ---- a stream that has begun during the transaction ---- */
 
 struct recollection {
@@ -150,11 +274,6 @@ struct recollection {
 static struct bytes without_prefix(struct bytes key)
 {
     return bytes_of(key.p + TXN_KEY_PREFIX, key.n - TXN_KEY_PREFIX);
-}
-
-static struct bytes value_if(bool exists, struct bytes value)
-{
-    return !exists ? (struct bytes){0} : value.p != NULL ? value : BYTES_LIT("");
 }
 
 /* Goes back through the writes of one key. */
@@ -235,6 +354,9 @@ enum status journal_seal(struct data_session *s, uint64_t epoch, struct error *e
     for (size_t i = 0; st == ST_OK && i < BUF_COUNT(j->scopes, struct journal_scope); i++) {
         struct journal_scope *scope = &BUF_ITEMS(j->scopes, struct journal_scope)[i];
         if (!scope->is_kept && is_followed(s->data, scope->table) && !MUTATION("journal_ignores_new_stream")) {
+            if (s->txn->commit.is_group)
+                return error_set(err, ST_CONFLICT,
+                                 "a stream has begun, and is to get each transaction of the group by itself");
             scope->is_kept = true;
             st = recollect(s, scope->table, err);
         }
@@ -247,10 +369,11 @@ enum status journal_seal(struct data_session *s, uint64_t epoch, struct error *e
 void journal_fill_header(const struct txn *t, struct txn_header *header)
 {
     const struct journal *j = &t->journal;
-    if (!j->has_readers && j->unfollowed_at == 0) return;
+    if (!j->has_readers && j->unfollowed_at == 0 && !j->stands_alone) return;
     header->flags |= TXN_FLAG_STREAMS | (j->has_readers && !j->is_needless ? TXN_FLAG_JOURNALED : 0);
     header->unfollowed_at = j->unfollowed_at;
-    header->changes = j->has_readers ? j->count : 0;
+    header->changes = j->member_lsns != 0 ? STREAMED_COMMIT_STEP : j->has_readers ? j->count : 0;
+    if (j->stands_alone) header->changes = MAX(header->changes, 1);
 }
 
 struct cutting {
@@ -294,15 +417,10 @@ static enum status cut_entry(struct cutting *c, uint32_t table, struct bytes key
 
 static enum status cut_stored(struct data_session *s, struct cutting *c, struct bytes stored, struct error *err)
 {
-    struct reader in = reader_of(stored);
-    struct data_version entry;
-    uint32_t scope = reader_be32(&in), table = reader_be32(&in);
-    struct bytes encoded = bytes_of(in.p, reader_left(&in));
-    bool decoded = journal_entry_get(&in, &entry);
-    ASSERT(decoded);
+    struct stored_entry entry = decode_stored(stored);
     /* A message may be all that takes the commit to a partition that knows of a new stream. */
-    return entry.origin == ORIGIN_MESSAGE || journal_is_kept(s, scope) ? cut_entry(c, table, entry.key, encoded, err)
-                                                                       : ST_OK;
+    if (entry.version.origin != ORIGIN_MESSAGE && !journal_is_kept(s, entry.scope)) return ST_OK;
+    return cut_entry(c, entry.version.table, entry.version.key, entry.encoded, err);
 }
 
 enum status journal_each_item(struct data_session *s, journal_item_taker take, void *ctx, struct error *err)

@@ -31,6 +31,13 @@ uint64_t journal_position(const struct data_session *s); /* does not block */
 enum status journal_add(struct data_session *s, uint32_t scope, const struct journal_entry *entry, struct error *err);
 void journal_insist(struct data_session *s); /* the entries so far are stored, even a single plain one */
 
+/* For a transaction that streams may send because of what it writes, with or without entries. It gets a time that no member of a shared
+ * commit has, and shares its own commit only if nobody follows it. Does not block. */
+void journal_stand_alone(struct data_session *s);
+/* The time under which a stream sends the member that an ORIGIN_MEMBER begins. These times rise within a commit, leave room for each
+ * member's LSNs, and lie above the multiple of STREAMED_COMMIT_STEP before it. The entry is repeated for each table. */
+hlc_t journal_member_time(const struct data_version *entry);
+
 /* Neither of these two can be found in the writes later, so they are called whether or not the journal is kept. */
 
 /* An entry that goes with no write. */

@@ -23,6 +23,7 @@ enum version_origin {
     ORIGIN_WRITE,      /* one write of any key, by a transaction that began before its stream */
     ORIGIN_REMARK,     /* journal_remark */
     ORIGIN_MESSAGE,    /* journal_add_message */
+    ORIGIN_MEMBER,     /* the next entries are those of one member of a shared commit: see journal_member_time */
 };
 
 struct data_version {

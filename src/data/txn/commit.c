@@ -934,8 +934,6 @@ static enum status make_attempt(struct commit *c, struct error *err)
     c->large = c->large || c->txn->checks.guards_ranges;
     c->guards_advanced = c->txn->checks.guards_advanced;
     enum status st = journal_seal(c->session, c->holds_epoch, err);
-    if (st == ST_OK && c->txn->commit.is_group && c->txn->journal.has_readers)
-        st = error_set(err, ST_CONFLICT, "a stream has begun, and is to get each transaction of the group by itself");
     if (st == ST_OK) st = add_keys(c, err);
     if (c->large) close_all_pieces(c); /* what follows is not in the order of keys */
     if (st == ST_OK) st = journal_each_item(c->session, add_journal_item, c, err);

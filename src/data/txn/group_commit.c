@@ -17,7 +17,7 @@
  * A conflict names no key, and gets likelier the longer a commit takes. So members that validate unlocked reads, as SERIALIZABLE ones do,
  * have lanes of their own. Such a group waits for nobody, and after a failure they all commit alone for a while.
  *
- * The members get one timestamp. Readers of changes would take them for one transaction, so what they follow joins no group. */
+ * The members get one timestamp. Its journal tells streams where each of them begins (changes/journal.c). */
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/batcher.h"
@@ -28,6 +28,7 @@
 enum {
     BUSY_MEMBERS = 4, /* while fewer are committing in a lane, nobody waits */
     GROUP_WEIGHT_MAX = 256 << 10,
+    GROUP_LSNS = 220,   /* with so many it is full. The last member mostly still fits into STREAMED_COMMIT_STEP */
     ATTEMPTS_MAX = 4,   /* of a group */
     JOINS_MAX = 3,      /* of a member */
     CONFLICT_REST = 50, /* times the usual time of a commit */
@@ -76,7 +77,8 @@ static const struct need *choose_decider(const struct member *m)
  * They also wait for the same regions and the same lagging partitions, so that none is held up by what only another needs. */
 static uint64_t hash_of_lane(const struct member *m)
 {
-    uint64_t hash = m->is_optimistic;
+    /* A commit has a journal, or feeds its changes, for all its keys or for none. */
+    uint64_t hash = m->is_optimistic + 2u * (m->lsns != 0) + 4u * m->session->txn->commit.feeds_changes;
     for (size_t i = 0; i < need_count(m); i++) {
         const struct need *need = need_at(m, i);
         size_t first = 0;
@@ -229,7 +231,8 @@ static void join(struct member *m)
     if (expects_conflict) return;
     struct batch_lane lane = {&rules, {m->decider != NULL ? m->decider->partition_id : 0, hash_of_lane(m)}};
     count_member(m, 1);
-    struct batch *begun = batch_join(m->session->data, lane, m, m->weight, GROUP_WEIGHT_MAX);
+    size_t weight = MAX(m->weight, (size_t)m->lsns * (GROUP_WEIGHT_MAX / GROUP_LSNS));
+    struct batch *begun = batch_join(m->session->data, lane, m, weight, GROUP_WEIGHT_MAX);
     if (begun != NULL) batch_run(begun);
     uint64_t mark = fiber_wait_begin();
     while (m->state == MEMBER_WAITS) fiber_suspend();

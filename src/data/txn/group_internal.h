@@ -34,6 +34,7 @@ struct member {
     enum member_state state;
     enum status status;         /* if it is done */
     size_t weight;              /* bytes, and some more for each key */
+    unsigned lsns;              /* see journal_may_be_shared */
     struct buf needs;           /* struct need */
     const struct need *decider; /* one of those; NULL: it has only deferred writes */
     bool is_optimistic;         /* it has read what it has not locked, and its commit validates that */

@@ -1,7 +1,7 @@
 /* group_members.c - which transactions can share a commit, and how they are merged into one.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mutation.h"
-#include "data/changes/journal.h"
+#include "data/changes/journal_internal.h"
 #include "data/shares.h"
 #include "data/txn/fences.h"
 #include "data/txn/group_internal.h"
@@ -35,7 +35,7 @@ static bool all_keys(struct txn *t,
 static const struct { size_t offset, size; } shareable_fields[] = {
     /* What member_merge carries over. */
     FIELD(writes), FIELD(checks.ranges), FIELD(checks.guards), FIELD(deferred), FIELD(journal), FIELD(priority), FIELD(written),
-    FIELD(locks.need_confirming), FIELD(locks.unconfirmed), FIELD(beat),
+    FIELD(locks.need_confirming), FIELD(locks.unconfirmed), FIELD(beat), FIELD(commit.feeds_changes),
     /* What stays with the member, or is made anew by the group's commit. */
     FIELD(data), FIELD(options), FIELD(optimistic), FIELD(owner), FIELD(attempt), FIELD(began_ns), FIELD(tables),
     FIELD(sequence), FIELD(key), FIELD(key_writes), FIELD(appends), FIELD(commit.unresolved), FIELD(failure),
@@ -54,8 +54,7 @@ static bool is_plain(const struct txn *t)
     memcpy(rest, t, sizeof rest); /* txn_begin has zeroed its padding */
     for (size_t i = 0; i < ARRAY_COUNT(shareable_fields); i++)
         memset(rest + shareable_fields[i].offset, 0, shareable_fields[i].size);
-    return memcmp(rest, unset, sizeof rest) == 0 && t->journal.entries == NULL &&
-           (t->writes == NULL || write_set_spilled_bytes(t->writes) == 0);
+    return memcmp(rest, unset, sizeof rest) == 0 && (t->writes == NULL || write_set_spilled_bytes(t->writes) == 0);
 }
 
 /* A group may wait for what only another member needs. That must not use up this one's time. */
@@ -161,13 +160,6 @@ static bool writes_several_partitions(const struct member *m)
     return written > 1;
 }
 
-static bool is_followed(struct txn *t)
-{
-    for (size_t i = 0; i < BUF_COUNT(t->journal.scopes, struct journal_scope); i++)
-        if (BUF_ITEMS(t->journal.scopes, struct journal_scope)[i].is_kept) return true;
-    return false;
-}
-
 bool member_may_join(struct member *m)
 {
     struct data_session *s = m->session;
@@ -181,7 +173,7 @@ bool member_may_join(struct member *m)
         return false;
     /* What such a transaction has read is complete only once its deferred writes have been made. */
     if (defers && (t->options.isolation == TXN_SERIALIZABLE || t->views != NULL)) return false;
-    return m->weight <= MEMBER_WEIGHT_MAX && is_plain(t) && !is_followed(t) && has_time(s) &&
+    return m->weight <= MEMBER_WEIGHT_MAX && is_plain(t) && journal_may_be_shared(t, &m->lsns) && has_time(s) &&
            all_keys(t, weigh_key, m) && (defers || writes_several_partitions(m)) && weigh_ranges(m) &&
            deferred_each_key(t, note_deferred_key, m) && need_count(m) != 0 && session_check(s, &ignored) == ST_OK &&
            session_check_role(s, TABLE_WRITE, &ignored) == ST_OK &&
@@ -243,7 +235,8 @@ static bool is_outside_ranges(void *reader, const struct table_ref *table, struc
 bool member_fits(const struct member *m, struct txn *merged)
 {
     struct txn *t = m->session->txn;
-    return all_keys(t, key_fits, merged) && (range_count(merged) == 0 || all_keys(t, is_outside_ranges, merged)) &&
+    return journal_has_room(merged, m->lsns) && all_keys(t, key_fits, merged) &&
+           (range_count(merged) == 0 || all_keys(t, is_outside_ranges, merged)) &&
            (range_count(t) == 0 || all_keys(merged, is_outside_ranges, t));
 }
 
@@ -277,8 +270,8 @@ bool member_merge(const struct member *m, struct data_session *s, struct arena *
         const struct guard *guard = &BUF_ITEMS(t->checks.guards, struct guard)[i];
         data_guard(s, guard->table, buf_view(&guard->key), guard->version, guard->read_at);
     }
-    for (size_t i = 0; i < BUF_COUNT(t->journal.scopes, struct journal_scope); i++)
-        if (journal_is_kept(s, BUF_ITEMS(t->journal.scopes, struct journal_scope)[i].table)) return false;
+    if (!journal_add_member(s, from->txn, m->lsns)) return false;
+    s->txn->commit.feeds_changes |= t->commit.feeds_changes;
     for (size_t i = 0; i < range_count(t); i++) {
         const struct range_check *range = range_at(t, i);
         struct data_range keys = {buf_view(&range->lo), buf_view(&range->hi)};

@@ -68,6 +68,8 @@ struct journal {
     struct buf text;           /* scratch */
     uint64_t count;            /* including those that were rolled back */
     bool is_needless;          /* its only entry is plain */
+    bool stands_alone;         /* journal_stand_alone */
+    unsigned member_lsns;      /* of a shared commit: how many its members have taken */
     bool has_readers;          /* journal_seal sets these two */
     uint64_t unfollowed_at;
 };

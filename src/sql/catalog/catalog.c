@@ -309,6 +309,7 @@ bool catalog_prepare_commit(struct sql_txn *txn, struct sql_error *err)
     if (!snapshot_validate_definitions(txn, err) || !relation_locks_fence(txn, err)) return false;
     if (txn->catalog.changes.n == 0) return true;
     declare_guarded_changes(txn);
+    journal_stand_alone(txn->data);
     txn_check_retaken_locks(txn->data, check_no_new_dependents, txn);
     return schema_log_append(txn, err);
 }

@@ -68,10 +68,10 @@ static void note_passing(struct lsn_space *space, hlc_t since)
 
 void lsn_space_take(struct lsn_space *space, hlc_t ts, uint64_t count)
 {
-    ASSERT(ts > space->ts);
     ASSERT(space->granted.n == 0);
-    space->ts = ts;
     if (count == 0) return;
+    ASSERT(ts > space->ts);
+    space->ts = ts;
     forget_beyond_reach(space);
     uint64_t low = places_below(ts), needed = count - 1;
     bool passes = false;

@@ -391,9 +391,12 @@ static bool truncated(void *ctx, hlc_t ts, struct truncation truncation, struct 
     return ok;
 }
 
+static hlc_t last_time(void *ctx) { return ((const struct pgoutput *)ctx)->lsns.ts; }
+
 struct row_change_sink pgoutput_sink(struct pgoutput *p)
 {
-    return (struct row_change_sink){p, wants, row, truncated, committed, schema_changed, logical_message, identified};
+    return (struct row_change_sink){p,          wants,    row, truncated, committed, schema_changed, logical_message,
+                                    identified, last_time};
 }
 
 hlc_t pgoutput_start(const struct pgoutput *p, hlc_t position)

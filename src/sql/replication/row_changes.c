@@ -23,6 +23,8 @@
 #include "sql/replication/row_changes.h"
 
 #include "base/mem.h"
+#include "data/changes/journal.h"
+#include "model/txn/txn_versions.h"
 #include "sql/catalog/object.h"
 #include "sql/catalog/placement/placement.h"
 #include "sql/catalog/placement/table_group.h"
@@ -49,6 +51,8 @@ struct row_changes {
     struct version_reader *reader;
     struct data_session *past; /* for reads as of a time */
     hlc_t done, open_ts;       /* open_ts: of the transaction at hand; 0: none */
+    hlc_t given_ts;            /* the time that the sink gets for it, or for its member at hand */
+    bool has_given;            /* it has had a change */
     hlc_t reported;            /* `done` before that transaction began: its changes get the LSNs in between */
     hlc_t surveyed_to;         /* `schema_changes` has all up to here */
     struct buf schema_changes; /* hlc_t: those still to come, the latest first */
@@ -56,6 +60,12 @@ struct row_changes {
 };
 
 hlc_t row_changes_done(const struct row_changes *c) { return c->open_ts != 0 ? c->reported : c->done; }
+
+/* A later commit's members may lie anywhere in its step. */
+hlc_t row_changes_members_done(const struct row_changes *c)
+{
+    return row_changes_done(c) / STREAMED_COMMIT_STEP * STREAMED_COMMIT_STEP;
+}
 
 /* ---- the schema ---- */
 
@@ -204,7 +214,7 @@ static bool give_all_rows(struct row_changes *c, const struct relation *table, s
 static bool give_truncation(struct row_changes *c, const struct buf *tables, unsigned options, struct sql_error *err)
 {
     struct truncation truncation = {BUF_ITEMS(*tables, table_pointer), BUF_COUNT(*tables, table_pointer), options};
-    return truncation.count == 0 || c->sink.truncated(c->sink.ctx, c->open_ts, truncation, err);
+    return truncation.count == 0 || c->sink.truncated(c->sink.ctx, c->given_ts, truncation, err);
 }
 
 static bool give_new_storage(struct row_changes *c, struct sql_error *err)
@@ -239,7 +249,7 @@ static bool give_row(struct row_changes *c, const struct relation *table, const 
     if (v->existed) row.before = v->before;
     if (v->exists) row.after = v->after;
     see_schema_of(c, table);
-    bool ok = c->sink.row(c->sink.ctx, c->open_ts, &row, err);
+    bool ok = c->sink.row(c->sink.ctx, c->given_ts, &row, err);
     see_present(c);
     return ok;
 }
@@ -325,13 +335,29 @@ static bool take_message(struct row_changes *c, struct reader in, struct sql_err
     message.prefix = reader_lp(&in);
     message.content = reader_bytes(&in, reader_left(&in));
     if (in.failed) return malformed(err);
-    return c->sink.message == NULL || c->sink.message(c->sink.ctx, c->open_ts, &message, err);
+    return c->sink.message == NULL || c->sink.message(c->sink.ctx, c->given_ts, &message, err);
+}
+
+/* Another transaction may have the commit's very timestamp. If that changes the schema or has come first, all stay one. */
+static bool begin_member(struct row_changes *c, hlc_t ts, struct sql_error *err)
+{
+    if (c->sink.last_time == NULL || c->before != NULL || (c->has_given && ts <= c->given_ts) ||
+        ts <= lsn_after(c->sink.last_time(c->sink.ctx)))
+        return true;
+    if (c->has_given) {
+        if (c->sink.identified != NULL) c->sink.identified(c->sink.ctx, stream_ids_of_member(&c->ids, c->given_ts));
+        if (!c->sink.committed(c->sink.ctx, c->given_ts, err)) return false;
+    }
+    c->given_ts = ts;
+    return true;
 }
 
 static bool pass_on(struct row_changes *c, const struct data_version *v, struct sql_error *err)
 {
     if (v->table == c->txn->database->table) stream_ids_note(&c->ids, v);
     if (v->origin == ORIGIN_JOURNALED) return true;
+    if (v->origin == ORIGIN_MEMBER) return begin_member(c, journal_member_time(v), err);
+    c->has_given = true;
     if (v->origin == ORIGIN_NET_EFFECT || v->origin == ORIGIN_WRITE) {
         const struct relation *table = map_get(&c->tables,
                                                storage_id_of(v->key, map_get(&c->rotated, v->table) != NULL));
@@ -353,7 +379,8 @@ static bool begin_transaction(struct row_changes *c, hlc_t ts, bool *out_reopene
 {
     struct schema_view *after;
     bool has_ddl;
-    c->open_ts = ts;
+    c->open_ts = c->given_ts = ts;
+    c->has_given = false;
     c->reported = c->done;
     c->done = ts - 1;
     if (!changes_schema(c, ts, &has_ddl, err)) return false;
@@ -367,8 +394,9 @@ static bool begin_transaction(struct row_changes *c, hlc_t ts, bool *out_reopene
 static bool end_transaction(struct row_changes *c, bool *out_reopened, struct sql_error *err)
 {
     struct schema_view *before = c->before;
-    if (c->sink.identified != NULL) c->sink.identified(c->sink.ctx, stream_ids_finish(&c->ids, c->open_ts));
-    if ((before != NULL && !give_new_storage(c, err)) || !c->sink.committed(c->sink.ctx, c->open_ts, err)) return false;
+    if (c->sink.identified != NULL) c->sink.identified(c->sink.ctx, stream_ids_finish(&c->ids, c->given_ts));
+    if ((before != NULL && !give_new_storage(c, err)) || !c->sink.committed(c->sink.ctx, c->given_ts, err))
+        return false;
     c->done = c->open_ts;
     c->open_ts = 0;
     c->before = NULL;

@@ -37,6 +37,9 @@ struct row_change_sink {
     void (*schema_changed)(void *ctx);                             /* the tables that were given so far may be gone */
     bool (*message)(void *ctx, hlc_t ts, const struct logical_message *message, struct sql_error *err); /* or NULL */
     void (*identified)(void *ctx, struct stream_id id); /* just before `committed`; or NULL */
+    /* The last time that the sink has used. With this function, each member of a shared commit is given as a transaction of its own,
+     * under a time just below the commit's. Without it they are one. */
+    hlc_t (*last_time)(void *ctx);
 };
 
 struct row_changes;
@@ -48,6 +51,7 @@ void row_changes_close(struct row_changes *c); /* NULL is fine */
  * step. Otherwise it is NULL. */
 struct version_reader;
 bool row_changes_step(struct row_changes *c, struct version_reader **out_idle, struct sql_error *err);
-hlc_t row_changes_done(const struct row_changes *c); /* all commits up to this time have been passed on */
+hlc_t row_changes_done(const struct row_changes *c);         /* all commits up to this time have been passed on */
+hlc_t row_changes_members_done(const struct row_changes *c); /* the same for the times of their members */
 
 #endif

@@ -55,3 +55,8 @@ struct stream_id stream_ids_finish(struct stream_ids *ids, hlc_t ts)
     ids->begins_watch = false;
     return result;
 }
+
+struct stream_id stream_ids_of_member(const struct stream_ids *ids, hlc_t ts)
+{
+    return stream_ids_finish(&(struct stream_ids){ids->counter, ids->watched_at}, ts);
+}

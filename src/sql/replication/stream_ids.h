@@ -28,5 +28,7 @@ enum status stream_ids_start(struct stream_ids *ids, struct data_session *s, uin
                              struct error *err);
 void stream_ids_note(struct stream_ids *ids, const struct data_version *version); /* each of the database's own table */
 struct stream_id stream_ids_finish(struct stream_ids *ids, hlc_t ts);             /* after all versions of a commit */
+/* For a member of a shared commit that is not its last. None has asked for an id. */
+struct stream_id stream_ids_of_member(const struct stream_ids *ids, hlc_t ts);
 
 #endif

@@ -160,7 +160,7 @@ struct stream {
 
 static uint64_t now_ns(const struct stream *s) { return env_now_ns(s->txn->engine->env); }
 
-static hlc_t sent_up_to(const struct stream *s) { return MAX(s->after, row_changes_done(s->changes)); }
+static hlc_t sent_up_to(const struct stream *s) { return MAX(s->after, row_changes_members_done(s->changes)); }
 
 static bool send_change(void *ctx, uint64_t lsn, struct bytes message, struct sql_error *err)
 {

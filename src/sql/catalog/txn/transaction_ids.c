@@ -10,6 +10,7 @@
 #include "sql/catalog/txn/transaction_ids.h"
 
 #include "base/mem.h"
+#include "data/changes/journal.h"
 #include "data/clock.h"
 #include "data/txn/writers.h"
 
@@ -179,9 +180,11 @@ enum status transaction_id_commit(struct sql_txn *txn)
     bool has_written = txn_has_written(txn->data);
     enum status st = ST_OK;
     uint64_t id;
-    if (keeper != NULL && has_written)
+    if (keeper != NULL && has_written) {
+        journal_stand_alone(txn->data); /* streams find its id among the commit's keys */
         st = id_records_end(txn->data, keeper->table, keeper->id,
                             (struct id_outcome){ID_COMMITTED, keeper->outcome.given_at}, &txn->data_error);
+    }
     if (st == ST_OK) st = txn_commit(txn->data, &txn->data_error);
     if (keeper == NULL) return st;
     if (st == ST_EXISTS && id_key_is(txn_failed_key(txn->data), ID_OUTCOME, &id)) return fail_abandoned(txn);
@@ -217,6 +220,7 @@ static void renew_watch(struct sql_database *database)
     uint64_t id;
     enum status st = draw(database, s, &id, &ignored);
     txn_begin(s, (struct txn_options){0});
+    journal_stand_alone(s);
     if (st == ST_OK)
         st = id_records_end(s, database->table, id, (struct id_outcome){ID_COMMITTED, data_token(s)}, &ignored);
     if (st == ST_OK) st = data_put(s, database->table, id_key(&key, ID_WATCH, 0), BYTES_LIT(""), &ignored);
