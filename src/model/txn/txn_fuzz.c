@@ -26,6 +26,7 @@ static struct op next_op(struct reader *in, const struct point *at, struct buf *
     if (opcode == TXN_OP_READ && header.flags & 1u << 15) opcode = TXN_OP_DRAW;
     if (opcode == TXN_OP_ELEMENTS && header.flags & 1u << 15) opcode = TXN_OP_READ_AT;
     if (opcode == TXN_OP_RECORDS && header.flags & 1u << 15) opcode = TXN_OP_AWAIT;
+    if (header.flags & 1) header.flags |= txn_flags_of(opcode) & TXN_FLAG_INDEXED;
     size_t length = reader_u8(in);
     buf_clear(body);
     if (header.attempt != 0) txn_header_put(&header, body); /* otherwise the header is arbitrary too */
