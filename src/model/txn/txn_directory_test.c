@@ -201,6 +201,25 @@ static void test_a_piece_of_many_members_blocks_only_its_own_keys(void **state)
     txn_bench_deinit(&b);
 }
 
+/* The bytes that a piece of scattered keys reads and writes, from its PREPARE to its RESOLVE, beside 18 others of its size. */
+static uint64_t bytes_of_a_piece(unsigned keys)
+{
+    struct txn_bench b;
+    txn_bench_init(&b);
+    for (unsigned i = 0; i < 18; i++) prepare(&b, 1 + i, INDEXED, i, 20, keys);
+    uint64_t before = b.view.got_bytes + b.view.put_bytes;
+    prepare(&b, 99, INDEXED, 19, 20, keys);
+    resolve(&b, 99, b.now);
+    uint64_t bytes = b.view.got_bytes + b.view.put_bytes - before;
+    txn_bench_deinit(&b);
+    return bytes;
+}
+
+static void test_a_piece_costs_in_proportion_to_its_keys(void **state)
+{
+    assert_in_range(bytes_of_a_piece(1000), 1, 21 * bytes_of_a_piece(50));
+}
+
 static void test_a_snapshot_waits_only_for_what_was_prepared_by_then(void **state)
 {
     struct txn_bench b;
@@ -303,6 +322,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_an_op_reads_as_many_rows_beside_500_records_as_beside_one),
         cmocka_unit_test(test_a_piece_of_many_members_blocks_only_its_own_keys),
+        cmocka_unit_test(test_a_piece_costs_in_proportion_to_its_keys),
         cmocka_unit_test(test_a_snapshot_waits_only_for_what_was_prepared_by_then),
         cmocka_unit_test(test_an_index_entry_brings_its_row_unless_that_has_an_intent),
         cmocka_unit_test(test_a_piece_that_finds_the_tree_full_widens_its_intents),
