@@ -6,6 +6,7 @@
 #include "data/txn/first_read.h"
 #include "data/txn/snapshot.h"
 #include "sim/scenario/data_test_util.h"
+#include "sim/world/disk.h"
 #include "sim/world/net.h"
 
 /* A key, in a partition with one replica. */
@@ -238,6 +239,110 @@ static void test_a_scoped_snapshot_holds_no_later_commit(void **state)
     if (mutations_compiled) assert_true(snapshot_holds_a_later_commit("txn_leaders_not_raised"));
 }
 
+/* ---- a snapshot that moves back ---- */
+
+static void begin_without_token(struct actor *a)
+{
+    txn_begin(a->s, (struct txn_options){TXN_READ_COMMITTED});
+    ASSERT(txn_allow_restart(a->s, 1));
+    txn_read_no_earlier(a->s, 0);
+}
+
+static void read_far_then_near(struct actor *a)
+{
+    begin_without_token(a);
+    a->outcome = read_place(a, &far);
+    uint64_t version = version_read;
+    EXPECT(ST_NOT_FOUND, read_place(a, &near));
+    version_read = version;
+}
+
+static void scan_far_then_read_near(struct actor *a)
+{
+    const struct data_row *rows;
+    size_t count;
+    begin_without_token(a);
+    struct data_cursor *cursor = data_scan(a->s, far.table, (struct data_range){K("m")}, 0, 0);
+    OK(data_next(cursor, &rows, &count, &a->err));
+    ASSERT(count == 1);
+    uint64_t version = rows->version;
+    data_cursor_close(cursor);
+    EXPECT(ST_NOT_FOUND, read_place(a, &near));
+    version_read = version;
+}
+
+static void write_near_and_apart(struct actor *a)
+{
+    txn_begin(a->s, (struct txn_options){0});
+    OK(data_put(a->s, apart.table, K(apart.key), K("1"), &a->err));
+    OK(data_put(a->s, near.table, K(near.key), K("1"), &a->err));
+    OK(txn_commit(a->s, &a->err));
+}
+
+/* The first read's clock is ahead, so the commit is stamped below its time, but after the second read. */
+static enum status read_half_of_a_commit(const char *planted)
+{
+    struct rig g;
+    struct actor reader = {0};
+    rig_with_fast_clock(&g, &far);
+    write_place(&g,
+                &(struct place){apart.table, "b", apart.node}); /* or the commit would wait for the first roll calls */
+    write_place(&g, &(struct place){near.table, "b", near.node});
+    mutation_set(planted);
+    actor_run(&g, client_node, &reader, read_far_then_near);
+    actor_run(&g, idle_node, &(struct actor){0}, write_near_and_apart);
+    subject = &apart;
+    actor_run(&g, client_node, &reader, read_subject_and_end);
+    mutation_set(NULL);
+    rig_deinit(&g);
+    return reader.outcome;
+}
+
+static void test_a_read_at_an_earlier_time_moves_the_snapshot_back(void **state)
+{
+    assert_int_equal(read_half_of_a_commit(NULL), ST_CONFLICT);
+    if (mutations_compiled) assert_int_equal(read_half_of_a_commit("snapshot_stays_after_earlier_read"), ST_OK);
+}
+
+static bool snapshot_keeps_what_was_read(const char *planted, void (*read)(struct actor *a))
+{
+    struct rig g;
+    struct actor reader = {0};
+    rig_with_fast_clock(&g, &far);
+    write_place(&g, &far);
+    mutation_set(planted);
+    actor_run(&g, client_node, &reader, read);
+    mutation_set(NULL);
+    bool keeps = version_read != 0 && version_read <= txn_snapshot_time(reader.s);
+    rig_deinit(&g);
+    return keeps;
+}
+
+static void test_a_snapshot_does_not_move_below_what_it_has_shown(void **state)
+{
+    assert_true(snapshot_keeps_what_was_read(NULL, read_far_then_near));
+    assert_true(snapshot_keeps_what_was_read(NULL, scan_far_then_read_near));
+    if (!mutations_compiled) return;
+    assert_false(snapshot_keeps_what_was_read("snapshot_moves_below_value", read_far_then_near));
+    assert_false(snapshot_keeps_what_was_read("snapshot_moves_below_scan", scan_far_then_read_near));
+}
+
+static void test_a_lookup_does_not_wait_for_a_write_in_flight(void **state)
+{
+    struct rig g;
+    struct actor reader = {0}, writer = {0};
+    rig_with_tables(&g, 5);
+    subject = &(struct place){near.table, "b", near.node};
+    actor_run(&g, near.node, &writer, write_subject);
+    sim_disk_stall(machine_of(&g, near.node), 200 * NS_PER_MS);
+    actor_start(&g, near.node, &writer, write_subject);
+    world_run(g.w, 20 * NS_PER_MS);
+    actor_run(&g, client_node, &reader, read_far_then_near);
+    assert_false(writer.done);
+    actor_wait(&writer);
+    rig_deinit(&g);
+}
+
 /* ---- a record that another table has decided ---- */
 
 /* The key that is locked last decides. */
@@ -319,6 +424,9 @@ int main(void)
         cmocka_unit_test(test_a_tentative_snapshot_misses_no_acknowledged_commit),
         cmocka_unit_test(test_a_scoped_snapshot_misses_no_acknowledged_commit),
         cmocka_unit_test(test_a_scoped_snapshot_holds_no_later_commit),
+        cmocka_unit_test(test_a_read_at_an_earlier_time_moves_the_snapshot_back),
+        cmocka_unit_test(test_a_snapshot_does_not_move_below_what_it_has_shown),
+        cmocka_unit_test(test_a_lookup_does_not_wait_for_a_write_in_flight),
         cmocka_unit_test(test_a_scoped_snapshot_holds_what_another_table_has_decided),
         cmocka_unit_test(test_a_first_read_waits_for_what_another_table_has_decided),
     };

@@ -192,21 +192,13 @@ static const struct row {
 /* These rows must still fail. */
 static const char *const failing[] = {
     /* Known fault: snapshots-ask-all-nodes */
-    "SQL SERIALIZABLE reader",
-    "SQL SERIALIZABLE writer",
-    "SQL pins of a long reader",
+    "SQL one partition: REPEATABLE READ",
     "SQL one partition: SERIALIZABLE",
     "SQL one partition: SERIALIZABLE insert",
-    "MongoDB aggregate",
-    "MongoDB transaction",
-    "CQL BATCH",
     /* Known fault: ddl-asks-all-nodes */
-    "SQL REPEATABLE READ reader",
-    "SQL REPEATABLE READ writer",
     "SQL SET DEFAULT",
     "SQL ADD COLUMN",
     "SQL CREATE TABLE",
-    "SQL one partition: REPEATABLE READ",
     "SQL one partition: SET DEFAULT",
     "SQL one partition: CREATE and DROP TABLE",
 };

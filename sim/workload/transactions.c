@@ -295,7 +295,9 @@ static enum status read_range(struct client *c)
 /* Runs a statement whose first read takes a tentative snapshot, and after a conflict once more with one that it asks for. */
 static enum status run_restartably(struct client *c, enum status (*statement)(struct client *c))
 {
-    enum status st = txn_allow_restart(c->s, below(c, 1000)) ? statement(c) : ST_CONFLICT;
+    bool may_restart = txn_allow_restart(c->s, below(c, 1000));
+    if (may_restart) txn_read_no_earlier(c->s, 0);
+    enum status st = may_restart ? statement(c) : ST_CONFLICT;
     if (st != ST_CONFLICT) return st;
     txn_statement(c->s);
     st = take_snapshot(c);
@@ -541,12 +543,18 @@ static enum status run_audit(struct client *c)
     return st;
 }
 
-/* Reads the accounts a few at a time, from any of them on. */
+/* Reads the accounts a few at a time, from any of them on. It may scan one table first. */
 static enum status add_up_accounts(struct client *c)
 {
     unsigned total = 0, first_table = below(c, TABLES), first_letter = below(c, LETTERS), count = 1 + below(c, 3);
     _Static_assert(LETTERS % 6 == 0, "any count divides it");
-    for (unsigned done = 0; done < TABLES * LETTERS; done += count) {
+    unsigned done = below(c, 2) * LETTERS;
+    if (done != 0) {
+        struct data_cursor *cursor = data_scan(c->s, c->all->tables[first_table], (struct data_range){0}, 0, 20);
+        enum status st = drain(c, cursor, add_balance, &total);
+        if (st != ST_OK) return st;
+    }
+    for (; done < TABLES * LETTERS; done += count) {
         char keys[3][2];
         struct bytes names[3];
         struct data_value values[3];

@@ -274,6 +274,8 @@ enum status txn_need_snapshot(struct data_session *s, const struct table_ref *ta
 void snapshot_set(struct data_session *s, hlc_t time, const uint32_t *tables, size_t count);
 /* Whether a read of these keys at a snapshot of the transaction needs TXN_FLAG_UNCERTAIN. With lo equal to hi, of that key. */
 bool snapshot_has_gap(const struct txn *t, hlc_t snapshot, const struct table_ref *table, struct data_range keys);
+bool snapshot_is_all_gap(const struct txn *t);       /* and tentative */
+void snapshot_move_back(struct txn *t, hlc_t time);  /* such a one */
 bool snapshot_lacks_partitions(const struct txn *t); /* of a table that it has asked */
 bool snapshot_missed_leaders(const struct txn *t);   /* whether the next function can fail */
 /* ST_CONFLICT if the leader that has answered a read at the snapshot may have stamped later commits below it. */
@@ -289,13 +291,19 @@ bool table_is_one_partition(struct data *d, uint32_t table);
 
 /* ---- first_read.c ---- */
 
-/* How a read without a lock takes the snapshot that its statement lacks. It then names no time, and its `above` is the token. */
+/* How a read without a lock takes the snapshot that its statement lacks. It then names no time. */
 enum first_read {
     NOT_FIRST_READ,
     FIRST_READ_OF_WHOLE_TABLE, /* with TXN_FLAG_TAKES_SNAPSHOT. After VERDICT_MOVED, call txn_need_snapshot and read again */
     FIRST_READ_TENTATIVE,
+    NARROWING_READ, /* a later one, which may move a tentative snapshot back */
 };
 enum first_read first_read_of(struct data_session *s, const struct table_ref *table);
+hlc_t first_read_floor(struct data_session *s, enum first_read kind); /* for the read's `above` */
+void first_read_note(struct txn *t, hlc_t changed_at);                /* nothing that a read has given is newer */
+bool first_read_may_narrow(const struct txn *t, const struct table_ref *table);
+/* After the answer to a NARROWING_READ. False: it does not fit, so read again at the snapshot. */
+bool first_read_narrow(struct txn *t, hlc_t newest_version, hlc_t read_at);
 enum status first_read_take(struct data_session *s, const struct table_ref *table, enum first_read kind, hlc_t time,
                             struct error *err);
 /* As txn_need_snapshot, for a read that heeds gaps, and so can do with a tentative one. */
@@ -424,8 +432,9 @@ void followed_answer(struct txn *t, const struct fetch *f); /* the keys that it 
 
 /* ---- scan.c ---- */
 
-void cursors_take_snapshot(struct txn *t);          /* those that have none get the transaction's */
-hlc_t cursors_oldest_snapshot(const struct txn *t); /* and of its parked statements */
+void cursors_move_snapshot(struct txn *t, hlc_t from);
+    /* those at that time, or with 0 at none, get the transaction's */ /* those that have none get the transaction's */
+hlc_t cursors_oldest_snapshot(const struct txn *t);                    /* and of its parked statements */
 void cursors_detach(struct txn *t);
 
 /* ---- resolve.c: the second phase ---- */

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "document/aggregate.h"
 
+#include "data/txn/first_read.h"
 #include "data/txn/snapshot.h"
 #include "document/language/early_match.h"
 #include "document/language/geo_query.h"
@@ -171,7 +172,7 @@ static void take_snapshot(struct collection *collection)
     if (context->reads_nearby || !doc_ok(context)) return;
     enum status st = txn_snapshot_comes_with_read(context->session, collection->table)
                          ? data_get(context->session, collection->table, &any_key, 1, DATA_NO_LOCK, 0, &ignored, &err)
-                         : txn_snapshot(context->session, &collection->table, 1, &err);
+                         : txn_snapshot_for_reads(context->session, collection->table, &err);
     doc_check_status(context, st, &err);
 }
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""In a database of many partitions, a statement whose first read takes its snapshot sees one moment, and its client sees no restart."""
+"""In a split database, a statement whose first read takes its snapshot sees one moment, and fails no client."""
 # SPDX-License-Identifier: Apache-2.0
 # test-retry: no, it checks invariants
 import sys

@@ -170,7 +170,7 @@ static void build_call(struct data_session *s, const struct fetch *f, struct bat
     struct txn_read_options options = read_options_for(f->fields, f->follow);
     struct buf *body = &c->request.body;
     ASSERT(f->lock == LOCK_NONE || f->fields.n == 0);
-    header.above = f->first_read != NOT_FIRST_READ ? s->token : f->above;
+    header.above = f->first_read != NOT_FIRST_READ ? first_read_floor(s, f->first_read) : f->above;
     if (!f->loose && (f->read_ts == 0 || f->lock != LOCK_NONE)) header.above = MAX(header.above, s->floor);
     header.flags |= txn_read_options_flags(&options);
     if (f->first_read == FIRST_READ_OF_WHOLE_TABLE) header.flags |= TXN_FLAG_TAKES_SNAPSHOT;
@@ -240,15 +240,16 @@ static void read_at_snapshot(struct txn *t, struct fetch *f)
 }
 
 /* A read that names no time may have waited for a commit, which its decider has stamped above the time of the answer. The keys are then
- * read again at that later time, as only the intents up to the earlier one were heeded. */
-static enum status take_snapshot_of_values(struct data_session *s, struct fetch *f, struct batch batch, hlc_t read_at,
-                                           struct error *err)
+ * read again at the snapshot, as only the intents up to the answer's time were heeded. */
+static enum status fit_snapshot_to_values(struct data_session *s, struct fetch *f, hlc_t read_at, struct error *err)
 {
-    hlc_t time = read_at;
-    for (const struct fetched *key = f->keys + batch.first; key < f->keys + batch.end; key++)
-        if (key->done && !MUTATION("first_read_below_its_values")) time = MAX(time, key->value.version);
-    for (size_t i = batch.first; time != read_at && i < batch.end; i++) f->keys[i].done = false;
-    enum status st = first_read_take(s, f->table, f->first_read, time, err);
+    hlc_t newest = 0;
+    for (const struct fetched *key = f->keys; key < f->keys + f->count; key++)
+        if (key->done && !MUTATION("first_read_below_its_values")) newest = MAX(newest, key->value.version);
+    bool is_first = f->first_read != NARROWING_READ;
+    bool fits = is_first ? newest <= read_at : first_read_narrow(s->txn, newest, read_at);
+    for (size_t i = 0; !fits && i < f->count; i++) f->keys[i].done = false;
+    enum status st = is_first ? first_read_take(s, f->table, f->first_read, MAX(newest, read_at), err) : ST_OK;
     f->first_read = NOT_FIRST_READ;
     read_at_snapshot(s->txn, f);
     return st;
@@ -288,7 +289,7 @@ static enum status take_answer(struct data_session *s, struct fetch *f, struct b
         if (st == ST_OK && f->follow != NULL) st = followed_take(s->txn, f->table->id, f->follow, &c->answer, err);
         if (st == ST_OK) st = take_values(s, f, batch, c, err);
         if (st != ST_OK || f->first_read == NOT_FIRST_READ) return st;
-        return take_snapshot_of_values(s, f, batch, c->answer.number, err);
+        return fit_snapshot_to_values(s, f, c->answer.number, err);
     }
     case VERDICT_GUARD_CHANGED:
         return guards_refresh(s, f->table, c->answer.number, f->lock == LOCK_NONE ? f->read_ts : 0, err);
@@ -489,6 +490,7 @@ static enum status take_fetched(struct txn *t, const struct get *g, const struct
         *value = (struct data_value){.skipped = true};
         return ST_OK;
     }
+    if (!MUTATION("snapshot_moves_below_value")) first_read_note(t, read->version);
     if (value->version != DATA_OWN_VERSION)
         *value = (struct data_value){read->found, false, read->value, checks.version, key->read_at};
     if (g->flags & DATA_PREFETCH) return ST_OK;
@@ -543,6 +545,22 @@ static enum status lock_ahead(struct data_session *s, struct fetch *f, struct er
     return f->count != 0 ? fetch_choose_free(s, f, NULL, err) : ST_OK;
 }
 
+/* Reads that go out together could each come back with another time. */
+static void narrow_if_possible(struct data_session *s, struct fetch *f)
+{
+    if (f->read_ts == 0 || f->lock != LOCK_NONE || f->follow != NULL || !first_read_may_narrow(s->txn, f->table))
+        return;
+    struct point at = table_point(f->table, f->keys[0].key);
+    struct partition_ref partition = table_partition(s->data, f->table, &at);
+    for (const struct fetched *key = f->keys; key < f->keys + f->count; key++) {
+        at = table_point(f->table, key->key);
+        if (key->done || !point_in(&at, &partition.lo, &partition.hi)) return;
+    }
+    f->first_read = NARROWING_READ;
+    f->read_ts = 0;
+    f->uncertain = false;
+}
+
 static enum status get_keys(struct data_session *s, struct get *g, const struct bytes *keys, size_t count,
                             struct error *err)
 {
@@ -559,6 +577,7 @@ static enum status get_keys(struct data_session *s, struct get *g, const struct 
     if (st == ST_OK && g->flags & GET_AHEAD) st = lock_ahead(s, &g->fetch, err);
     if (st == ST_OK && g->fetch.read_ts != 0) followed_answer(s->txn, &g->fetch);
     if (st == ST_OK && g->confirms) locked_values_answer(s->txn, &g->fetch);
+    if (st == ST_OK) narrow_if_possible(s, &g->fetch);
     if (st == ST_OK) st = fetch_unless_scanned(s, &g->fetch, err);
     for (size_t i = 0; i < g->fetch.count && st == ST_OK; i++) st = take_fetched(s->txn, g, &g->fetch.keys[i], err);
     return st;

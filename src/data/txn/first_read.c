@@ -12,6 +12,11 @@
  * every commit that was acknowledged before it began. That holds for any time whatever. Reads that start together therefore use this
  * node's clock, and a wrong clock only makes restarts more likely.
  *
+ * A partition's time stands still while a write is in flight, so a read at a later time would wait for a disk. The snapshot moves back
+ * instead, where it can. What the statement has read so far was the same from the newest version among it up to the snapshot. So a
+ * later read of keys in one partition names no time either. If its time and its versions fit into that span, the span narrows.
+ * Otherwise it is repeated at the snapshot.
+ *
  * The second attempt asks for its snapshot, so a hot row delays a reader once. Each restart is a debt of its kind of statement, which
  * every such statement pays off a little. A kind with too much debt asks at once, which bounds the share of restarts. */
 #include "data/txn/first_read.h"
@@ -33,7 +38,16 @@ bool txn_allow_restart(struct data_session *s, uint64_t kind)
     t->reads.restart_kind = (uint8_t)(hash_u64(kind) % RESTART_KINDS);
     uint16_t *debt = &s->data->shard->restart_debts[t->reads.restart_kind];
     if (*debt != 0) --*debt;
+    t->reads.earliest = 0;
+    t->reads.ignores_token = false;
     return t->reads.may_restart = *debt < DEBT_MAX;
+}
+
+void txn_read_no_earlier(struct data_session *s, hlc_t time)
+{
+    s->txn->reads.earliest = time;
+    s->txn->reads.ignores_token = true;
+    data_see(s, time); /* for a snapshot that is asked for after all */
 }
 
 bool txn_forbid_restart(struct data_session *s)
@@ -68,6 +82,35 @@ enum first_read first_read_of(struct data_session *s, const struct table_ref *ta
     return may_be_tentative(t, table) ? FIRST_READ_TENTATIVE : NOT_FIRST_READ;
 }
 
+hlc_t first_read_floor(struct data_session *s, enum first_read kind)
+{
+    struct txn_reads *reads = &s->txn->reads;
+    if (kind == FIRST_READ_OF_WHOLE_TABLE) return s->token;
+    if (kind == FIRST_READ_TENTATIVE)
+        reads->earliest = MAX(reads->earliest, reads->ignores_token ? s->floor : s->token);
+    return reads->earliest;
+}
+
+void first_read_note(struct txn *t, hlc_t changed_at)
+{
+    t->reads.earliest = MAX(t->reads.earliest, MIN(changed_at, t->reads.snapshot));
+}
+
+/* A lock or a write may have been compared with the snapshot as it is. */
+bool first_read_may_narrow(const struct txn *t, const struct table_ref *table)
+{
+    return may_be_tentative(t, table) && !t->written.has_any && t->beat.sites.n == 0 && snapshot_is_all_gap(t);
+}
+
+bool first_read_narrow(struct txn *t, hlc_t newest_version, hlc_t read_at)
+{
+    hlc_t time = MIN(t->reads.snapshot, read_at);
+    ASSERT(t->reads.earliest <= time);
+    if (newest_version > time && !MUTATION("narrowing_read_newer_than_snapshot")) return false;
+    if (!MUTATION("snapshot_stays_after_earlier_read")) snapshot_move_back(t, time);
+    return true;
+}
+
 enum status first_read_take(struct data_session *s, const struct table_ref *table, enum first_read kind, hlc_t time,
                             struct error *err)
 {
@@ -83,10 +126,17 @@ enum status snapshot_for_read(struct data_session *s, const struct table_ref *ta
 {
     struct txn *t = s->txn;
     if (t->reads.snapshot == 0 && may_be_tentative(t, table) && !table_is_one_partition(s->data, table->id))
-        snapshot_set(s, rounds_own_time(s->data, s->token), NULL, 0);
+        snapshot_set(s, rounds_own_time(s->data, MAX(s->token, first_read_floor(s, FIRST_READ_TENTATIVE))), NULL, 0);
     if (!txn_snapshot_is_tentative(s)) return txn_need_snapshot(s, table, err);
     if (!t->reads.names_its_reads) heartbeat_add_pin(t, table->id);
     return ST_OK;
+}
+
+enum status txn_snapshot_for_reads(struct data_session *s, uint32_t table_id, struct error *err)
+{
+    struct table_ref table;
+    enum status st = txn_table(s->txn, table_id, &table, err);
+    return st == ST_OK ? snapshot_for_read(s, &table, err) : st;
 }
 
 enum status snapshot_refuse_read(struct data_session *s, const struct call *c, struct error *err)

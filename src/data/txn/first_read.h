@@ -3,7 +3,7 @@
  *
  * Purpose:   its first read gives it a *tentative* snapshot, and each later read checks that the snapshot is right for its own keys.
  *            So the statement needs only the partitions that it reads.
- * Threading: the session's fiber. Nothing here blocks.
+ * Threading: the session's fiber. Only txn_snapshot_for_reads blocks.
  * Errors:    a read that finds the snapshot too early is ST_CONFLICT. The caller then runs the statement again, without
  *            txn_allow_restart. */
 #ifndef CAIRN_DATA_TXN_FIRST_READ_H
@@ -15,6 +15,11 @@
  * of its transaction, and not SERIALIZABLE. Statements with the same `kind`, which is any hash, share their luck.
  * False: too many of them have had to start again lately, so this one takes its snapshot in the usual way. */
 bool txn_allow_restart(struct data_session *s, uint64_t kind);
+/* After that: the snapshot need not have reached the session's token, but only this time. It holds all that the session has seen in any
+ * case, and a partition with a write in flight need not wait for it. */
+void txn_read_no_earlier(struct data_session *s, hlc_t time);
+/* As txn_snapshot, but it may be tentative, and then sends nothing. */
+enum status txn_snapshot_for_reads(struct data_session *s, uint32_t table, struct error *err);
 /* Takes the promise back, for a snapshot that is yet to be taken. Returns whether it was given. */
 bool txn_forbid_restart(struct data_session *s);
 

@@ -111,10 +111,7 @@ static void gather_pins(struct txn *t, struct buf *pins)
 
 static void send_gathered_pins(struct data *d, struct buf *pins)
 {
-    struct buf message = {0};
-    for (size_t i = 0; i < BUF_COUNT(*pins, struct pin); i++) pin_put(&BUF_ITEMS(*pins, struct pin)[i], &message);
-    if (message.n != 0 && !d->stopping) rounds_send_pins(d, buf_view(&message));
-    buf_deinit(&message);
+    if (!d->stopping) rounds_send_pins(d, BUF_ITEMS(*pins, struct pin), BUF_COUNT(*pins, struct pin));
     buf_deinit(pins);
 }
 

@@ -17,8 +17,10 @@
 #include "model/catalog/catalog.h"
 #include "model/catalog/catalog_stores.h"
 #include "replica/txn/node_time.h"
+#include "replica/txn/pins.h"
 
 #define TICK_NS        (100 * NS_PER_MS) /* then the question is sent again */
+#define GLANCE_NS      (20 * NS_PER_MS)  /* for a node that has none of the tables, if the others are enough */
 #define PATIENCE_TICKS 15u               /* counted, not timed, so that a pause of this node does not use them up */
 #define SILENT_NS      (2 * NS_PER_S)    /* a node that used them up is not waited for again, until it answers */
 #define COVERAGE_NS    NS_PER_S          /* for so long, a verdict on the same nodes and catalog is used again */
@@ -41,8 +43,9 @@ struct waiter {
     struct link link;
     struct fiber *fiber;
     enum patience patience;
-    uint64_t round; /* the first whose answers count */
-    hlc_t time;     /* not 0: it waits for answers that have reached this instead */
+    uint64_t round;           /* the first whose answers count */
+    hlc_t time;               /* not 0: it waits for answers that have reached this instead */
+    const struct buf *tables; /* uint32_t: the only ones that it reads; NULL: it may read any */
 };
 
 struct rounds {
@@ -123,15 +126,33 @@ static void send_round(struct env_task *task) { send_question(CONTAINER_OF(task,
 
 static void send_soon(struct rounds *rounds) { env_defer(rounds->data->loop, &rounds->send); }
 
-void rounds_send_pins(struct data *d, struct bytes pins)
+static void list_stores(const struct catalog *catalog, uint32_t rows, struct map *stores)
 {
-    const struct catalog *catalog = gate_catalog(d->gate);
-    for (const struct catalog_node *n = catalog->nodes; n < catalog->nodes + catalog->node_count; n++) {
-        if (n->id != gate_self(d->gate) && !is_asked(d, n)) continue;
-        for (uint16_t store = 0; store < n->stores; store++)
-            d->shard->stats.pin_messages += mesh_send(d->shard->options.mesh, n->id, store, MESH_URGENT, MESH_PINS,
-                                                      pins) == ST_OK;
+    struct catalog_partition p;
+    for (struct catalog_at at = {0}; catalog_each_of(catalog, rows, &at, &p);)
+        for (const struct catalog_replica *r = p.replicas; r < p.replicas + p.count; r++)
+            map_set(stores, r->store, stores);
+}
+
+/* A store that gets a replica of the table is in the catalog long before it leads, and before the history that it is given has expired. */
+void rounds_send_pins(struct data *d, const struct pin *pins, size_t count)
+{
+    struct buf message = {0};
+    struct map tables = {0}, stores = {0};
+    uint64_t store;
+    void *unused;
+    for (const struct pin *pin = pins; pin < pins + count; pin++) {
+        pin_put(pin, &message);
+        if (map_set(&tables, (uint64_t)pin->rows + 1, &tables) == NULL)
+            list_stores(gate_catalog(d->gate), pin->rows, &stores);
     }
+    for (size_t at = 0; map_each(&stores, &at, &store, &unused);)
+        d->shard->stats.pin_messages += mesh_send(d->shard->options.mesh, store_addr_node(store),
+                                                  store_addr_store(store), MESH_URGENT, MESH_PINS,
+                                                  buf_view(&message)) == ST_OK;
+    map_deinit(&stores);
+    map_deinit(&tables);
+    buf_deinit(&message);
 }
 
 static void answer(struct data *d, const struct mesh_frame *f, struct time_message m)
@@ -299,6 +320,31 @@ static bool may_end_early(struct rounds *rounds, const struct waiter *w)
     return round.covers_all;
 }
 
+static bool has_replica_of(struct data *d, uint64_t node_id, const struct buf *tables)
+{
+    for (size_t i = 0; i < BUF_COUNT(*tables, uint32_t); i++) {
+        struct gate_map map;
+        gate_map(d->gate, BUF_ITEMS(*tables, uint32_t)[i], &map);
+        for (const struct gate_partition *p = map.partitions; p < map.partitions + map.partition_count; p++)
+            for (size_t r = 0; r < p->replica_count; r++)
+                if (p->replica_nodes[r] == node_id) return true;
+    }
+    return false;
+}
+
+/* A node without any of the tables is still asked, as a commit that writes them may have been decided there. */
+static bool awaits_only_bystanders(struct rounds *rounds, const struct waiter *w)
+{
+    const struct catalog *catalog = gate_catalog(rounds->data->gate);
+    for (const struct catalog_node *n = catalog->nodes; n < catalog->nodes + catalog->node_count; n++)
+        if (is_awaited(rounds, n, w) && has_replica_of(rounds->data, n->id, w->tables)) return false;
+    struct round round = {.covers_all = w->time != 0};
+    if (w->time == 0) sum_up(rounds, w, &round);
+    buf_deinit(&round.missed);
+    if (round.covers_all) note_unanswered(rounds, w, 1);
+    return round.covers_all;
+}
+
 static enum status wait_for_answers(struct data_session *s, struct waiter *w, struct error *err)
 {
     struct data *d = s->data;
@@ -307,11 +353,16 @@ static enum status wait_for_answers(struct data_session *s, struct waiter *w, st
     unsigned ticks = 0;
     w->fiber = fiber_current();
     list_push_back(&rounds->waiters, &w->link);
+    uint64_t glance_ns = w->tables != NULL ? env_now_ns(d->env) + GLANCE_NS : UINT64_MAX;
     for (uint64_t tick_ns = env_now_ns(d->env) + TICK_NS; ticks < PATIENCE_TICKS && awaits_any(rounds, w);) {
         if ((st = session_check(s, err)) != ST_OK) break;
         uint64_t now_ns = env_now_ns(d->env);
+        if (now_ns >= glance_ns) {
+            if (awaits_only_bystanders(rounds, w)) break;
+            glance_ns = now_ns + TICK_NS;
+        }
         if (now_ns < tick_ns) {
-            fiber_suspend_as(TIME_NODES, tick_ns - now_ns);
+            fiber_suspend_as(TIME_NODES, MIN(tick_ns, glance_ns) - now_ns);
             continue;
         }
         if (may_end_early(rounds, w)) break;
@@ -324,10 +375,12 @@ static enum status wait_for_answers(struct data_session *s, struct waiter *w, st
     return st;
 }
 
-enum status round_ask(struct data_session *s, bool impatient, struct round *out, struct error *err)
+enum status round_ask(struct data_session *s, bool impatient, const struct buf *tables, struct round *out,
+                      struct error *err)
 {
     struct rounds *rounds = s->data->shard->rounds;
     struct waiter w = {.patience = impatient ? IMPATIENT : PATIENT,
+                       .tables = tables,
                        .round = rounds->sent + (MUTATION("snapshot_shares_an_earlier_round") ? 0 : 1)};
     *out = (struct round){.time = own_time(s->data, s->token, 0)};
     send_soon(rounds);
@@ -336,11 +389,12 @@ enum status round_ask(struct data_session *s, bool impatient, struct round *out,
     return st;
 }
 
-enum status round_raise(struct data_session *s, hlc_t time, struct buf *out_missed, struct error *err)
+enum status round_raise(struct data_session *s, hlc_t time, const struct buf *tables, struct buf *out_missed,
+                        struct error *err)
 {
     struct data *d = s->data;
     struct rounds *rounds = d->shard->rounds;
-    struct waiter w = {.time = time};
+    struct waiter w = {.time = time, .tables = tables};
     ASSERT(time != 0);
     if (MUTATION("txn_leaders_not_raised")) return ST_OK;
     node_time_raise(d->shard->options.time, time);

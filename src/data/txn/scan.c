@@ -149,11 +149,11 @@ void data_cursor_close(struct data_cursor *c)
     mem_free(c);
 }
 
-void cursors_take_snapshot(struct txn *t)
+void cursors_move_snapshot(struct txn *t, hlc_t from)
 {
     for (struct link *k = list_first(&t->reads.cursors); k != NULL; k = list_next(&t->reads.cursors, k)) {
         struct data_cursor *c = CONTAINER_OF(k, struct data_cursor, in_txn);
-        if (c->snapshot == 0) c->snapshot = t->reads.snapshot;
+        if (c->snapshot == from) c->snapshot = t->reads.snapshot;
     }
 }
 
@@ -296,7 +296,7 @@ static bool is_in_gap(const struct data_cursor *c, bool loose)
     return read_time(c, loose) != 0 && snapshot_has_gap(c->txn, c->snapshot, &c->table, keys_left(c));
 }
 
-static void build_request(const struct data_session *s, const struct data_cursor *c, bool loose, struct call *out)
+static void build_request(struct data_session *s, const struct data_cursor *c, bool loose, struct call *out)
 {
     struct point at = c->reverse ? point_below(&c->table, buf_view(&c->hi)) : table_point(&c->table, buf_view(&c->lo));
     struct txn_address to = table_address(&c->table, &at);
@@ -310,7 +310,7 @@ static void build_request(const struct data_session *s, const struct data_cursor
     if (c->first_read == FIRST_READ_OF_WHOLE_TABLE) flags |= TXN_FLAG_TAKES_SNAPSHOT;
     flags |= txn_read_options_flags(&options);
     struct txn_header header = txn_header_for(c->txn, c->table.id, flags);
-    if (c->first_read != NOT_FIRST_READ) header.above = s->token;
+    if (c->first_read != NOT_FIRST_READ) header.above = first_read_floor(s, c->first_read);
     if (!loose && read_ts == 0) header.above = MAX(header.above, s->floor);
     call_init(&call, &to, TXN_OP_SCAN, header);
     if (flags & TXN_FLAG_BULK && c->flags & DATA_BACKGROUND) call.request.op_flags |= OP_BACKGROUND;
@@ -340,7 +340,7 @@ static void read_ahead(void *ctx)
 }
 
 /* A scan that has come this far is likely to go on, so the leader reads the next page while the caller works on this one. */
-static void ask_ahead(const struct data_session *s, struct data_cursor *c)
+static void ask_ahead(struct data_session *s, struct data_cursor *c)
 {
     if (c->exhausted || c->page_rows < AHEAD_ROWS || c->expects_few || s->data->stopping) return;
     if (!page_slot_try_take(s->data)) return;
@@ -395,6 +395,8 @@ static enum status take_answer(struct data_session *s, struct data_cursor *c, bo
     }
     if (verdict == VERDICT_OK) {
         data_see(s, call->answer.number);
+        /* Deleted rows leave no version, so the partition's last entry stands for them. */
+        if (!MUTATION("snapshot_moves_below_scan")) first_read_note(c->txn, call->request.consistency.got.ts);
         if (c->txn->options.as_of != 0) call_count_read(c->session, call);
         if (read_ts != 0) st = snapshot_check_answer(c->txn, call, err);
         if (st == ST_OK && follow != NULL) st = followed_take(c->txn, c->table.id, follow, &call->answer, err);

@@ -26,7 +26,7 @@
  * at its own time, and later pages of the range use that time. Nor does a statement whose first read takes its snapshot (first_read.c).
  *
  * A round waits up to 1.5 seconds for a silent node that is not known to be down, and at READ COMMITTED 100 ms if the
- * others are enough. Later rounds do not wait for that node until it answers again. If it was leading and could not be
+ * others are enough. For a node that has none of the caller's tables it then waits 20 ms. Later rounds do not wait for that node until it answers again. If it was leading and could not be
  * advanced, a read that it answers is a conflict. */
 #include "data/txn/snapshot.h"
 
@@ -84,9 +84,9 @@ void snapshot_forget_unused_doubts(struct txn *t)
 }
 
 /* Of the transaction's present snapshot; or NULL. */
-static const struct snapshot_doubts *current_doubts(const struct txn *t)
+static struct snapshot_doubts *current_doubts(const struct txn *t)
 {
-    const struct snapshot_doubts *doubts = t->reads.doubts;
+    struct snapshot_doubts *doubts = t->reads.doubts;
     while (doubts != NULL && doubts->snapshot != t->reads.snapshot) doubts = doubts->earlier;
     return doubts;
 }
@@ -95,6 +95,21 @@ bool txn_snapshot_is_tentative(const struct data_session *s)
 {
     const struct snapshot_doubts *doubts = s->txn != NULL ? current_doubts(s->txn) : NULL;
     return doubts != NULL && doubts->is_tentative;
+}
+
+bool snapshot_is_all_gap(const struct txn *t)
+{
+    const struct snapshot_doubts *doubts = current_doubts(t);
+    return doubts != NULL && doubts->is_tentative && doubts->tables.n == 0;
+}
+
+void snapshot_move_back(struct txn *t, hlc_t time)
+{
+    hlc_t from = t->reads.snapshot;
+    ASSERT(snapshot_is_all_gap(t) && time != 0 && time <= from);
+    current_doubts(t)->snapshot = time;
+    t->reads.snapshot = time;
+    cursors_move_snapshot(t, from);
 }
 
 static bool tables_have(const struct buf *tables, uint32_t table)
@@ -254,6 +269,8 @@ static enum status survey_tables(struct survey *survey, const uint32_t *tables, 
 
 /* ---- asking the nodes ---- */
 
+static const struct buf *scope_of(const struct txn *t) { return t->reads.scope.n != 0 ? &t->reads.scope : NULL; }
+
 static bool may_lead(struct data *d, uint64_t node_id, const uint32_t *tables, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -274,7 +291,7 @@ static enum status raise_nodes(struct data_session *s, const uint32_t *tables, s
                                struct snapshot_doubts *doubts, struct error *err)
 {
     struct buf missed = {0};
-    enum status st = round_raise(s, doubts->snapshot, &missed, err);
+    enum status st = round_raise(s, doubts->snapshot, scope_of(s->txn), &missed, err);
     for (const uint64_t *id = BUF_ITEMS(missed, uint64_t); st == ST_OK && missed.n != 0; id++, missed.n -= sizeof *id)
         if (may_lead(s->data, *id, tables, count)) buf_put(&doubts->unraised, id, sizeof *id);
     buf_deinit(&missed);
@@ -310,9 +327,13 @@ static enum status ask_nodes(struct data_session *s, const uint32_t *tables, siz
     struct survey survey = {.session = s, .doubts = &doubts};
     struct round round;
     bool raises = t->options.isolation != TXN_READ_COMMITTED;
-    enum status st = round_ask(s, !raises, &round, err);
+    enum status st = round_ask(s, !raises, scope_of(t), &round, err);
     if (st == ST_OK && !round.covers_all) st = survey_tables(&survey, tables, count, &round.missed, err);
     *out = doubts.snapshot = MAX(round.time, survey.time);
+    if (t->reads.scope.n != 0) { /* which has these tables too */
+        tables = BUF_ITEMS(t->reads.scope, uint32_t);
+        count = BUF_COUNT(t->reads.scope, uint32_t);
+    }
     if (st == ST_OK && raises) st = raise_nodes(s, tables, count, &doubts, err);
     buf_deinit(&round.missed);
     keep_doubts(t, &doubts, st == ST_OK);
@@ -343,7 +364,7 @@ enum status snapshot_order_commit(struct data_session *s, struct error *err)
     if (t->options.isolation != TXN_SERIALIZABLE || (t->reads.snapshot != 0 && !t->reads.asked_only_scope) ||
         MUTATION("serializable_commit_not_ordered"))
         return ST_OK;
-    enum status st = round_ask(s, true, &round, err);
+    enum status st = round_ask(s, true, &(struct buf){0}, &round, err);
     data_see(s, round.time);
     buf_deinit(&round.missed);
     return st;
@@ -400,7 +421,7 @@ static void adopt(struct data_session *s, hlc_t time)
 {
     s->txn->reads.snapshot = time;
     data_see(s, time);
-    cursors_take_snapshot(s->txn);
+    cursors_move_snapshot(s->txn, 0);
 }
 
 /* A statement that may restart has not said which tables it reads. Any other has, so it needs no gaps. */
@@ -491,7 +512,7 @@ enum status txn_snapshot(struct data_session *s, const uint32_t *tables, size_t 
         are_internal = are_internal && table.internal;
     }
     if (t->reads.snapshot == 0) return ask(s, tables, count, are_internal, err);
-    cursors_take_snapshot(t);
+    cursors_move_snapshot(t, 0);
     return ST_OK;
 }
 

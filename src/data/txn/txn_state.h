@@ -97,6 +97,8 @@ struct txn_reads {
     struct buf scope;               /* txn_scope_snapshot: uint32_t */
     bool asked_only_scope;          /* for its snapshot, and not all nodes */
     bool may_restart;               /* txn_allow_restart */
+    bool ignores_token;             /* txn_read_no_earlier */
+    hlc_t earliest;                 /* a tentative snapshot may move back to this time: see first_read.c */
     uint8_t restart_kind;           /* its index in data_shard.restart_debts */
     struct buf proofs;              /* those that its statement has got: see follower_reads.h */
     struct {

@@ -341,6 +341,13 @@ static struct traits traits_of(struct planned_run run)
     return traits;
 }
 
+bool reach_allow_restart(struct sql_txn *txn, uint64_t kind)
+{
+    if (txn_snapshot_time(txn->data) != 0 || !txn_allow_restart(txn->data, kind)) return false;
+    txn_read_no_earlier(txn->data, txn->catalog.version); /* or it would count as a snapshot of older definitions */
+    return true;
+}
+
 /* Keeps the snapshot of a plain statement away from the nodes that have none of its tables. True: it asks nobody, and may restart. */
 static bool narrow_snapshot(struct sql_txn *txn, struct planned_run run, bool may_restart)
 {
@@ -360,9 +367,8 @@ static bool narrow_snapshot(struct sql_txn *txn, struct planned_run run, bool ma
     struct traits traits = traits_of(run);
     if (traits.runs_unknown_code) return false;
     if (is_in_database) txn_scope_snapshot(txn->data, &txn->database->table, 1);
-    data_see(txn->data, txn->catalog.version); /* the snapshot must not be older than the definitions */
     return may_restart && !traits.shares_snapshot && run.plan->root->cost <= REPEATED_COST_MAX &&
-           txn_allow_restart(txn->data, kind);
+           reach_allow_restart(txn, kind);
 }
 
 bool reach_prepare_snapshot(struct sql_txn *txn, struct planned_run run, bool runs_at_once, bool *out_is_arranged,

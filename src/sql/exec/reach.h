@@ -31,7 +31,8 @@ bool query_is_volatile(const struct query *query); /* query.c. It calls a volati
  * *out_is_arranged: its snapshot will be right for all its tables, also for those with partitions of their own. */
 bool reach_prepare_snapshot(struct sql_txn *txn, struct planned_run run, bool runs_at_once, bool *out_is_arranged,
                             struct sql_error *err);
-bool reach_is_one_scan(struct planned_run run); /* which it runs once */
+bool reach_allow_restart(struct sql_txn *txn, uint64_t kind); /* see txn_allow_restart */
+bool reach_is_one_scan(struct planned_run run);               /* which it runs once */
 /* The column that a plain INSERT into a table by region fills by gen_random_uuid(); or NULL. */
 const struct column *reach_random_column(struct sql_txn *txn, const struct plan *plan);
 /* Appends "no", "yes (why)" or "perhaps (why)"; nothing if none of its tables has a home. */

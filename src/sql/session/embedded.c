@@ -8,6 +8,7 @@
 #include "data/txn/first_read.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/roles/listed_grants.h"
+#include "sql/exec/reach.h"
 #include "sql/session/session_internal.h"
 
 enum { ATTEMPTS_MAX = 30 };
@@ -134,6 +135,7 @@ void embedded_set_reads(struct sql_txn *txn, enum embedded_reads reads)
 {
     struct sql_session *session = session_of_txn(txn);
     session->txn->run->read_latest = reads != EMBEDDED_SNAPSHOT;
+    if (reads == EMBEDDED_SNAPSHOT && txn->run->repeatable) (void)reach_allow_restart(txn, 0); /* for a new statement */
     enum level_kind kind = reads == EMBEDDED_EVENTUAL    ? LEVEL_EVENTUAL
                            : reads == EMBEDDED_AVAILABLE ? LEVEL_AVAILABLE
                                                          : LEVEL_STRONG;
@@ -156,8 +158,9 @@ bool embedded_run(struct sql_txn *txn, bool (*body)(void *ctx, struct sql_error 
         session->txn->run->alone = true;
         bool ok = transaction_enter(session, err) && catalog_begin_statement(session->txn, err);
         uint64_t version = session->txn->catalog.version;
-        if (ok && retry.failures == 0 && txn_snapshot_time(txn->data) == 0) (void)txn_allow_restart(txn->data, 0);
+        txn->run->repeatable = ok && retry.failures == 0 && reach_allow_restart(txn, 0);
         ok = ok && body(ctx, err) && storage_finish_statement(session->txn, err);
+        txn->run->repeatable = false;
         bool checked = session->txn->schema_checked;
         if (ok && transaction_commit(session, err)) return true;
         transaction_abort(session);
@@ -173,6 +176,7 @@ bool embedded_define(struct sql_txn *txn, struct bytes text, struct sql_error *e
     struct sql_session *session = session_of_txn(txn);
     struct source *source = NULL;
     (void)txn_forbid_restart(txn->data);
+    txn->run->repeatable = false;
     bool ok = name_user(session, ANONYMOUS_USER, err) && source_parse(session, text, &source, err);
     for (size_t i = 0; ok && i < source->tree->n_stmts; i++) {
         struct statement *statement = statement_new(source, source->tree->stmts[i]->stmt, NULL, 0, true);

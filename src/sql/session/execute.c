@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "data/txn/compatible.h"
 #include "data/txn/read_guards.h"
 #include "data/txn/snapshot.h"
@@ -40,7 +41,8 @@ static bool confirm_view(struct sql_session *session, const struct portal *porta
                          struct sql_error *err)
 {
     struct sql_txn *txn = session->txn;
-    bool is_checked = is_left_to_read ? txn_snapshot_came_with_read(txn->data, txn->database->table)
+    bool has_read_all = txn->storage->unread.count == 0 || MUTATION("unread_table_counts_as_checked");
+    bool is_checked = is_left_to_read ? has_read_all || txn_snapshot_came_with_read(txn->data, txn->database->table)
                                       : txn->schema_checked || (txn->run->alone && portal->rows_changed > 0);
     if (txn->run->fresh || is_checked) return true;
     return catalog_refresh_for(session->txn, portal->plan->description, err) &&

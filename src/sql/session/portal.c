@@ -174,22 +174,30 @@ static bool replan(struct sql_session *session, struct portal *portal, struct sq
 }
 
 /* A partition checks the guards of the tables that it has rows of. If it is the database's only one, then whatever the statement reads
- * first tells whether the plan is out of date for any of its tables. An INSERT may become a load, which changes its table's
+ * first tells whether the plan is out of date for any of its tables. Otherwise a read of each table tells, and
+ * the statement asks afterwards if it has left one out. An INSERT may become a load, which changes its table's
  * definition, so its plan could not be checked afterwards if that read has not done so. */
 static bool leave_check_to_first_read(struct sql_txn *txn, const struct query_description *description)
 {
     if (txn->names.shadowable || description->kind == QUERY_EXPLAIN || description->kind == QUERY_INSERT ||
-        description->calls_routines || description->dependency_count == 0 || txn->catalog.past != NULL ||
-        !txn_snapshot_comes_with_read(txn->data, txn->database->table))
+        description->calls_routines || description->dependency_count == 0 || txn->catalog.past != NULL)
         return false;
+    bool has_room = description->dependency_count <= ARRAY_COUNT(txn->storage->unread.oids);
+    bool may_read_each = has_room && txn->run == &txn->bottom && txn->settings->isolation == SQL_READ_COMMITTED &&
+                         txn->settings->level.kind == LEVEL_STRONG && txn_snapshot_time(txn->data) == 0;
+    if (!may_read_each && !txn_snapshot_comes_with_read(txn->data, txn->database->table)) return false;
     for (size_t i = 0; i < description->dependency_count; i++) {
         const struct relation *table = description->dependencies[i].relation;
         if (table->kind != OBJECT_TABLE || table->placement.kind != PLACED_IN_DATABASE || table->unpopulated ||
             table->temporary || relation_is_partitioned(table))
             return false;
     }
-    for (size_t i = 0; i < description->dependency_count; i++)
+    for (size_t i = 0; i < description->dependency_count; i++) {
         catalog_guard_read(txn, description->dependencies[i].relation);
+        if (may_read_each) txn->storage->unread.oids[i] = description->dependencies[i].relation->oid;
+    }
+    if (!may_read_each) txn->storage->unread.oids[0] = 0; /* which no read takes off the list */
+    txn->storage->unread.count = may_read_each ? (unsigned)description->dependency_count : 1;
     return true;
 }
 

@@ -33,8 +33,12 @@ struct storage_session {
     uint32_t streamed_id; /* the storage id of the table that it has last written in that way, or 0 */
     bool routines_read;   /* they must not see what it has passed on, even if it is streaming */
     uint64_t keys_checked, keys_freed;
-    bool marked;             /* some were passed on early, after txn_mark */
-    size_t held_bytes;       /* of the arena, when that last happened */
+    struct {
+        uint32_t oids[8];
+        unsigned count;
+    } unread;          /* the tables of the statement whose guards no read has checked yet: see portal_plan_to_run */
+    bool marked;       /* some were passed on early, after txn_mark */
+    size_t held_bytes; /* of the arena, when that last happened */
     struct load_offer offer; /* until the writes are first passed on */
     struct load *load;       /* not NULL: they are being written as bulk runs (load.c) */
     struct progress_report progress;

@@ -249,6 +249,7 @@ static void run_with_session(struct mongo_command *command, const struct command
     backend_request_use(command->listed, context->session, NULL,
                         USE_CANCELS | (command->in_transaction ? 0 : USE_LOCKS));
     doc_check_status(context, find_table(command, kind, &err), &err);
+    if (command->table != 0 && txn_active(context->session)) txn_scope_snapshot(context->session, &command->table, 1);
     mongo_operation_begin(command);
     bool removes = kind->run == mongo_find_and_modify && bson_is_true(command_field(command, "remove"));
     data_set_frees_space(context->session, (kind->traits & FREES) != 0 || removes);

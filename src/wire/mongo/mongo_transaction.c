@@ -3,7 +3,6 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "data/changes/versions.h"
-#include "data/txn/snapshot.h"
 #include "document/record.h"
 #include "wire/mongo/mongo_internal.h"
 #include "wire/mongo/mongo_kept.h"
@@ -152,7 +151,6 @@ static void begin(struct mongo_command *command, struct mongo_transaction *trans
     transaction->session = mongo_open_session(command);
     data_set_lock_timeout(transaction->session, LOCK_TIMEOUT_NS);
     txn_begin(transaction->session, (struct txn_options){.isolation = TXN_REPEATABLE_READ});
-    if (command->table != 0) txn_scope_snapshot(transaction->session, &command->table, 1);
     backend_open(&transaction->backend, command->server->options.data, &type, PROTOCOL_MONGODB, NULL, command->peer);
 }
 

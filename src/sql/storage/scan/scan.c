@@ -243,8 +243,7 @@ static bool attach_scan(struct table_scan *scan, struct sql_error *err)
                                                                                                   &scan->table, err);
 }
 
-/* At most `room`. It may give none although there are more. */
-static bool next_entries(struct table_scan *scan, size_t room, struct entries *out, struct sql_error *err)
+static bool read_entries(struct table_scan *scan, size_t room, struct entries *out, struct sql_error *err)
 {
     struct sql_runtime *runtime = scan->runtime;
     if (scan->table == 0 && !attach_scan(scan, err)) return false;
@@ -284,6 +283,18 @@ static bool next_entries(struct table_scan *scan, size_t room, struct entries *o
         if (placed_key_belongs(row->key, scan->relation->storage_id))
             out->items[out->count++] = (struct data_row){placed_key_from_stored(&scan->batch_arena, row->key),
                                                          row->value, row->version};
+    return true;
+}
+
+/* At most `room`. It may give none although there are more. */
+static bool next_entries(struct table_scan *scan, size_t room, struct entries *out, struct sql_error *err)
+{
+    if (!read_entries(scan, room, out, err)) return false;
+    struct sql_txn *txn = runtime_txn(scan->runtime);
+    if (txn == NULL || scan->terms != NULL || scan->extents != NULL) return true; /* those may be answered by caches */
+    uint32_t *oids = txn->storage->unread.oids;
+    for (unsigned i = txn->storage->unread.count; i-- > 0;)
+        if (oids[i] == scan->relation->oid) oids[i] = oids[--txn->storage->unread.count];
     return true;
 }
 
