@@ -209,15 +209,20 @@ def compare(run: Run, comparison: Comparison, hosts: Sequence[Host], options: ar
         quiet_seconds = options.quiet_seconds if comparison.settles else 0
         with ThreadPoolExecutor(len(systems)) as pool:
             list(pool.map(lambda system: await_settled(system, loads[system.name], quiet_seconds), systems))
+        settled = list(map(partitions_of, systems))
         if options.counts:
-            for system in systems:
+            for system, partitions in zip(systems, settled):
                 print(f"{system.name}: pids", *system.pids(), "and ports", *system.ports, file=sys.stderr)
-                print(*partitions_of(system), sep="\n", file=sys.stderr, flush=True)
+                print(*partitions, sep="\n", file=sys.stderr, flush=True)
         if options.beside_others:
             for system in run.turns(systems):
                 run.record(comparison.work, system.name, measure(system))
         else:
             run.compare(comparison.work, systems, measure)
+        for system, partitions in zip(systems, settled):
+            if (count := len(partitions_of(system))) != len(partitions):
+                run.note(f"{comparison.work.name}, {system.name}: the partitions went from {len(partitions)} to "
+                         f"{count} during the turns.")
 
 
 def parse() -> argparse.Namespace:
