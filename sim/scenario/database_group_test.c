@@ -233,7 +233,7 @@ static void test_cuts_of_a_load_are_merged(void **state)
 
 static bool only_live_rows_split_it(uint64_t seed)
 {
-    begin(seed, 3);
+    begin(seed, 4);
     for (unsigned i = 0; i < 8; i++) write_rows(LIVE_BYTES / VALUE_BYTES / 4);
     bool good = stays_at(1, FLUSH_S);
     assert_true(replica_on(&now.rig.c->servers[leader()], first_partition()->id)->bytes > LIVE_BYTES || !good);
@@ -242,6 +242,15 @@ static bool only_live_rows_split_it(uint64_t seed)
 }
 
 static void test_size(void **state) { assert_true(only_live_rows_split_it(1)); }
+
+static void test_size_where_all_stores_have_all_rows(void **state)
+{
+    begin(1, 3);
+    write_rows(2 * LIVE_BYTES / VALUE_BYTES);
+    assert_true(stays_at(1, FLUSH_S));
+    write_rows(5 * LIVE_BYTES / VALUE_BYTES);
+    assert_true(end(comes_to(2, FLUSH_S) && stays_at(2, FLUSH_S)));
+}
 
 /* ---- the leader follows its clients ---- */
 
@@ -342,6 +351,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_cuts_of_a_load_are_merged),
         cmocka_unit_test(test_size),
+        cmocka_unit_test(test_size_where_all_stores_have_all_rows),
         cmocka_unit_test(test_leader_follows_its_clients),
         cmocka_unit_test(test_leader_does_not_flap),
         cmocka_unit_test(test_replica_goes_to_clients_until_a_drain),

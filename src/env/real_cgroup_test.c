@@ -19,6 +19,8 @@
 
 static int remove_one(const char *path, const struct stat *st, int type, struct FTW *ftw) { return remove(path); }
 
+static uint64_t millicores; /* of the thread, in the last tree */
+
 /* `files`: pairs of path and content, then NULL. */
 static void expect(uint64_t cores, uint64_t memory_bytes, const char *const *files)
 {
@@ -36,6 +38,7 @@ static void expect(uint64_t cores, uint64_t memory_bytes, const char *const *fil
         fclose(file);
     }
     struct env_real_limits limits = env_real_cgroup_limits(root);
+    millicores = env_real_cgroup_millicores(root);
     nftw(root, remove_one, 16, FTW_DEPTH | FTW_PHYS);
     assert_int_equal(limits.cores, cores);
     assert_int_equal(limits.memory_bytes, memory_bytes);
@@ -63,6 +66,16 @@ static void test_version_1_in_a_container(void **state)
                  "sys/fs/cgroup/cpu,cpuacct/cpu.cfs_period_us", "100000\n"));
 }
 
+static void test_quota_of_a_thread(void **state)
+{
+    expect(UINT64_MAX, UINT64_MAX,
+           FILES("proc/self/cgroup", "3:cpu:/\n", "proc/thread-self/cgroup", "3:cpu:/a\n",
+                 "sys/fs/cgroup/cpu/a/cpu.cfs_quota_us", "1000\n", "sys/fs/cgroup/cpu/a/cpu.cfs_period_us", "10000\n"));
+    assert_int_equal(millicores, 100);
+    expect(UINT64_MAX, UINT64_MAX, FILES("proc/thread-self/cgroup", "0::/\n"));
+    assert_int_equal(millicores, UINT64_MAX);
+}
+
 static void test_no_limits(void **state)
 {
     expect(UINT64_MAX, UINT64_MAX, FILES("proc/nothing", ""));
@@ -75,6 +88,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_version_2),
                                        cmocka_unit_test(test_version_1_in_a_container),
-                                       cmocka_unit_test(test_no_limits)};
+                                       cmocka_unit_test(test_quota_of_a_thread), cmocka_unit_test(test_no_limits)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -63,6 +63,38 @@ static const char *status_with_alert(const char *name, const char *severity, boo
     return printed;
 }
 
+static const char *status_with_growth(const char *entry)
+{
+    struct asked node = {.id = 1};
+    struct cluster c = {.nodes = &node, .count = 1};
+    c.seen = node.status = json_pack("{s:{s:b}, s:[{s:i, s:s}], s:[{s:s, s:s}], s:[o]}", "health", "ready", 1, "nodes",
+                                     "id", 1, "state", "up", "tables", "name", "_sql.1", "title", "database shop",
+                                     "growth", json_loads(entry, 0, NULL));
+    const char *printed = printed_of(&c);
+    json_decref(c.seen);
+    return printed;
+}
+
+static void test_growth(void **state)
+{
+    static const struct {
+        const char *entry, *said;
+    } cases[] = {
+        {"{\"table\":\"_sql.1\",\"split_for_load\":true,\"busy_groups\":3}",
+         "Growth\n  - database shop is split into 3 busy groups, because its load needs more than one thread\n"},
+        {"{\"table\":\"_sql.1\",\"limit\":\"rising keys\",\"object\":\"table public.events\"}",
+         "at the end of the rising keys of table public.events."},
+        {"{\"table\":\"t\",\"limit\":\"one key\",\"slot\":7,\"leader_node\":2,\"partition\":4}",
+         "table 't' saturates a thread of node 2 with partition 4, and can't grow: one key in slot 7 takes"},
+        {"{\"table\":\"t\",\"limit\":\"few threads\",\"threads\":3,\"replicas\":3}", "only 3 shards"},
+        {"{\"table\":\"_sql.1\",\"limit\":\"all busy\",\"advice\":\"SELECT 1\"}", "run:\n      SELECT 1\n"},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
+        const char *printed = status_with_growth(cases[i].entry);
+        if (strstr(printed, cases[i].said) == NULL || strstr(printed, "Healthy.") == NULL) fail_msg("%s", printed);
+    }
+}
+
 static void test_alerts(void **state)
 {
     const char *printed = status_with_alert("DiskFilling", "critical", false);
@@ -204,6 +236,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_a_removed_node),
                                        cmocka_unit_test(test_alerts),
+                                       cmocka_unit_test(test_growth),
                                        cmocka_unit_test(test_a_node_that_catches_up),
                                        cmocka_unit_test(test_replicas_follow_a_survival_goal),
                                        cmocka_unit_test(test_a_leader_that_is_not_listed),

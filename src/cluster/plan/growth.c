@@ -1,8 +1,8 @@
 /* growth.c - see growth.h.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Why it settles: a table's goal only rises while it is spread, and has a bound. Beyond the goal, a group is halved only while it has
- * well over a thread's share of the work. Groups merge again only after the work has stayed below half of what one thread did, so the
+ * Why it settles: a table's goal only rises while it is spread, and never above the number of threads. A group is cut only while it has
+ * more than its share by that goal. Groups merge again only after the work has stayed below half of what one thread did, so the
  * merged partition does not saturate that thread. */
 #include "cluster/plan/growth.h"
 
@@ -225,31 +225,44 @@ static bool split(const struct look *l, const struct part *p, unsigned parts)
     return true;
 }
 
-static void cut_toward_goal(const struct look *l)
+/* Into how many groups the goal would cut it. While some are missing, because others have no cut, a little over one is enough. */
+static unsigned parts_wanted(const struct look *l, const struct part *p)
 {
-    bool goes_on = false;
-    for (size_t i = 0; i < l->count; i++) {
-        unsigned parts = (unsigned)(share_of(l, l->parts[i]) * l->state->goal + 0.5);
-        if (parts >= 2) goes_on = split(l, l->parts[i], parts) || goes_on;
-    }
-    l->state->cutting = goes_on ? l->state->cutting - 1 : 0;
+    double parts = share_of(l, p) * l->state->goal;
+    unsigned groups = 0;
+    for (size_t i = 0; i < l->count; i++) groups += share_of(l, l->parts[i]) * l->state->goal >= 0.25;
+    return parts >= 1.2 && groups < l->state->goal ? MAX((unsigned)(parts + 0.5), 2) : (unsigned)(parts + 0.5);
 }
 
-/* Threads differ in what else they do, and a leader does more than a follower. So one group for each set of replicas may leave its
- * leader saturated beside threads with time. */
-static enum growth_limit halve_saturated(const struct look *l, struct room room)
+/* False: no cut is left to be made. */
+static bool cut_toward_goal(const struct look *l)
 {
-    bool has_cut = false, is_large = false;
-    if (2 * room.spare <= room.threads && !MUTATION("split_beside_busy_threads")) return GROWTH_ALL_BUSY;
-    for (size_t i = 0; i < l->count; i++) {
-        const struct part *p = l->parts[i];
-        if (!saturates(l, p) || share_of(l, p) * room.threads < 1.5) continue;
-        is_large = true;
-        /* Two busy leaders on one thread are parted by a move. */
-        if (p->work < 0.75 * work_on_thread(l, p->thread)) has_cut = true;
-        else has_cut = split(l, p, 2) || has_cut;
+    for (size_t i = 0; i < l->count && share_of(l, l->parts[i]) * l->state->goal > 1; i++) {
+        unsigned parts = parts_wanted(l, l->parts[i]);
+        if (parts >= 2 && split(l, l->parts[i], parts)) return true;
     }
-    return has_cut ? GROWTH_FREE : is_large ? GROWTH_KNOT : GROWTH_FEW_THREADS;
+    return false;
+}
+
+static void begin_cutting(struct growth_table *s, unsigned goal)
+{
+    s->is_spread = true;
+    s->goal = goal;
+    s->cutting = CUTTING_SECONDS;
+    s->saturated = 0;
+}
+
+/* A leader may do much more than a follower. Then the goal leaves the leaders saturated beside threads with time, and is doubled. */
+static enum growth_limit grow_beyond_goal(const struct look *l, const struct part *heaviest, struct room room)
+{
+    struct growth_table *s = l->state;
+    if (cut_toward_goal(l)) return GROWTH_FREE; /* the work has shifted */
+    if (s->knot != KNOT_NONE) return GROWTH_KNOT;
+    if (2 * room.spare <= room.threads) return GROWTH_ALL_BUSY;
+    if (2 * s->goal > room.threads) return GROWTH_FEW_THREADS;
+    /* Two busy leaders on one thread are parted by a move. */
+    if (heaviest->work >= 0.75 * work_on_thread(l, heaviest->thread)) begin_cutting(s, 2 * s->goal);
+    return GROWTH_FREE;
 }
 
 static bool has_one_busy_node_of_clients(const struct look *l, const struct plan_report *r)
@@ -281,13 +294,10 @@ static enum growth_limit grow(const struct look *l, const struct part *heaviest)
     if (room.spare < room.replicas) return GROWTH_ALL_BUSY;
     if (has_one_busy_node_of_clients(l, &r)) return GROWTH_ONE_NODE;
     unsigned goal = 2 * room.spare >= room.threads ? most : MIN(most, MAX(s->goal, 1) + room.spare / room.replicas);
-    if (goal <= s->goal) return halve_saturated(l, room);
+    if (goal <= s->goal) return grow_beyond_goal(l, heaviest, room);
     if (share_of(l, heaviest) > 0.9 && !find_cut(l, heaviest, goal, &unused)) return GROWTH_KNOT;
     if (!s->is_spread) s->thread_work = work_on_thread(l, heaviest->thread);
-    s->is_spread = true;
-    s->goal = goal;
-    s->cutting = CUTTING_SECONDS;
-    s->saturated = 0;
+    begin_cutting(s, goal);
     return GROWTH_FREE;
 }
 
@@ -366,7 +376,7 @@ static void step_table(struct growth *g, struct look *l)
     if (s->measuring == 0 && s->cutting == 0 && heaviest != NULL && s->saturated == GROWTH_SATURATED_SECONDS)
         s->limit = grow(l, heaviest);
     if (s->limit == GROWTH_KNOT && s->knot == KNOT_NONE) s->limit = GROWTH_FREE; /* there are too few samples */
-    if (s->measuring == 0 && s->cutting != 0) cut_toward_goal(l);
+    if (s->measuring == 0 && s->cutting != 0) s->cutting = cut_toward_goal(l) ? s->cutting - 1 : 0;
 }
 
 /* Keeps the table's state in `kept`, if there is something to remember. */

@@ -76,6 +76,20 @@ const struct plan_bounds *plan_bounds_of(const struct plan_input *in, const stru
     return in->databases != NULL && catalog_prefers_one_group(in->catalog, t) ? &in->databases->split : usual;
 }
 
+/* With no more stores than replicas, the same stores would hold both halves. A split then spreads nothing, and only makes commits
+ * cross. The bound stays finite, as a copy of a partition begins anew when its leader changes. */
+static bool could_stay_larger(const struct catalog *c, const struct catalog_partition *p, const struct plan_report *r,
+                              const struct plan_bounds *b)
+{
+    enum { TIMES_THE_BOUND = 4 };
+    unsigned stores = 0;
+    if (b->live_bytes == 0 || r->bytes - MIN(r->history_bytes, r->bytes) > TIMES_THE_BOUND * b->live_bytes)
+        return false;
+    for (size_t i = 0; i < c->node_count && stores <= p->count; i++)
+        stores += c->nodes[i].state == NODE_UP ? c->nodes[i].stores : 0;
+    return stores <= p->count;
+}
+
 size_t plan_splits_room(const struct catalog *c)
 {
     size_t room = c->map.split < SPLITS_AT_ONCE ? SPLITS_AT_ONCE - c->map.split : 0;
@@ -108,7 +122,9 @@ size_t plan_splits(const struct plan_input *in, const struct plan_bounds *usual,
         const struct plan_report *r = leads_get(in->reports, p.id, &report);
         struct plan_step step = {0};
         if (!plan_at_rest(&p, r)) continue;
-        should_split(&p, r, bounds, &step);
+        struct plan_bounds own = *bounds;
+        if (could_stay_larger(c, &p, r, bounds)) own.live_bytes = 0;
+        should_split(&p, r, &own, &step);
         split_for_colocated(in, &followers, &p, bounds, &step);
         if (step.excess == 0 || !catalog_may_split(c, t)) continue; /* last, as it looks at all tables */
         if (n == max && out[n - 1].excess >= step.excess) continue;

@@ -196,5 +196,8 @@ bool spread_step(struct step *s)
     const struct catalog_table *t = catalog_table_of_rows(p->in->catalog, s->to.table);
     ASSERT(p->spread != NULL && s->r->growth.is_spread);
     if (s->r->growth.weight_us == 0 || p->use.leaders_leave || !store_plan_may_move(p, t, &s->to, s->r)) return false;
+    /* A change of leader would discard a copy that has begun. */
+    for (const struct catalog_replica *m = s->to.replicas; m < s->to.replicas + s->to.count; m++)
+        if (plan_leads(&s->to, m) && m->store != s->r->leader) return false;
     return move_leader(s) || move_replica(s);
 }

@@ -192,12 +192,32 @@ void load_units_deinit(struct load_units *u)
     *u = (struct load_units){0};
 }
 
+/* The samples must span seconds at any rate of requests. Within a moment, the commits under way make rising keys look like a
+ * range that could be divided. So the step is set such that about 4 seconds fill all places. */
+static uint32_t thinning_step(struct load_units *u, uint64_t now_ns, uint32_t reads)
+{
+    enum { PERIOD_MS = 250, KEPT_IN_PERIOD = LOAD_UNITS / 16 };
+    uint64_t ms = (now_ns - u->thinning.began_ns) / NS_PER_MS;
+    if (ms >= PERIOD_MS || u->thinning.kept >= 2 * KEPT_IN_PERIOD) {
+        uint64_t step = u->thinning.reads * PERIOD_MS / MAX(ms, PERIOD_MS / 4) / KEPT_IN_PERIOD;
+        u->thinning.step = MUTATION("samples_span_a_moment") ? 0 : (uint32_t)MIN(step, UINT32_MAX);
+        u->thinning.began_ns = now_ns;
+        u->thinning.reads = u->thinning.kept = 0;
+    }
+    u->thinning.reads += reads;
+    return u->thinning.step;
+}
+
 void load_units_add(struct load_units *u, uint64_t now_ns, uint32_t table, const struct point *at, uint32_t reads,
                     uint64_t random)
 {
+    uint32_t step = thinning_step(u, now_ns, reads);
+    if (reads < step && random % step >= reads) return;
     if (u->samples == NULL) u->samples = mem_alloc(LOAD_UNITS * sizeof *u->samples);
-    size_t i = u->count < LOAD_UNITS ? u->count++ : random % LOAD_UNITS;
-    u->samples[i] = (struct load_unit){now_ns, table, reads, *at};
+    u->samples[u->next] = (struct load_unit){now_ns, table, MAX(reads, step), *at};
+    u->next = (u->next + 1) % LOAD_UNITS;
+    u->count = MIN(u->count + 1, LOAD_UNITS);
+    u->thinning.kept++;
 }
 
 void load_units_add_commit(struct load_units *u, const struct load_commit *commit, uint64_t random)

@@ -77,7 +77,7 @@ const uint32_t *load_slots_peek(struct load_slots *s, uint64_t now_ns, uint32_t 
 
 /* ---- the units of ordered tables ---- */
 
-#define LOAD_UNITS     2048u /* samples that a store keeps, of all its ordered tables: a new one replaces any */
+#define LOAD_UNITS     2048u /* samples that a store keeps, of all its ordered tables: a new one replaces the oldest */
 #define LOAD_UNITS_NS  (8 * NS_PER_S) /* older ones do not count */
 #define LOAD_UNITS_MIN 24u            /* of a partition: fewer tell nothing */
 struct load_unit {
@@ -94,7 +94,12 @@ struct load_commit {
 /* All zero is empty. */
 struct load_units {
     struct load_unit *samples; /* LOAD_UNITS of them, once there is one */
-    size_t count;
+    size_t count, next;
+    struct {
+        uint64_t began_ns, reads; /* the present period, and what was offered in it */
+        uint32_t kept;            /* in it */
+        uint32_t step;            /* a lighter sample is kept only by chance, and then stands for so many reads */
+    } thinning;
     struct load_commit *commits; /* LOAD_COMMITS of them, once there is one */
     size_t commit_count;
 };

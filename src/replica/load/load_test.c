@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "base/hash.h"
+#include "base/mutation.h"
 #include "base/status.h"
 
 #define BEGIN (1000 * NS_PER_S)
@@ -165,6 +166,86 @@ static void test_cut_random(void **state)
     }
 }
 
+static void test_third_of_slots(void **state)
+{
+    static uint32_t slots[SLOTS];
+    for (uint32_t i = 0; i < 90; i++) slots[i] = 1000;
+    assert_int_equal(load_cut(slots, 0, 90).third.slot, 30);
+}
+
+/* ---- ordered tables ---- */
+
+struct ordered_load {
+    unsigned permille[3]; /* of the tables a, b and c */
+    bool rises;           /* the keys of each, out of order by a tenth of a second */
+    bool pairs_a_with_b;  /* each commit writes both */
+};
+
+/* Six seconds of 20,000 requests each. */
+static struct load_cut cut_of(struct ordered_load load)
+{
+    enum { A_SECOND = 20000 };
+    struct load_units units = {0};
+    struct point lo, hi;
+    struct rng rng;
+    uint64_t now_ns = BEGIN;
+    rng_init(&rng, 1);
+    for (uint32_t i = 0; i < 6 * A_SECOND; i++, now_ns += NS_PER_S / A_SECOND) {
+        uint64_t dice = rng_below(&rng, 1000);
+        struct point at = {SLOT_ORDERED, 9, "a0000"};
+        for (size_t k = 0; dice >= load.permille[k]; k++, at.unit[0]++) dice -= load.permille[k];
+        put_be32(at.unit + 5, (uint32_t)(load.rises ? i + rng_below(&rng, A_SECOND / 10) : rng_below(&rng, 1 << 16)));
+        load_units_add(&units, now_ns, 1, &at, 1, rng_next(&rng));
+    }
+    struct load_commit commit = {now_ns, 1, {SLOT_ORDERED, 2, "a0"}, {SLOT_ORDERED, 2, "b1"}};
+    if (load.pairs_a_with_b) load_units_add_commit(&units, &commit, 0);
+    place_all((struct partitioner){ORDERED}, &lo, &hi);
+    struct load_cut cut = load_cut_units(&units, now_ns, 1, &lo, &hi);
+    load_units_deinit(&units);
+    return cut;
+}
+
+static bool is_before(const struct point *at, char table) { return at->n == 1 && at->unit[0] == table; }
+
+static bool cuts_between_tables(void)
+{
+    struct load_cut cut = cut_of((struct ordered_load){{430, 570}});
+    return cut.kind == LOAD_CUT_AT && is_before(&cut.at, 'b');
+}
+
+static bool cuts_where_few_commits_cross(void)
+{
+    struct load_cut cut = cut_of((struct ordered_load){{450, 170, 380}, .pairs_a_with_b = true});
+    return cut.kind == LOAD_CUT_AT && is_before(&cut.at, 'c');
+}
+
+static bool leaves_rising_keys_whole(void)
+{
+    struct load_cut cut = cut_of((struct ordered_load){{100, 900}, .rises = true});
+    return cut.kind == LOAD_CUT_MOVING && cut.hot.unit[0] == 'b';
+}
+
+static void test_cut_units(void **state)
+{
+    assert_true(cuts_between_tables() && cuts_where_few_commits_cross() && leaves_rising_keys_whole());
+    struct load_cut cut = cut_of((struct ordered_load){{450, 170, 380}});
+    assert_true(is_before(&cut.at, 'b') && is_before(&cut.third, 'c'));
+    cut = cut_of((struct ordered_load){{220, 780}}); /* the boundary is too uneven */
+    assert_true(cut.at.n > 1 && cut.at.unit[0] == 'b');
+    assert_in_range(cut.lower_permille, 450, 550);
+    cut = cut_of((struct ordered_load){{250, 750}, .rises = true}); /* … but the only one that lasts */
+    assert_true(is_before(&cut.at, 'b') && is_before(&cut.third, 'b'));
+#ifdef CAIRN_MUTATIONS
+    mutation_set("cut_ignores_tables");
+    assert_false(cuts_between_tables());
+    mutation_set("split_ignores_crossings");
+    assert_false(cuts_where_few_commits_cross());
+    mutation_set("samples_span_a_moment");
+    assert_false(leaves_rising_keys_whole());
+    mutation_set(NULL);
+#endif
+}
+
 static void test_heaviest(void **state)
 {
     static uint32_t slots[SLOTS];
@@ -184,9 +265,11 @@ static void test_heaviest(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_rates),          cmocka_unit_test(test_first_second), cmocka_unit_test(test_slots_fade),
-        cmocka_unit_test(test_tables_bounded), cmocka_unit_test(test_cut),          cmocka_unit_test(test_cut_random),
-        cmocka_unit_test(test_heaviest),
+        cmocka_unit_test(test_rates),      cmocka_unit_test(test_first_second),
+        cmocka_unit_test(test_slots_fade), cmocka_unit_test(test_tables_bounded),
+        cmocka_unit_test(test_cut),        cmocka_unit_test(test_cut_random),
+        cmocka_unit_test(test_heaviest),   cmocka_unit_test(test_third_of_slots),
+        cmocka_unit_test(test_cut_units),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
