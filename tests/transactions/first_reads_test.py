@@ -66,6 +66,20 @@ class FirstReads(unittest.TestCase):
             self.assertEqual(total, [(0,)])
         self.assertLessEqual(self.node.metric(RESTARTS) - before, 5 + RUNS / 16)
 
+    def test_a_statement_in_a_function_starts_again_by_itself(self):
+        self.sql("CREATE TABLE calls (n int); CREATE FUNCTION total() RETURNS int LANGUAGE plpgsql AS $$ "
+                 "DECLARE total int; BEGIN INSERT INTO calls VALUES (1); "
+                 "SELECT a.balance + b.balance + h.balance INTO total FROM accounts a, accounts b, hashed h "
+                 f"WHERE a.name = 'n1' AND b.name = 'n{ROWS}' AND h.id = 1; "
+                 "RETURN total; EXCEPTION WHEN OTHERS THEN RETURN -1; END $$")
+        self.keep_moving_money()
+        before, calls = self.node.metric(RESTARTS), 0
+        while calls < RUNS or self.node.metric(RESTARTS) == before:
+            self.assertEqual(self.sql("SELECT total()"), [(0,)])
+            calls += 1
+            self.assertLess(calls, 100 * RUNS)
+        self.assertEqual(self.sql("SELECT count(*) FROM calls"), [(calls,)])
+
     def test_a_result_that_is_longer_than_expected_does_not_fail_halfway(self):
         self.keep_moving_money()
         before = self.node.metric(RESTARTS)

@@ -66,6 +66,13 @@ enum status txn_restart(struct data_session *s, struct error *err)
     return error_set(err, ST_CONFLICT, "the statement has to start again with a later snapshot");
 }
 
+bool txn_take_restart(struct data_session *s)
+{
+    bool is_due = s->restarts_at_once;
+    s->restarts_at_once = false;
+    return is_due;
+}
+
 /* ---- reads ---- */
 
 static bool may_be_tentative(const struct txn *t, const struct table_ref *table)

@@ -27,5 +27,7 @@ bool txn_forbid_restart(struct data_session *s);
 bool txn_snapshot_is_tentative(const struct data_session *s);
 /* Gives up a tentative snapshot: returns ST_CONFLICT, after which retry_again makes no pause. */
 enum status txn_restart(struct data_session *s, struct error *err);
+/* For a caller that does without retry_again: whether that has happened since it last asked. */
+bool txn_take_restart(struct data_session *s);
 
 #endif

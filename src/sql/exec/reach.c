@@ -352,7 +352,7 @@ bool reach_allow_restart(struct sql_txn *txn, uint64_t kind)
 static bool narrow_snapshot(struct sql_txn *txn, struct planned_run run, bool may_restart)
 {
     const struct query_description *description = run.description;
-    bool is_in_database = true, reads = false;
+    bool is_in_database = true, reads = false, is_nested = txn->run != &txn->bottom;
     uint64_t kind = description->kind;
     for (size_t i = 0; i < description->dependency_count; i++) {
         const struct relation *relation = description->dependencies[i].relation;
@@ -360,13 +360,13 @@ static bool narrow_snapshot(struct sql_txn *txn, struct planned_run run, bool ma
         reads |= description->dependencies[i].scanned;
         kind = kind * 31 + relation->oid;
     }
-    if (!reads || txn->run != &txn->bottom || !txn->run->is_query ||
+    if (!reads || !(is_nested ? txn->run->repeatable : txn->run->is_query) ||
         (is_in_database && txn_snapshot_comes_with_read(txn->data, txn->database->table)) ||
         any_has_home(txn, description))
         return false;
     struct traits traits = traits_of(run);
     if (traits.runs_unknown_code) return false;
-    if (is_in_database) txn_scope_snapshot(txn->data, &txn->database->table, 1);
+    if (is_in_database && !is_nested) txn_scope_snapshot(txn->data, &txn->database->table, 1);
     return may_restart && !traits.shares_snapshot && run.plan->root->cost <= REPEATED_COST_MAX &&
            reach_allow_restart(txn, kind);
 }
@@ -382,7 +382,9 @@ bool reach_prepare_snapshot(struct sql_txn *txn, struct planned_run run, bool ru
         return true;
     }
     bool repeatable = may_be_repeated(txn, run), ok = true, at_once = false;
-    if (narrow_snapshot(txn, run, repeatable && runs_at_once)) return *out_is_arranged = true;
+    bool restarts = txn->run == &txn->bottom ? repeatable
+                                             : run.plan->root->rows <= UNSENT_ROWS_MAX && !txn->run->irrevocable;
+    if (narrow_snapshot(txn, run, restarts && runs_at_once)) return *out_is_arranged = true;
     bool shares = txn->run->shares_snapshot || run.description->calls_routines;
     if (!shares && any_is_in_group(run.description) && !expect_buckets(txn, run, out_is_arranged, err)) return false;
     if (*out_is_arranged) return true;

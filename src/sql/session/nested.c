@@ -17,6 +17,7 @@
 #include <stdlib.h>
 
 #include "base/mutation.h"
+#include "data/txn/first_read.h"
 #include "data/txn/read_guards.h"
 #include "scalar/expr/eval.h"
 #include "sql/catalog/snapshot_schema.h"
@@ -267,21 +268,31 @@ static bool run_attempt(struct sql_session *session, struct statement *statement
 }
 
 /* A statement that has waited for DDL starts again by itself. The routine around it may have done what can't be repeated, and in
- * PostgreSQL only this statement would have waited. */
+ * PostgreSQL only this statement would have waited. So does one whose first read has taken too early a snapshot. */
 static bool run_behind_table_locks(struct sql_session *session, struct statement *statement,
                                    struct nested_options options, struct portal **out, struct sql_error *err)
 {
     struct sql_txn *txn = session->txn;
     struct savepoint mark = transaction_mark(session);
     bool ok;
+    txn->run->repeatable = !options.read_only && options.cursor == NULL && options.loop_cursor == NULL &&
+                           options.locking == LOCKS_AT_ONCE && statement_is_query(statement->node) &&
+                           txn->catalog.runs_queries && !txn->identity.rules.maintains;
     for (unsigned restarts = 0; !(ok = run_attempt(session, statement, options, out, err)); restarts++) {
+        bool was_too_early = txn->run->repeatable && txn->run->conflicted && txn_take_restart(txn->data);
         bool was_overtaken_by_ddl = txn->run->stale && txn->catalog.runs_queries && !txn->identity.rules.maintains &&
                                     txn->database->version != txn->catalog.version;
-        if (options.read_only || txn->run->irrevocable || restarts == RESTARTS_MAX || !was_overtaken_by_ddl) break;
+        if (options.read_only || txn->run->irrevocable || restarts == RESTARTS_MAX ||
+            !(was_overtaken_by_ddl || was_too_early))
+            break;
+        txn->run->repeatable = false;
         transaction_roll_back(session, &mark);
         txn->run->conflicted = txn->run->stale = false;
         session->engine->stats.retries++;
     }
+    /* The routine's next expression must not read at this snapshot, nor take such a one, as it can't start again. */
+    if (txn->run->repeatable && (txn_forbid_restart(txn->data) || txn_snapshot_is_tentative(txn->data)))
+        txn_statement(txn->data);
     if (ok && (*out)->plan != NULL && (*out)->state == PORTAL_STORED) txn_end_read_guards(txn->data, mark.data);
     return ok;
 }
