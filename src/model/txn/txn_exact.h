@@ -1,9 +1,9 @@
 /* txn_exact.h - the intents of a large transaction, key by key.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    a record has room for few intents, and widening them would hold up every key between those of a large transaction
- *             for as long as its commit takes. So a piece that is prepared with TXN_FLAG_EXACT lists its intents in a row of its
- *             own, which goes when the piece is resolved. The record has only the span that all such lists lie in.
+ * Purpose:    the partition's tree has no room for the intents of a large transaction, and widening them would hold up every key
+ *             between its own for as long as its commit takes. So a piece that is prepared with TXN_FLAG_EXACT lists its intents in a
+ *             row of its own, which goes when the piece is resolved. The record has only the span that all such lists lie in.
  * Rows:       both begin with the directory's row and the attempt (txn_directory.h). Numbers in keys are big-endian.
  *               0xffffffff u32 | the list's last head row   for each head row, ascending: how many bytes it shares with the one
  *                                                           before (varint), its other bytes (lp), a bit for each intent_mode (u8)
