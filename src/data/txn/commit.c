@@ -19,7 +19,7 @@
  *
  * - Each PREPARE and RESOLVE of a piece is an entry of its own, which a worker runs. It reads the piece's rows by a
  *   scan where they lie close together (model/view/heads_view.h), and its writes go to the engine past the row cache.
- * - A record widens its intents beyond 64, so each piece lists its own (model/txn/txn_exact.h). A key is free once its
+ * - Its intents would fill the tree, so each piece lists its own (model/txn/txn_exact.h). A key is free once its
  *   piece is resolved.
  * - At most eight PREPAREs, or four RESOLVEs for each partition, are under way, which bounds what other requests queue
  *   behind. They are not background work, as holding them back would keep the transaction's keys blocked.
