@@ -38,6 +38,8 @@ static const struct step {
     const char *script, *database;
 } data[] = {
     {SQL, SHOP_TABLES "\nCREATE DATABASE whole\nCREATE DATABASE other"},
+    {SQL, "CREATE TABLE hashed (id int PRIMARY KEY, n int) WITH (partitioning = 'hash', partitions = 4)\n"
+          "INSERT INTO hashed SELECT n, n FROM generate_series(1, 400) n"},
     {SQL, SHOP_TABLES, "whole"},
     {REDIS, "EVAL \"for i = 1, 3000 do redis.call('SET', 'key' .. i, i) end\" 0\nMSET a 1 b 2 c 3"},
     {MONGO, "{'createIndexes': 'users', 'indexes': [{'key': {'email': 1}, 'name': 'email', 'unique': true}], " DB "\n"
@@ -102,6 +104,17 @@ static const struct row {
     {"SERIALIZABLE reader", {SQL, SERIALIZABLE BY_KEY JOIN "COMMIT"}, 4},
     {"SERIALIZABLE writer", {SQL, SERIALIZABLE BY_EMAIL UPDATE INSERT "COMMIT"}, 4},
     {"pins of a long reader", {SQL, REPEATABLE BY_KEY "SELECT pg_sleep(2.5)\nCOMMIT", "whole"}, .only = MESH_PINS},
+    {"job from a queue", {SQL, "SELECT id FROM orders ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED"}},
+    {"subquery", {SQL, "SELECT (SELECT count(*) FROM orders WHERE customer = c.id) FROM customers c WHERE id = 7"}},
+    {"function", {SQL, "DO $$ BEGIN PERFORM FROM customers WHERE email = 'c7'; END $$"}},
+    {"cursor", {SQL, "BEGIN\nDECLARE c CURSOR FOR " BY_EMAIL "FETCH c\nCOMMIT"}},
+    {"delete with a foreign key", {SQL, "INSERT INTO customers (id) VALUES (-1)\nDELETE FROM customers WHERE id = -1"}},
+    {"catalog", {SQL, "SELECT attname FROM pg_attribute WHERE attrelid = 'customers'::regclass"}},
+    {"hashed table: lookup", {SQL, "SELECT * FROM hashed WHERE id = 7"}},
+    {"hashed table: update", {SQL, "UPDATE hashed SET n = # WHERE id = 7"}},
+    {"hashed table: join", {SQL, "SELECT * FROM hashed h JOIN customers c ON c.id = h.n WHERE h.id = 8"}},
+    {"key of Redis", {SQL, "SELECT cairn.set_key('default', 'b', cairn.get_key('default', 'a'))"}},
+    {"record of a topic", {SQL, "SELECT cairn.produce('events', 'key', 'value')"}},
     {"advisory lock", {SQL, "SELECT pg_advisory_xact_lock(1)"}},
     {"NOTIFY", {SQL, "NOTIFY news"}},
     {"SET DEFAULT", {SQL, "ALTER TABLE notes ALTER id SET DEFAULT #"}},
@@ -120,6 +133,9 @@ static const struct row {
     {"GET", {REDIS, "GET a"}},
     {"SET", {REDIS, "SET a #"}},
     {"list", {REDIS, "LPUSH list #\nBLPOP list 1"}},
+    {"stream", {REDIS, "XADD stream * n #\nXREAD COUNT 1 BLOCK 10 STREAMS stream 0"}},
+    {"RENAME", {REDIS, "SET {a}old 1\nRENAME {a}old {b}new"}},
+    {"SELECT", {REDIS, "SELECT 0"}},
     {"MGET", {REDIS, "MGET a b c"}},
     {"MSET", {REDIS, "MSET a # b # c #"}},
     {"MULTI in one slot", {REDIS, "MULTI\nINCR a\nGET {a}b\nEXEC"}},
@@ -138,6 +154,14 @@ static const struct row {
     {"aggregate", {MONGO, "{'aggregate': 'users', 'pipeline': [{'$count': 'n'}], 'cursor': {}, " DB}},
     {"insert", {MONGO, "{'insert': 'users', 'documents': [{'email': 'u#'}], " DB}},
     {"update", {MONGO, "{'update': 'users', 'updates': [{'q': {'email': 'a'}, 'u': {'$inc': {'n': 1}}}], " DB}},
+    {"insert and delete",
+     {MONGO, "{'insert': 'users', 'documents': [{'email': 'brief'}], " DB
+             "\n{'delete': 'users', 'deletes': [{'q': {'email': 'brief'}, 'limit': 1}], " DB}},
+    {"update of many",
+     {MONGO, "{'update': 'users', 'updates': [{'q': {'n': -1}, 'u': {'$inc': {'n': 1}}, 'multi': true}], " DB}},
+    {"count", {MONGO, "{'count': 'users', 'query': {'email': 'a'}, " DB}},
+    {"distinct", {MONGO, "{'distinct': 'users', 'key': 'n', " DB}},
+    {"listIndexes", {MONGO, "{'listIndexes': 'users', " DB}},
     {"retryable write",
      {MONGO, "{'findAndModify': 'users', 'query': {'_id': 2}, 'update': {'$set': {'n': #}}, " IN_SESSION DB}},
     {"transaction",
@@ -152,6 +176,7 @@ static const struct row {
     {"SELECT with IN", {CQL, "SELECT * FROM shop.events WHERE id IN (1, 5)"}},
     {"SELECT by an index", {CQL, "SELECT * FROM shop.events WHERE tag = 1"}},
     {"INSERT", {CQL, "INSERT INTO shop.events (id, at, tag) VALUES (2, #, #)"}},
+    {"DELETE", {CQL, "DELETE FROM shop.events WHERE id = 6 AND at = #"}},
     {"UPDATE with IF", {CQL, "UPDATE shop.events SET tag = 1 WHERE id = 1 AND at = 1 IF tag = 1"}},
     {"BATCH",
      {CQL, "BEGIN BATCH INSERT INTO shop.events (id, at) VALUES (3, #); DELETE FROM shop.events WHERE id = 4; "
@@ -166,6 +191,9 @@ static const struct row {
     {"Query of an index",
      {DYNAMO, "Query {" ITEM "'IndexName': 'by_tag', 'KeyConditionExpression': 'tag = :n', "
               "'ExpressionAttributeValues': {':n': {'N': '1'}}}"}},
+    {"Scan", {DYNAMO, "Scan {" ITEM "'Limit': 1}"}},
+    {"DescribeTable", {DYNAMO, "DescribeTable {'TableName': 'items'}"}},
+    {"TransactGetItems", {DYNAMO, "TransactGetItems {'TransactItems': [{'Get': {" ITEM KEY "}}]}"}},
     {"PutItem", {DYNAMO, "PutItem {" ITEM "'Item': {'id': {'N': '2'}, 'part': {'N': '#'}, 'tag': {'N': '#'}}}"}},
     {"UpdateItem",
      {DYNAMO, "UpdateItem {" ITEM KEY ", 'UpdateExpression': 'ADD n :n', "
@@ -185,6 +213,7 @@ static const struct row {
 
     {"GetObject", {S3, "GET /photos/first"}},
     {"ListObjects", {S3, "GET /photos?list-type=2"}},
+    {"ListBuckets", {S3, "GET /"}},
     {"PutObject", {S3, "PUT /photos/# content"}},
     {"PutObject and DeleteObject", {S3, "PUT /photos/brief content\nDELETE /photos/brief"}},
 };
@@ -193,6 +222,8 @@ static const struct row {
 static const char *const failing[] = {
     /* Known fault: snapshots-ask-all-nodes */
     "SQL one partition: REPEATABLE READ",
+    "SQL function",
+    "SQL cursor",
     "SQL one partition: SERIALIZABLE",
     "SQL one partition: SERIALIZABLE insert",
     /* Known fault: ddl-asks-all-nodes */
@@ -282,7 +313,8 @@ static void split_tables(const struct size *size, uint32_t whole)
     for (uint32_t id = TABLE_DEFAULT; id <= last; id++) {
         const struct catalog_table *table = catalog_table(cluster_catalog(bed.rig.c), id);
         if (table == NULL || id == whole || !place_ordered(table->is.by)) continue;
-        if (strstr(table->is.name, "sql.") != NULL) split_between_sql_tables(id);
+        const char *oid = strstr(table->is.name, "sql.");
+        if (oid != NULL && oid[4 + strspn(oid + 4, "0123456789")] == 0) split_between_sql_tables(id);
         for (unsigned i = 0; i < size->empty_partitions; i++)
             split_at_key(bed.rig.c, id, bytes_of((uint8_t[]){0xff, 0xff, (uint8_t)(1 + i)}, 3));
     }

@@ -81,6 +81,17 @@ enum status blob_transact(struct blob_client *c, enum blob_mode mode,
     return st;
 }
 
+static void count_span(void *count, struct data_range span, uint64_t leader_node) { ++*(size_t *)count; }
+
+/* Under a tentative snapshot, one partition could show a row that was written after another that a second one does not show. */
+enum status blob_require_one_moment(struct blob_client *c, struct data_range read)
+{
+    size_t spans = 0;
+    if (txn_snapshot_is_tentative(c->session) && bytes_compare(read.lo, read.hi) < 0)
+        data_spans(data_of(c->session), c->table, read, count_span, &spans);
+    return spans > 1 ? txn_restart(c->session, &c->err) : ST_OK;
+}
+
 enum status blob_get_many(struct blob_client *c, const struct bytes *keys, size_t count, enum data_lock lock,
                           struct data_value *out)
 {

@@ -21,6 +21,9 @@ enum blob_mode {
 enum status blob_transact(struct blob_client *c, enum blob_mode mode,
                           enum status (*body)(struct blob_client *c, void *ctx), void *ctx);
 
+/* For a body that has listed a range in BLOB_READING: if that spans partitions, the body runs again at a snapshot that it asks for. */
+enum status blob_require_one_moment(struct blob_client *c, struct data_range read);
+
 /* A client within the transaction that is open in another's session. It reads as BLOB_LATEST does, and is not closed. */
 void blob_client_join(struct blob_client *c, struct blob_service *service, struct data_session *session);
 

@@ -2,7 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "blob/files/files_internal.h"
 #include "blob/files/permit.h"
-#include "data/txn/first_read.h"
 
 enum { SKIP_MAX = 16 }; /* rows of a rolled-up prefix that are read and passed over before a new scan seeks past it */
 
@@ -90,23 +89,18 @@ static void seek_past_marker(const struct blob_client *c, struct walk *w, struct
     buf_put_u8(from, 1); /* no path holds a zero, and in an upload's key one follows the path */
 }
 
-static void count_span(void *count, struct data_range span, uint64_t leader_node) { ++*(size_t *)count; }
-
-/* Under a tentative snapshot, one partition could show a file that was put after another that a second one does not show. So a
- * page that spans partitions is read again, at a snapshot that their leaders have agreed on. */
+/* `read` begins where the page did. */
 static enum status require_one_moment(struct blob_client *c, const struct walk *w, struct data_range read)
 {
     struct buf last = {0};
-    size_t spans = 0;
-    if (!txn_snapshot_is_tentative(c->session)) return ST_OK;
     if (w->listing->truncated) {
         name_key(c, w->kind, (struct file_name){w->listing->bucket, ""}, "", &last);
         buf_put_bytes(&last, buf_view(&w->path));
         read.hi = buf_view(&last);
     }
-    if (bytes_compare(read.lo, read.hi) < 0) data_spans(data_of(c->session), c->table, read, count_span, &spans);
+    enum status st = blob_require_one_moment(c, read);
     buf_deinit(&last);
-    return spans > 1 ? txn_restart(c->session, &c->err) : ST_OK;
+    return st;
 }
 
 static enum status walk_body(struct blob_client *c, void *ctx)

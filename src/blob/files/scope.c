@@ -100,6 +100,7 @@ enum status scan_project(struct blob_client *c, enum blob_row kind, struct blob_
     bucket_scope_bounds(kind, blob_project(c), &lo, &hi);
     scan->range = (struct data_range){buf_view(&lo), buf_view(&hi)};
     enum status st = blob_scan(c, scan);
+    if (st == ST_OK) st = blob_require_one_moment(c, scan->range);
     buf_deinit(&lo);
     buf_deinit(&hi);
     return st;
@@ -115,14 +116,16 @@ static enum status read_rows_everywhere(struct blob_client *c, void *rows)
 {
     static const uint8_t first[] = {ROW_BUCKET}, end[] = {ROW_BUCKET + 1};
     buf_clear(rows);
-    return blob_scan(c, &(struct blob_scan){{bytes_of(first, 1), bytes_of(end, 1)}, 0, false, keep_row, rows});
+    struct blob_scan scan = {{bytes_of(first, 1), bytes_of(end, 1)}, 0, false, keep_row, rows};
+    enum status st = blob_scan(c, &scan);
+    return st == ST_OK ? blob_require_one_moment(c, scan.range) : st;
 }
 
 static enum status list(struct blob_client *c, enum status (*read_rows)(struct blob_client *c, void *rows),
                         void (*each)(void *ctx, uint32_t project, const char *name, const struct bucket *b), void *ctx)
 {
     struct buf rows = {0};
-    enum status st = blob_transact(c, BLOB_SNAPSHOT, read_rows, &rows);
+    enum status st = blob_transact(c, BLOB_READING, read_rows, &rows);
     for (struct reader r = reader_of(buf_view(&rows)); st == ST_OK && reader_left(&r) > 0;) {
         struct bytes key = reader_lp(&r), value = reader_lp(&r);
         struct bucket bucket = {0};
