@@ -513,7 +513,7 @@ static void judge_coverage(uint64_t seed)
            "committed, %u shared a commit, %u met a duplicate, %u unknown\n",
            (int)seed, partitions, __builtin_popcount(nodes), now.txn_count, committed[ON_LISTS], committed[TRANSFER],
            committed[AUDIT], committed[ORDER], count_shared_commits(), duplicates, unknown);
-    if (now.isolation == TXN_READ_COMMITTED && count_shared_commits() == 0) FIND("no commit was shared");
+    if (!now.has_faults && count_shared_commits() == 0) FIND("no commit was shared");
     if (partitions < 4 || __builtin_popcount(nodes) <= 3) FIND("the database has not spread");
     if (committed[ON_LISTS] == 0 || committed[TRANSFER] == 0 || committed[AUDIT] == 0 || duplicates == 0)
         FIND("some kind of transaction never ended");
