@@ -132,10 +132,13 @@ static void test_a_partition_with_news_is_not_passed_over(void **state)
 {
     assert_false(slots_miss_an_event());
 #ifdef CAIRN_MUTATIONS
-    mutation_set("quiet_despite_entries");
-    bool is_found = slots_miss_an_event();
-    mutation_set(NULL);
-    assert_true(is_found);
+    static const char *const bugs[] = {"quiet_despite_entries", "answered_await_stands"};
+    for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
+        mutation_set(bugs[i]);
+        bool is_found = slots_miss_an_event();
+        mutation_set(NULL);
+        assert_true(is_found);
+    }
 #endif
 }
 

@@ -1,6 +1,7 @@
 /* wakeup_test.c - readers of every protocol wait on every node. Counts the round trips from a commit to its readers, and the requests
  * of idle readers; and looks for lost wake-ups, which show as a delay of seconds.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "mesh/mesh_internal.h"
 #include "sim/scenario/readers_test_util.h"
 
 /* Of the writer that is told first, which is the one on the leader's node. Each counts with the median of three events, since one
@@ -127,18 +128,27 @@ static void test_no_wakeup_is_lost(void **state)
     for (size_t i = 0; i < ARRAY_COUNT(kinds); i++) assert_false(loses_a_wakeup(kinds[i]));
 }
 
-/* The answers to long awaits are lost, as the connections break that carry them. */
-static bool outlives_lost_answers(void)
+static enum mesh_fate drop_replies(void *server, const struct mesh_frame *f, uint64_t *out_delay_ns)
+{
+    return f->kind == MESH_REPLY ? MESH_DROP : MESH_PASS;
+}
+
+/* The answers to long awaits are lost, with or without the connections that carry them. */
+static bool outlives_lost_answers(bool breaks)
 {
     bool is_seen = true;
     start_cluster(&wide_fetch);
     start_readers();
     for (unsigned node = 0; node < NODES; node++) {
         struct sim_node *deaf = now.cluster->servers[node].machine;
-        for (unsigned i = 1; i < NODES; i++) net_cut(now.cluster->servers[(node + i) % NODES].machine, deaf);
+        struct mesh_options *options = &shard_of(node)->mesh->o, usual = *options;
+        if (!breaks) options->fate = drop_replies;
+        for (unsigned i = 1; breaks && i < NODES; i++) net_cut(now.cluster->servers[(node + i) % NODES].machine, deaf);
         start(&now.writers[(node + 1) % NODES], write_event);
         pass_ms(300);
-        for (unsigned i = 1; i < NODES; i++) net_reset(now.cluster->servers[(node + i) % NODES].machine, deaf);
+        options->fate = usual.fate;
+        for (unsigned i = 1; breaks && i < NODES; i++)
+            net_reset(now.cluster->servers[(node + i) % NODES].machine, deaf);
         net_heal_all(now.world);
         await_writers();
         pass_ms(6500);
@@ -148,7 +158,11 @@ static bool outlives_lost_answers(void)
     return is_seen;
 }
 
-static void test_long_awaits_outlive_lost_answers(void **state) { assert_true(outlives_lost_answers()); }
+static void test_long_awaits_outlive_lost_answers(void **state)
+{
+    assert_true(outlives_lost_answers(true));
+    assert_true(outlives_lost_answers(false));
+}
 
 /* One of the nodes leads the partition of the events. */
 static void test_a_failover_does_not_delay_a_wide_reader(void **state)
@@ -297,7 +311,6 @@ static void test_planted_bugs_are_found(void **state)
     } bugs[] = {{"wakeup_lost_on_its_way", &fetch},
                 {"wakeup_lost_in_split", &slot},
                 {"wakeup_lost_in_resolve", &held_slot},
-                {"answered_await_stands", &wide_slot},
                 {"wakeup_lists_past_an_intent", &notify}};
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
         mutation_set(bugs[i].name);
@@ -310,7 +323,7 @@ static void test_planted_bugs_are_found(void **state)
         assert_false(resting_view_meets(i));
     }
     mutation_set("lost_await_not_sent_again");
-    assert_false(outlives_lost_answers());
+    assert_false(outlives_lost_answers(false));
     mutation_set(NULL);
 }
 #endif

@@ -19,6 +19,6 @@ struct partition_calls {
 };
 
 /* Ends with the first error of `take`. */
-enum status partition_calls_run(struct data_session *s, const struct partition_calls *calls, struct error *err);
+enum status partition_calls_run(struct data_session *s, const struct partition_calls *each, struct error *err);
 
 #endif

@@ -290,7 +290,7 @@ static void list_tables(struct data *d, const struct catalog_hold *hold, struct 
 struct telling {
     uint64_t epoch;
     enum hold_need need; /* by that catalog */
-    hlc_t *latest;
+    hlc_t latest;
 };
 
 static void build_hold(void *ctx, const struct txn_address *to, struct call *out)
@@ -303,11 +303,11 @@ static void build_hold(void *ctx, const struct txn_address *to, struct call *out
 
 static enum status take_hold(void *ctx, const struct call *call, struct point *done_to, struct error *err)
 {
-    const struct telling *telling = ctx;
+    struct telling *telling = ctx;
     if (call->status != ST_OK || call->answer.verdict != VERDICT_OK) return call_error(call, err);
     struct reader in = reader_of(call->answer.rest);
     *done_to = point_get(&in);
-    *telling->latest = MAX(*telling->latest, call->answer.number);
+    telling->latest = MAX(telling->latest, call->answer.number);
     return in.failed ? call_error(call, err) : ST_OK;
 }
 
@@ -318,10 +318,12 @@ static enum status tell_partitions(struct data_session *s, uint32_t table_id, hl
     enum status st = table_ref_of(d, table_id, &table, err);
     if (st != ST_OK) return st;
     struct telling telling = {data_holds(d)->epoch, catalog_held(data_holds(d), gate_table(d->gate, table_id)).need,
-                              latest};
+                              *latest};
     struct partition_calls each = {&table, .build = build_hold, .take = take_hold, .ctx = &telling};
     place_all(table.by, &each.lo, &each.hi);
-    return partition_calls_run(s, &each, err);
+    st = partition_calls_run(s, &each, err);
+    *latest = telling.latest;
+    return st;
 }
 
 static void note_time(void *ctx, const struct txn_answer *answer)

@@ -48,7 +48,7 @@ void txn_changes_guarded_ranges(struct data_session *s, uint32_t table, const st
 struct awaited_range {
     const struct txn *txn;
     const struct range_check *range;
-    hlc_t *above;
+    hlc_t above;
 };
 
 static void build_await(void *ctx, const struct txn_address *to, struct call *out)
@@ -64,11 +64,11 @@ static void build_await(void *ctx, const struct txn_address *to, struct call *ou
 
 static enum status take_await(void *ctx, const struct call *c, struct point *done_to, struct error *err)
 {
-    const struct awaited_range *a = ctx;
+    struct awaited_range *a = ctx;
     /* The transaction in the way may be waiting for this one elsewhere. */
     if (c->status == ST_OK && c->answer.verdict == VERDICT_BLOCKED) return ST_BUSY;
     if (c->status != ST_OK || c->answer.verdict != VERDICT_OK) return call_error(c, err);
-    *a->above = MAX(*a->above, c->answer.number);
+    a->above = MAX(a->above, c->answer.number);
     *done_to = c->request.seen_hi;
     return ST_OK;
 }
@@ -78,13 +78,15 @@ static enum status await_range(struct data_session *s, const struct range_check 
     struct table_ref table;
     enum status st = txn_table(s->txn, range->table, &table, err);
     if (st != ST_OK) return st;
-    struct awaited_range awaited = {s->txn, range, above};
+    struct awaited_range awaited = {s->txn, range, *above};
     struct partition_calls each = {&table, .build = build_await, .take = take_await, .ctx = &awaited};
     ASSERT(table.by.kind == ORDERED && range->hi.n <= POINT_UNIT_MAX); /* so the range ends exactly at a point */
     place_all(table.by, &each.lo, &each.hi);
     each.lo = table_point(&table, buf_view(&range->lo));
     if (range->hi.n != 0) each.hi = table_point(&table, buf_view(&range->hi));
-    return partition_calls_run(s, &each, err);
+    st = partition_calls_run(s, &each, err);
+    *above = awaited.above;
+    return st;
 }
 
 enum status guarded_await_records(struct data_session *s, hlc_t *above, struct error *err)
