@@ -152,6 +152,7 @@ static void test_the_advice_counts_what_is_then_measured(void **state)
     uint64_t local = run_sql(admin, "SELECT min(split_part(reason, ' ', 1)) FROM cairn.advise_placement()", 0);
     uint64_t partitions = run_sql(
         admin, "SELECT min(substring(statement FROM 'partitions = (\\d+)')) FROM cairn.advise_placement()", 0);
+    assert_int_equal(run_sql(admin, "SELECT count(*) FROM cairn.advise_placement() WHERE reason ~ 'add nodes'", 0), 2);
     assert_in_range(local, SAMPLED * 4 / 5, SAMPLED - 10);
     run_sql(admin, "ALTER TABLE shop SET (partitioning = 'group', key = 'id', partitions = @)", partitions);
     run_sql(admin, "ALTER TABLE sale SET (partitioning = 'group', key = 'shop', colocate_with = 'shop')", 0);

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/session/activity/placement_advice.h"
 
+#include "model/catalog/catalog.h"
 #include "router/gate/gate.h"
 #include "scalar/func/support.h"
 #include "sql/catalog/placement/group_advice.h"
@@ -62,14 +63,29 @@ static void put_statement(struct sql_txn *txn, const struct relation *table, uin
     buf_put_u8(out, ')');
 }
 
+/* Then every thread would apply every write of the group, in smaller batches than before. */
+static bool lacks_spare_threads(struct sql_txn *txn)
+{
+    struct gate *gate = data_gate(data_of(txn->data));
+    const struct catalog *catalog = gate_catalog(gate);
+    const struct catalog_table *table = gate_table(gate, txn->database->table);
+    struct catalog_partition first;
+    size_t threads = 0;
+    if (table == NULL || !catalog_each_of(catalog, table->rows, &(struct catalog_at){0}, &first)) return false;
+    for (size_t i = 0; i < catalog->node_count; i++)
+        if (catalog->nodes[i].state != NODE_REMOVED) threads += catalog->nodes[i].stores;
+    return threads <= first.count;
+}
+
 static void put_group(struct sql_txn *txn, const struct advised_group *group, struct buf *rows)
 {
     const struct advised_table *end = group->tables + group->table_count;
     const struct relation *base = NULL;
     struct buf statement = {0};
-    const char *reason = arena_printf(&txn->arena,
-                                      "%u of %u sampled transactions on these %zu tables would commit in one partition",
-                                      group->local, group->transactions, group->table_count);
+    const char *reason = arena_printf(
+        &txn->arena, "%u of %u sampled transactions on these %zu tables would commit in one partition%s", group->local,
+        group->transactions, group->table_count,
+        lacks_spare_threads(txn) ? "; add nodes or shards first, or the group may lower the rate" : "");
     for (const struct advised_table *advised = group->tables; advised < end; advised++) {
         const struct relation *table = find_table(txn, advised);
         if (table == NULL) return;
