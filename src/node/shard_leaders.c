@@ -49,7 +49,7 @@ static void report_work(struct shard *s, struct replica *r, const struct replica
 {
     uint64_t bound_us = s->options.databases.split.busy_us;
     if (s->catalog == NULL || s->catalog->cluster_version < FEATURE_DEMAND_REPORTS) return;
-    if (bound_us == 0 || report->load == 0 || report->busy < bound_us / 32) return;
+    if (bound_us == 0 || report->load == 0 || report->busy < bound_us / 50) return;
     report->thread_permille = s->busy_permille;
     report->growth = (struct plan_growth){report->load + load_of_bytes(load->rates.write_bytes), load->cut.third,
                                           knot_of(r, &load->cut), load->cut.hot};

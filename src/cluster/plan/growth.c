@@ -14,11 +14,13 @@
 #include "model/catalog/catalog_home.h"
 
 #define AVERAGE_SECONDS   8
-#define MEASURING_SECONDS 3   /* that a new leader, or the leader of a new interval, needs to know its work */
-#define CUTTING_SECONDS   10  /* a cut that can't be made for so long is given up */
-#define CALM_SECONDS_MAX  600 /* a spread table is kept from the balancer no longer, whatever merge-after is */
-#define ADOPTING_SECONDS  10  /* in which a new metadata leader looks for tables that were spread */
-#define SPARE_TENTHS      6   /* a thread that is no busier has time to spare */
+#define MEASURING_SECONDS 3     /* that a new leader, or the leader of a new interval, needs to know its work */
+#define CUTTING_SECONDS   10    /* a cut that can't be made for so long is given up */
+#define CALM_SECONDS_MAX  600   /* a spread table is kept from the balancer no longer, whatever merge-after is */
+#define ADOPTING_SECONDS  10    /* in which a new metadata leader looks for tables that were spread */
+#define SPARE_TENTHS      6     /* a thread that is no busier has time to spare */
+#define MANY_READS        10000 /* a second: a table with so much work saturates a thread with … */
+#define SHARE_OF_BOUND    10    /* … this fraction of growth_options.busy_us */
 
 struct part {
     uint64_t id, term;
@@ -138,13 +140,22 @@ static struct room room_for(const struct look *l, const struct catalog_partition
 
 static double share_of(const struct look *l, const struct part *p) { return l->work > 0 ? p->work / l->work : 0; }
 
-/* Is its thread saturated, and mostly by this table? A bulk load ends by itself. */
+static double work_on_thread(const struct look *l, uint64_t thread)
+{
+    double work = 0;
+    for (size_t i = 0; i < l->count; i++) work += l->parts[i]->thread == thread ? l->parts[i]->work : 0;
+    return work;
+}
+
+/* Is its thread saturated, and mostly by this table? A bulk load ends by itself. The time that replicas measure leaves out the
+ * network, which is nearly all that a small request costs. So less of it is enough if there are many requests. */
 static bool saturates(const struct look *l, const struct part *p)
 {
-    uint64_t own_us = sum_at(&l->own_us_of_threads, p->thread);
+    uint64_t own_us = sum_at(&l->own_us_of_threads, p->thread), bound_us = l->options->busy_us;
     bool is_full = p->thread_permille >= PLAN_SATURATED_PERMILLE || MUTATION("split_with_room");
-    return p->thread != 0 && is_full && !p->is_loading && own_us + 1 >= l->options->busy_us &&
-           2 * own_us >= sum_at(l->us_of_threads, p->thread);
+    if (p->thread == 0 || !is_full || p->is_loading || 2 * own_us < sum_at(l->us_of_threads, p->thread)) return false;
+    return own_us + 1 >= bound_us ||
+           (own_us * SHARE_OF_BOUND >= bound_us && work_on_thread(l, p->thread) >= MANY_READS);
 }
 
 static const struct part *heaviest_saturated(const struct look *l)
@@ -152,13 +163,6 @@ static const struct part *heaviest_saturated(const struct look *l)
     for (size_t i = 0; i < l->count; i++)
         if (saturates(l, l->parts[i])) return l->parts[i];
     return NULL;
-}
-
-static double work_on_thread(const struct look *l, uint64_t thread)
-{
-    double work = 0;
-    for (size_t i = 0; i < l->count; i++) work += l->parts[i]->thread == thread ? l->parts[i]->work : 0;
-    return work;
 }
 
 /* How busy the threads of its leaders are together; 0 if there is only one. */
@@ -220,7 +224,7 @@ static bool split(const struct look *l, const struct part *p, unsigned parts)
     if (news->split_count >= MIN(GROWTH_SPLITS_MAX, plan_splits_room(l->in->catalog))) return true;
     news->splits[news->split_count++] = step;
     l->state->measuring = MEASURING_SECONDS;
-    l->state->cutting = l->state->cutting != 0 ? CUTTING_SECONDS : 0;
+    l->state->cuts_left -= l->state->cuts_left != 0;
     l->state->saturated = 0;
     return true;
 }
@@ -248,7 +252,8 @@ static void begin_cutting(struct growth_table *s, unsigned goal)
 {
     s->is_spread = true;
     s->goal = goal;
-    s->cutting = CUTTING_SECONDS;
+    s->cutting = CUTTING_SECONDS + goal;
+    s->cuts_left = goal;
     s->saturated = 0;
 }
 
@@ -306,7 +311,8 @@ static enum growth_limit grow(const struct look *l, const struct part *heaviest)
 static bool was_spread(const struct look *l)
 {
     struct catalog_partition q;
-    if (l->count < 2 || l->table->is.partitions > 1 || l->us + 1 < (double)l->options->busy_us) return false;
+    if (l->count < 2 || l->table->is.partitions > 1 || SHARE_OF_BOUND * l->us + 1 < (double)l->options->busy_us)
+        return false;
     if (permille_of_several_threads(l) < PLAN_SATURATED_PERMILLE || MUTATION("spread_forgotten")) return false;
     if (!catalog_partition(l->in->catalog, l->parts[0]->id, &q)) return false;
     struct room room = room_for(l, &q);
@@ -375,8 +381,9 @@ static void step_table(struct growth *g, struct look *l)
     count_seconds(l, heaviest != NULL);
     if (s->measuring == 0 && s->cutting == 0 && heaviest != NULL && s->saturated == GROWTH_SATURATED_SECONDS)
         s->limit = grow(l, heaviest);
+    if (s->limit != GROWTH_FREE && s->knot != KNOT_NONE) s->limit = GROWTH_KNOT; /* more threads would not help */
     if (s->limit == GROWTH_KNOT && s->knot == KNOT_NONE) s->limit = GROWTH_FREE; /* there are too few samples */
-    if (s->measuring == 0 && s->cutting != 0) s->cutting = cut_toward_goal(l) ? s->cutting - 1 : 0;
+    if (s->measuring == 0 && s->cutting != 0) s->cutting = s->cuts_left != 0 && cut_toward_goal(l) ? s->cutting - 1 : 0;
 }
 
 /* Keeps the table's state in `kept`, if there is something to remember. */

@@ -40,6 +40,7 @@ struct growth_table {
     struct point hot;
 
     unsigned goal;          /* so many groups it is cut into; 0: it has not been cut */
+    unsigned cuts_left;     /* before its groups move, even if the goal has not been reached */
     double thread_work;     /* what one thread managed when it was saturated */
     size_t partition_count; /* a second ago */
     /* In seconds: */

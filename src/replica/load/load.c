@@ -327,9 +327,24 @@ static void keep_better(struct best_border *best, uint32_t cost, uint32_t lower_
     if (best->at.slot == 0 || cost < best->cost) *best = (struct best_border){cost, lower_permille, *at};
 }
 
-/* A cut within a run of rising keys may look even, but the run has passed it for good. So a cut is judged by the period in which it
- * is worse. In one period the whole run lies on one side of such a cut, so a border at an end of the run is at least as good, and
- * it is shorter. */
+/* A cut within a run of rising keys may look even, but the run has passed it for good. In most of a run, the samples on both sides of
+ * a border are all of one period. */
+static bool is_within_run(const struct found_unit *found, size_t count, size_t border)
+{
+    enum { NEIGHBOURS = 6 };
+    for (size_t i = border - MIN(border, NEIGHBOURS); i < MIN(border + NEIGHBOURS, count); i++)
+        if (found[i].period != found[border].period) return false;
+    return !MUTATION("rising_keys_split");
+}
+
+/* Where a run's periods meet, they disagree most about how much lies below the cut. In permille of unevenness, beyond noise. */
+static uint32_t cost_of_drift(uint32_t earlier_permille, uint32_t later_permille)
+{
+    enum { NOISE = 50 };
+    uint32_t drift = MAX(earlier_permille, later_permille) - MIN(earlier_permille, later_permille);
+    return 2 * (drift - MIN(drift, NOISE));
+}
+
 struct load_cut load_cut_units(const struct load_units *u, uint64_t now_ns, uint32_t table, const struct point *lo,
                                const struct point *hi)
 {
@@ -351,11 +366,11 @@ struct load_cut load_cut_units(const struct load_units *u, uint64_t now_ns, uint
         if (MUTATION("rising_keys_split")) earlier = later = overall;
         if (overall <= 500) median = i;
         looks_divided = looks_divided || (is_border && divides(overall));
-        if (is_border && divides(earlier) && divides(later)) {
+        if (is_border && divides(earlier) && divides(later) && !is_within_run(found, n, i)) {
             struct point at = point_between(&found[i - 1].unit->at, &s->at);
-            uint32_t handicap = handicap_of(&at, &crossings), drift = MAX(earlier, later) - MIN(earlier, later);
-            keep_better(&half, MAX(off_half(earlier), off_half(later)) + handicap, overall, &at);
-            keep_better(&third, off_third(overall) + drift / 2 + handicap, overall, &at);
+            uint32_t handicap = handicap_of(&at, &crossings) + cost_of_drift(earlier, later);
+            keep_better(&half, off_half(overall) + handicap, overall, &at);
+            keep_better(&third, off_third(overall) + handicap, overall, &at);
         }
         unit = is_border ? s->reads : unit + s->reads;
         heaviest = MAX(heaviest, unit);

@@ -177,7 +177,7 @@ static void test_third_of_slots(void **state)
 
 struct ordered_load {
     unsigned permille[3]; /* of the tables a, b and c */
-    bool rises;           /* the keys of each, out of order by a tenth of a second */
+    bool b_rises;         /* its keys are out of order by a tenth of a second; each is written with one of c */
     bool pairs_a_with_b;  /* each commit writes both */
 };
 
@@ -194,8 +194,12 @@ static struct load_cut cut_of(struct ordered_load load)
         uint64_t dice = rng_below(&rng, 1000);
         struct point at = {SLOT_ORDERED, 9, "a0000"};
         for (size_t k = 0; dice >= load.permille[k]; k++, at.unit[0]++) dice -= load.permille[k];
-        put_be32(at.unit + 5, (uint32_t)(load.rises ? i + rng_below(&rng, A_SECOND / 10) : rng_below(&rng, 1 << 16)));
+        bool rises = load.b_rises && at.unit[0] == 'b';
+        put_be32(at.unit + 5, (uint32_t)(rises ? i + rng_below(&rng, A_SECOND / 10) : rng_below(&rng, 1 << 16)));
         load_units_add(&units, now_ns, 1, &at, 1, rng_next(&rng));
+        if (rises && i % 100 == 0)
+            load_units_add_commit(&units, &(struct load_commit){now_ns, 1, at, {SLOT_ORDERED, 2, "c1"}},
+                                  rng_next(&rng));
     }
     struct load_commit commit = {now_ns, 1, {SLOT_ORDERED, 2, "a0"}, {SLOT_ORDERED, 2, "b1"}};
     if (load.pairs_a_with_b) load_units_add_commit(&units, &commit, 0);
@@ -221,7 +225,7 @@ static bool cuts_where_few_commits_cross(void)
 
 static bool leaves_rising_keys_whole(void)
 {
-    struct load_cut cut = cut_of((struct ordered_load){{100, 900}, .rises = true});
+    struct load_cut cut = cut_of((struct ordered_load){{100, 900}, .b_rises = true});
     return cut.kind == LOAD_CUT_MOVING && cut.hot.unit[0] == 'b';
 }
 
@@ -233,8 +237,15 @@ static void test_cut_units(void **state)
     cut = cut_of((struct ordered_load){{220, 780}}); /* the boundary is too uneven */
     assert_true(cut.at.n > 1 && cut.at.unit[0] == 'b');
     assert_in_range(cut.lower_permille, 450, 550);
-    cut = cut_of((struct ordered_load){{250, 750}, .rises = true}); /* … but the only one that lasts */
+    cut = cut_of((struct ordered_load){{250, 750}, .b_rises = true}); /* … but the only one that lasts */
     assert_true(is_before(&cut.at, 'b') && is_before(&cut.third, 'b'));
+    for (unsigned a = 0; a <= 300; a += 100) /* fewer commits would cross a cut within the run */
+        for (unsigned b = 250; b <= 450; b += 100) {
+            cut = cut_of((struct ordered_load){{a, b, 1000 - a - b}, .b_rises = true});
+            assert_int_equal(cut.kind, LOAD_CUT_AT);
+            assert_true(cut.at.unit[0] != 'b' || cut.at.n == 1);
+            assert_true(cut.third.unit[0] != 'b' || cut.third.n == 1);
+        }
 #ifdef CAIRN_MUTATIONS
     mutation_set("cut_ignores_tables");
     assert_false(cuts_between_tables());
