@@ -357,7 +357,7 @@ static enum status wait_for_answers(struct data_session *s, struct waiter *w, st
     for (uint64_t tick_ns = env_now_ns(d->env) + TICK_NS; ticks < PATIENCE_TICKS && awaits_any(rounds, w);) {
         if ((st = session_check(s, err)) != ST_OK) break;
         uint64_t now_ns = env_now_ns(d->env);
-        if (now_ns >= glance_ns) {
+        if (w->tables != NULL && now_ns >= glance_ns) {
             if (awaits_only_bystanders(rounds, w)) break;
             glance_ns = now_ns + TICK_NS;
         }
