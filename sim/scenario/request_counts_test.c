@@ -222,7 +222,6 @@ static const struct row {
 static const char *const failing[] = {
     /* Known fault: snapshots-ask-all-nodes */
     "SQL one partition: REPEATABLE READ",
-    "SQL function",
     "SQL cursor",
     "SQL one partition: SERIALIZABLE",
     "SQL one partition: SERIALIZABLE insert",
