@@ -416,13 +416,15 @@ static bool grows(const struct row *row, const struct cost *in_small, const stru
     return in_large->messages > allowed || in_large->entries > in_small->entries;
 }
 
-/* The nodes' own chores go on meanwhile, and the first run fills caches, so each count is the lowest of some runs. The large
+/* The nodes' own chores go on meanwhile, so each count is the lowest of some runs. The large
  * cluster has more chores, so it gets more runs while it seems to cost more than `in_small`. */
 static struct cost cost_of(const struct row *row, const struct cost *in_small)
 {
     struct cost cost = {UINT64_MAX, UINT64_MAX};
     uint64_t quickest_ms = UINT64_MAX;
     connect_client(&bed.client, bed.gateway, &row->request);
+    ms_to_run(row); /* the first run fills caches, and may find other rows than later ones */
+    world_run(bed.rig.w, REST_MS * NS_PER_MS);
     for (unsigned run = 0; run < RUNS || (run < RUNS_MAX && in_small != NULL && grows(row, in_small, &cost)); run++) {
         uint64_t entries = raft_watch_commits(bed.rig.c->watch), messages = 0;
         memset(bed.frames, 0, sizeof bed.frames);
