@@ -49,6 +49,7 @@ APPLICATIONS = {"shop": "The shop", "reads": "30 reads for a write", "tenants": 
 TARGET_FOR_EACH_NODE = 0.8  # of what one of the fewest nodes does
 TPCC_SIZE, TPCC_CLIENTS = tpcc.Size(warehouses=12, items=10_000, customers=300), 16  # clients on each node
 MERGE_SECONDS = 10
+ATTEMPTS_MAX = 3  # at the turns of one comparison
 KEYS, DOCUMENTS = 30_000, 30_000
 COUNTS = {"logged ops": "cairn_proposals_total", "syncs": "cairn_log_batches_total",
           "messages": "cairn_peer_sent_frames_total"}
@@ -196,33 +197,41 @@ def started(side: Side, hosts: Sequence[Host], options: argparse.Namespace) -> I
             yield system
 
 
-def compare(run: Run, comparison: Comparison, hosts: Sequence[Host], options: argparse.Namespace) -> None:
+def settle_and_measure(run: Run, comparison: Comparison, systems: Sequence[Cairn], loads: dict[str, Load],
+                       options: argparse.Namespace) -> bool:
+    """False: a database was split or merged during the turns, so it had not settled."""
     def measure(system: Cairn) -> Sample:
         return turn(system, loads[system.name], comparison, options)
 
+    quiet_seconds = options.quiet_seconds if comparison.settles else 0
+    with ThreadPoolExecutor(len(systems)) as pool:
+        list(pool.map(lambda system: await_settled(system, loads[system.name], quiet_seconds), systems))
+    settled = list(map(partitions_of, systems))
+    if options.counts:
+        for system, partitions in zip(systems, settled):
+            print(f"{system.name}: pids", *system.pids(), "and ports", *system.ports, file=sys.stderr)
+            print(*partitions, sep="\n", file=sys.stderr, flush=True)
+    if options.beside_others:
+        for system in run.turns(systems):
+            run.record(comparison.work, system.name, measure(system))
+    else:
+        run.compare(comparison.work, systems, measure)
+    return quiet_seconds == 0 or list(map(len, settled)) == [len(partitions_of(system)) for system in systems]
+
+
+def compare(run: Run, comparison: Comparison, hosts: Sequence[Host], options: argparse.Namespace) -> None:
     with ExitStack() as stack:
         systems = [stack.enter_context(started(side, hosts, options)) for side in comparison.sides]
         loads = {side.name: stack.enter_context(comparison.prepare(system, side))
                  for side, system in zip(comparison.sides, systems)}
         for pid in (pid for system in systems for pid in system.pids()):
             stack.enter_context((threads_confined if comparison.by_threads else confined)(pid, options.percent))
-        quiet_seconds = options.quiet_seconds if comparison.settles else 0
-        with ThreadPoolExecutor(len(systems)) as pool:
-            list(pool.map(lambda system: await_settled(system, loads[system.name], quiet_seconds), systems))
-        settled = list(map(partitions_of, systems))
-        if options.counts:
-            for system, partitions in zip(systems, settled):
-                print(f"{system.name}: pids", *system.pids(), "and ports", *system.ports, file=sys.stderr)
-                print(*partitions, sep="\n", file=sys.stderr, flush=True)
-        if options.beside_others:
-            for system in run.turns(systems):
-                run.record(comparison.work, system.name, measure(system))
-        else:
-            run.compare(comparison.work, systems, measure)
-        for system, partitions in zip(systems, settled):
-            if (count := len(partitions_of(system))) != len(partitions):
-                run.note(f"{comparison.work.name}, {system.name}: the partitions went from {len(partitions)} to "
-                         f"{count} during the turns.")
+        for _ in range(ATTEMPTS_MAX):
+            if settle_and_measure(run, comparison, systems, loads, options):
+                return
+            print("The partitions changed during these turns, which do not count", file=sys.stderr, flush=True)
+            del run.samples[comparison.work]
+        raise Failed(f"{comparison.work.name}: the partitions changed during the turns {ATTEMPTS_MAX} times")
 
 
 def parse() -> argparse.Namespace:
