@@ -36,7 +36,7 @@ import application
 import documents
 import tpcc_bench as tpcc
 from figures import CPU_MICROSECONDS, Pair, Sample, Work
-from layout import await_settled, force_ranges, partitions_of
+from layout import await_settled, force_ranges, most_partitions, partitions_of
 from network import NEEDS, ClusterOnHosts, Host, Network, is_possible
 from processes import own_cpu_seconds, threads_cpu_seconds
 from rounds import Failed, Run, arguments
@@ -82,7 +82,7 @@ class Comparison:
 @contextmanager
 def from_folder(folder: Path, system: Cairn, side: Side, *words: str) -> Iterator[Load]:
     application.create(system, folder)
-    if len(partitions_of(system)) > 1:  # a large load has left its boundaries, whose merges a cap would drag out
+    if most_partitions(system) > 1:  # a large load has left its boundaries, whose merges a cap would drag out
         await_settled(system, time.sleep, MERGE_SECONDS)
     force_ranges(system, side.ranges)
     with application.clients_of(system, folder, side.clients, *words) as load:
@@ -180,7 +180,7 @@ def turn(system: Cairn, load: Load, comparison: Comparison, options: argparse.Na
         sample.medians["all CPU time over the busiest thread's"] = sum(used) / max(used)
     elif comparison.settles:
         sample.medians["busiest node over the median"] = max(used) / median(used)
-    sample.medians["partitions"] = len(partitions_of(system))
+    sample.medians["partitions"] = most_partitions(system)
     if comparison.work.unit == CPU_MICROSECONDS and sample.cpu_us is not None:
         sample.figure, sample.cpu_us = sample.cpu_us, None
     return sample

@@ -3,6 +3,7 @@
 import sys
 import threading
 import time
+from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from typing import Callable, NamedTuple
 
@@ -27,31 +28,38 @@ class Partition(NamedTuple):
 
 
 def partitions_of(system: Cairn) -> list[Partition]:
-    """Those of SQL's databases and of collections, or else those of Redis's keys."""
     query = """SELECT id, table_name, range_start, leader, (SELECT array_agg(r ORDER BY r) FROM unnest(replicas) r)
         FROM cairn.partitions"""
     found = []
     for line in sql(system.port, query, system.host_of(system.port)).splitlines():
         number, table, rest = line.split("|", 2)
         found.append(Partition(number, table, *rest.rsplit("|", 2)))
-    return [each for each in found if each.table != "default"] or found
+    return found
+
+
+def most_partitions(system: Cairn) -> int:
+    """Of any one database, or table of keys or documents."""
+    return max(Counter(each.table for each in partitions_of(system)).values())
 
 
 def force_ranges(system: Cairn, count: int) -> None:
-    """Halves partitions by their keys, the largest first, until there are so many."""
-    queue = [each.id for each in partitions_of(system)]
+    """Halves a database's partitions by their keys, the largest first, until there are so many."""
+    def ids() -> set[str]:
+        return {each.id for each in partitions_of(system) if each.table.startswith("_sql")}
+
+    queue = sorted(ids())
     while len(queue) < count:
         known, halved = set(queue), queue.pop(0)
         wait_until(lambda: system.cluster.nodes[0].http("POST", f"/api/partitions/split?id={halved}")[0] == 200,
                    "the split is accepted")
-        queue += [halved, *wait_until(lambda: {each.id for each in partitions_of(system)} - known, "it has happened")]
+        queue += [halved, *wait_until(lambda: ids() - known, "it has happened")]
 
 
 def await_settled(system: Cairn, load: Callable[[int], object], quiet_seconds: int) -> None:
     """Runs the load until the partitions have stayed as they are for so long, and the balancer plans nothing."""
     def keep_loaded() -> None:
         while not is_over.is_set():
-            load(LOOK_SECONDS)
+            load(max(LOOK_SECONDS, quiet_seconds // 3))  # some clients connect anew each time, which is a pause
 
     is_over, layout = threading.Event(), partitions_of(system)
     began = changed = time.monotonic()
