@@ -33,7 +33,7 @@ struct part {
     uint32_t rows;
     uint64_t thread; /* of its leader; 0: it has none */
     uint32_t thread_permille;
-    bool is_at_rest, is_loading;
+    bool is_at_rest, is_loading, has_hot_key;
 };
 
 /* One table during a tick. */
@@ -148,21 +148,23 @@ static double work_on_thread(const struct look *l, uint64_t thread)
 }
 
 /* Is its thread saturated, and mostly by this table? A bulk load ends by itself. The time that replicas measure leaves out the
- * network, which is nearly all that a small request costs. So less of it is enough if there are many requests. */
+ * network, which is nearly all that a small request costs. So less of it is enough if there are many requests, or
+ * if they wait for one key. */
 static bool saturates(const struct look *l, const struct part *p)
 {
     uint64_t own_us = sum_at(&l->own_us_of_threads, p->thread), bound_us = l->options->busy_us;
     bool is_full = p->thread_permille >= PLAN_SATURATED_PERMILLE || MUTATION("split_with_room");
     if (p->thread == 0 || !is_full || p->is_loading || 2 * own_us < sum_at(l->us_of_threads, p->thread)) return false;
-    return own_us + 1 >= bound_us ||
-           (own_us * SHARE_OF_BOUND >= bound_us && work_on_thread(l, p->thread) >= MANY_READS);
+    if (own_us + 1 >= bound_us) return true;
+    return own_us * SHARE_OF_BOUND >= bound_us && (p->has_hot_key || work_on_thread(l, p->thread) >= MANY_READS);
 }
 
-static const struct part *heaviest_saturated(const struct look *l)
+/* An index of l->parts; l->count: none saturates its thread. */
+static size_t heaviest_saturated(const struct look *l)
 {
-    for (size_t i = 0; i < l->count; i++)
-        if (saturates(l, l->parts[i])) return l->parts[i];
-    return NULL;
+    size_t i = 0;
+    while (i < l->count && !saturates(l, l->parts[i])) i++;
+    return i;
 }
 
 /* How busy the threads of its leaders are together; 0 if there is only one. */
@@ -377,10 +379,10 @@ static void step_table(struct growth *g, struct look *l)
     if (s->is_spread && (splits || partition_count != s->partition_count)) s->measuring = MEASURING_SECONDS;
     s->partition_count = partition_count;
     if (!s->is_spread && g->seconds <= ADOPTING_SECONDS && was_spread(l)) adopt(l);
-    const struct part *heaviest = heaviest_saturated(l);
-    count_seconds(l, heaviest != NULL);
-    if (s->measuring == 0 && s->cutting == 0 && heaviest != NULL && s->saturated == GROWTH_SATURATED_SECONDS)
-        s->limit = grow(l, heaviest);
+    size_t heaviest = heaviest_saturated(l);
+    count_seconds(l, heaviest < l->count);
+    if (s->measuring == 0 && s->cutting == 0 && heaviest < l->count && s->saturated == GROWTH_SATURATED_SECONDS)
+        s->limit = grow(l, l->parts[heaviest]);
     if (s->limit != GROWTH_FREE && s->knot != KNOT_NONE) s->limit = GROWTH_KNOT; /* more threads would not help */
     if (s->limit == GROWTH_KNOT && s->knot == KNOT_NONE) s->limit = GROWTH_FREE; /* there are too few samples */
     if (s->measuring == 0 && s->cutting != 0) s->cutting = s->cuts_left != 0 && cut_toward_goal(l) ? s->cutting - 1 : 0;
@@ -423,6 +425,7 @@ static bool advance(struct part *p, const struct plan_input *in)
     p->thread_permille = r.thread_permille;
     p->is_at_rest = is_listed && plan_at_rest(&q, &r);
     p->is_loading = r.demand.loading;
+    p->has_hot_key = r.growth.knot == KNOT_ONE_KEY;
     return p->is_spread || p->reported_work != 0 || p->measuring != 0;
 }
 
