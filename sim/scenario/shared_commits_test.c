@@ -344,7 +344,6 @@ static bool bank_adds_up(uint64_t seed)
     const uint32_t faults = 1u << FAULT_KILL | 1u << FAULT_PAUSE | 1u << FAULT_CUT_BOTH | 1u << FAULT_CUT_ONE_WAY |
                             1u << FAULT_SLOW_LINK | 1u << FAULT_CLOCK_JUMP | 1u << FAULT_FRAME_DROP |
                             1u << FAULT_FRAME_REPEAT | 1u << FAULT_FRAME_DELAY | 1u << FAULT_SPLIT;
-    uint64_t grouped = 0;
     memset(&bank, 0, sizeof bank);
     open_with(
         seed, (struct sim_cluster_options){.faults = faults, .fault_every_ns = 2 * NS_PER_S},
@@ -355,19 +354,18 @@ static bool bank_adds_up(uint64_t seed)
     for (size_t i = 0; i < TELLERS; i++) {
         clients[i] = session_on(i % 4 == 0 ? 1 : HOME);
         clients[i]->pg.keeps_block = false;
-        clients[i]->pg.rest_ms_max = 100;
+        clients[i]->pg.rest_ms_max = 60;
         clients[i]->next = transfer;
     }
     for (unsigned node = 0; node < NODES; node++)
         net_slow(machine(node), machine((node + 1) % NODES), 0, 10 * NS_PER_MS);
-    world_run(stage.world, NS_PER_S);
-    grouped = grouped_so_far(HOME);
+    for (int i = 0; i < 100 && grouped_so_far(HOME) <= 10; i++) world_run(stage.world, 100 * NS_PER_MS);
+    assert_true(grouped_so_far(HOME) > 10);
     sim_cluster_disturb(stage.cluster, true);
     world_run(stage.world, 15 * NS_PER_S);
     sim_cluster_heal(stage.cluster);
     for (size_t i = 0; i < TELLERS; i++) clients[i]->next = note_transfer;
     world_run(stage.world, 45 * NS_PER_S);
-    assert_true(grouped > 10);
     bool good = lines_are_as_acknowledged() &&
                 ask_until_answered(
                     "SELECT count(*) FROM accounts LEFT JOIN (SELECT k, sum(n) FROM (SELECT payer, -1 FROM lines"

@@ -46,7 +46,7 @@ enum cluster_feature {
     FEATURE_JOURNALED_DROPS = CLUSTER_VERSION_7,  /* a journal has the definition of a dropped table */
     FEATURE_SHARED_COMMITS = CLUSTER_VERSION_7,   /* small commits across partitions share their ops */
     FEATURE_PROMISED_LOCKS = CLUSTER_VERSION_7,   /* a partition that a commit only checks logs nothing */
-    FEATURE_FIRST_READS = CLUSTER_VERSION_7,      /* a statement's first read takes its snapshot, in any table */
+    FEATURE_INDEXED_RECORDS = CLUSTER_VERSION_7,  /* records lie in buckets, and intents in a tree */
     FEATURE_CARRIED_FORGETS = CLUSTER_VERSION_7,  /* a COMMIT drops the decisions of earlier ones */
     FEATURE_STORE_REQUESTS = CLUSTER_VERSION_7,   /* one request asks all partitions that a store leads */
     FEATURE_DEMAND_REPORTS = CLUSTER_VERSION_7,   /* leaders report what keeps a saturated partition whole */

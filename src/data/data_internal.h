@@ -433,8 +433,8 @@ void followed_answer(struct txn *t, const struct fetch *f); /* the keys that it 
 /* ---- scan.c ---- */
 
 void cursors_move_snapshot(struct txn *t, hlc_t from);
-    /* those at that time, or with 0 at none, get the transaction's */ /* those that have none get the transaction's */
-hlc_t cursors_oldest_snapshot(const struct txn *t);                    /* and of its parked statements */
+/* those at that time, or with 0 at none, get the transaction's */ /* those that have none get the transaction's */
+hlc_t cursors_oldest_snapshot(const struct txn *t);                /* and of its parked statements */
 void cursors_detach(struct txn *t);
 
 /* ---- resolve.c: the second phase ---- */

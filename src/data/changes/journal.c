@@ -354,7 +354,7 @@ enum status journal_seal(struct data_session *s, uint64_t epoch, struct error *e
     for (size_t i = 0; st == ST_OK && i < BUF_COUNT(j->scopes, struct journal_scope); i++) {
         struct journal_scope *scope = &BUF_ITEMS(j->scopes, struct journal_scope)[i];
         if (!scope->is_kept && is_followed(s->data, scope->table) && !MUTATION("journal_ignores_new_stream")) {
-            if (s->txn->commit.is_group)
+            if (s->txn->commit.group != NULL)
                 return error_set(err, ST_CONFLICT,
                                  "a stream has begun, and is to get each transaction of the group by itself");
             scope->is_kept = true;

@@ -297,7 +297,8 @@ static enum status note_locked_key(struct commit *c, size_t i, struct bytes item
         c->remedy = appends_await_heads;
         return ST_BUSY;
     }
-    if (c->txn->commit.is_group) return error_set(err, ST_CONFLICT, "only one of the group need wait for this lock");
+    if (c->txn->commit.group != NULL)
+        return error_set(err, ST_CONFLICT, "only one of the group need wait for this lock");
     c->locked_table = participant(c, i)->table;
     c->locked_mode = txn_item_lock(item.kind);
     buf_clear(&c->locked_key);
@@ -409,7 +410,7 @@ static struct txn_header header_for(const struct commit *c, const struct partici
     if (frees_space(c->txn)) header.flags |= TXN_FLAG_FREES_SPACE;
     if (c->txn->locks.need_confirming) header.flags |= TXN_FLAG_CONFIRMS;
     header.flags |= indexes_records(c->txn) ? TXN_FLAG_INDEXED : TXN_FLAG_OWN_ROW;
-    if (c->txn->commit.is_group && gate_has_feature(c->txn->data->gate, FEATURE_SHARED_COMMITS))
+    if (c->txn->commit.group != NULL && gate_has_feature(c->txn->data->gate, FEATURE_SHARED_COMMITS))
         header.flags |= TXN_FLAG_SHARED;
     journal_fill_header(c->txn, &header);
     return header;
@@ -417,7 +418,7 @@ static struct txn_header header_for(const struct commit *c, const struct partici
 
 static void run_calls(const struct commit *c, struct call *calls, size_t count)
 {
-    if (c->txn->commit.is_group) group_calls_run(c->txn->commit.group, calls, count);
+    if (c->txn->commit.group != NULL) group_calls_run(c->txn->commit.group, calls, count);
     else session_calls_run(c->session, calls, count);
 }
 
@@ -606,8 +607,9 @@ static void add_key_items(struct commit *c, const struct table_ref *table, const
     if (held.n != 0 && (c->only_confirms || !(checks->has_version || checks->must_exist)))
         add_item(c, *table, (struct txn_item){ITEM_LOCKED_KEY, key, held});
     if (c->only_confirms) return;
-    const struct txn_held *lent = c->txn->commit.is_group ? bytes_map_get(&c->txn->commit.lent_for_writes, state->key)
-                                                          : NULL;
+    const struct txn_held *lent = c->txn->commit.group != NULL
+                                      ? bytes_map_get(&c->txn->commit.lent_for_writes, state->key)
+                                      : NULL;
     if (lent != NULL) /* it goes into the piece of the write, which then claims no lock */
         add_item(c, *table,
                  (struct txn_item){ITEM_LOCKED_KEY, key, txn_held_put(lent->mode, lent->since, space), lent->owner});
@@ -687,7 +689,7 @@ static enum status add_lent_locks(struct commit *c, struct txn *lender, struct e
     while (st == ST_OK && write_set_next(it, &state, err) == ST_OK) {
         uint8_t space[TXN_HELD_BYTES_MAX];
         struct table_ref table;
-        if (c->txn->commit.is_group && state.write.kind != 0) continue; /* add_key_items has named it */
+        if (c->txn->commit.group != NULL && state.write.kind != 0) continue; /* add_key_items has named it */
         if (state.checks.locked_at == 0 || (st = txn_table(c->txn, get_be32(state.key.p), &table, err)) != ST_OK)
             continue;
         add_item(c, table,
@@ -790,7 +792,7 @@ static enum status add_foreign_anchors(struct commit *c, struct error *err)
 static size_t choose_decider(const struct commit *c)
 {
     const struct txn *t = c->txn;
-    const struct txn_address *common = t->commit.is_group ? group_decider(t->commit.group) : NULL;
+    const struct txn_address *common = t->commit.group != NULL ? group_decider(t->commit.group) : NULL;
     size_t chosen = NONE;
     if (common != NULL) {
         chosen = find_participant(c, common->table, &common->at);
@@ -1142,7 +1144,7 @@ enum status commit_logged(struct data_session *s, struct error *err)
         if (st != ST_BUSY) break;
         st = prepare_to_retry(&c, attempts, err);
     }
-    if (st == ST_EXISTS && !t->commit.is_group) st = duplicate_or_lost_lock(s, err);
+    if (st == ST_EXISTS && t->commit.group == NULL) st = duplicate_or_lost_lock(s, err);
     finish(&c, st);
     if (st == ST_OK && t->commit.awaited.n != 0) await_participants(&c);
     commit_deinit(&c);

@@ -176,7 +176,6 @@ static bool attempt(struct data *d, struct group *g)
     data_set_lock_timeout(s, waits ? GROUP_PATIENCE_NS : 1);
     txn_begin(s, (struct txn_options){0});
     txn_will_write(s->txn);
-    s->txn->commit.is_group = true;
     s->txn->commit.group = g;
     s->txn->commit.lent_for_writes.seed = s->txn->owner;
     for (size_t i = 0; i < g->count; i++) g->members[i]->if_failed = MEMBER_WAITS;
@@ -244,7 +243,7 @@ enum status commit_in_group(struct data_session *s, enum status (*alone)(struct 
                             struct error *err)
 {
     struct member m = {s, fiber_current(), alone, err, MEMBER_AGAIN};
-    if (s->txn->commit.is_group) return alone(s, err);
+    if (s->txn->commit.group != NULL) return alone(s, err);
     for (unsigned joins = 0; m.state == MEMBER_AGAIN && joins < JOINS_MAX && member_may_join(&m); joins++) join(&m);
     buf_deinit(&m.needs);
     return m.state == MEMBER_DONE ? m.status : alone(s, err);

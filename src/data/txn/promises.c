@@ -71,7 +71,7 @@ void promise_build_call(struct txn *t, const struct table_ref *table, const stru
 {
     struct txn_address to = table_address(table, at);
     struct txn_header header = txn_header_for(t, table->id, TXN_FLAG_CONFIRMS | TXN_FLAG_ENDS);
-    header.flags |= TXN_FLAG_PROMISE | (t->commit.is_group ? TXN_FLAG_SHARED : 0);
+    header.flags |= TXN_FLAG_PROMISE | (t->commit.group != NULL ? TXN_FLAG_SHARED : 0);
     header.guard = MUTATION("prepare_ignores_guards") ? 0 : fences_guard(t, table->id, header.guard);
     if (!names_a_lock(items)) heartbeat_add_site(t, table, at); /* for the RELEASE that ends the promise */
     t->locks.promised.was_asked = true;

@@ -104,7 +104,7 @@ static bool settle(struct recovery *recovery)
     struct resolution *r = &recovery->resolution;
     struct call c;
     struct txn_header header = header_of(r);
-    header.flags |= gate_has_feature(r->data->gate, FEATURE_SHARED_COMMITS) ? TXN_FLAG_INDEXED : TXN_FLAG_OWN_ROW;
+    header.flags |= gate_has_feature(r->data->gate, FEATURE_INDEXED_RECORDS) ? TXN_FLAG_INDEXED : TXN_FLAG_OWN_ROW;
     call_init(&c, &r->decider, TXN_OP_SETTLE, header);
     buf_put_varint(&c.request.body, recovery->prepare_ts + hlc_from_ms(TXN_COMMIT_WINDOW_MS));
     calls_run(r->data, &c, 1);

@@ -718,7 +718,7 @@ enum status txn_commit(struct data_session *s, struct error *err)
     if (st == ST_OK && s->txn->written.has_any) snapshot_share_time(s);
     if (st == ST_OK && s->txn->commit.awaited.n != 0) st = all_replicas_await(s, err);
     uint32_t announced = st == ST_OK ? s->txn->commit.announces : 0;
-    if (st != ST_OK && !s->txn->commit.is_group)
+    if (st != ST_OK && s->txn->commit.group == NULL)
         ++*(st == ST_OUTCOME_UNKNOWN ? &s->data->shard->stats.unknown : &s->data->shard->stats.aborts[cause_of(st)]);
     txn_end(s);
     if (announced != 0) round_announce_guarded(s, announced, s->token);

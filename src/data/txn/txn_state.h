@@ -195,8 +195,7 @@ struct txn_commit_state {
     bool feeds_changes;       /* also in internal tables */
     uint32_t announces;       /* the table whose guarded change all nodes are told of after the commit; 0: none */
     bool keeps_own_timestamp; /* txn_keep_own_timestamp */
-    bool is_group;            /* it commits the writes of others: see group_commit.c */
-    struct group *group;      /* of those */
+    struct group *group;      /* not NULL: it commits the writes of these others (group_commit.c) */
     struct bytes_map lent_for_writes; /* of a group: keys of its write set → struct txn_held */
     struct buf awaited; /* all_replicas.c: the spans whose replicas the commit waits for; empty: it does not */
     bool unresolved;    /* its commit has waited for the participants, and one did not answer */

@@ -23,8 +23,9 @@
 #include "model/txn/txn_op.h"
 
 #define TXN_RECORDS_MAX 4096u /* of one partition */
-#define TXN_INTENTS_MAX 64u   /* of one family that a record holds itself: beyond that, neighbours are widened into ranges */
-#define TXN_INTENTS_FEW 2u    /* the same, with TXN_FLAG_FEW_INTENTS */
+#define TXN_INTENTS_MAX \
+    64u /* of one family that a record holds itself: beyond that, neighbours are widened into ranges */
+#define TXN_INTENTS_FEW 2u /* the same, with TXN_FLAG_FEW_INTENTS */
 
 /*   PREPARE ──► PREPARED ──► COMMITTED or ABORTED ──► gone
  *                         ▲                        ▲
