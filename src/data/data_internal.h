@@ -34,6 +34,8 @@ struct data_shard {
     size_t packed_lock_bytes; /* of all transactions' grants */
     struct rounds *rounds;
     struct follower_reads *follower_reads;
+    unsigned busy_permille;                /* data_note_thread_use */
+    unsigned group_members;                /* transactions that wait or commit in the lanes of group_commit.c */
     struct partition_traffic *traffic;     /* group_commit.c's; or NULL */
     uint16_t restart_debts[RESTART_KINDS]; /* first_read.c's */
     uint64_t client_requests;

@@ -8,6 +8,7 @@
 #include "base/mem_reuse.h"
 #include "cql/exec/cql_engine.h"
 #include "data/access/external.h"
+#include "data/thread_use.h"
 #include "data/txn/reclaim.h"
 #include "dynamo/dynamo_engine.h"
 #include "env/file_cipher.h"
@@ -157,6 +158,7 @@ static void on_tick(struct env_timer *timer)
         s->stats_ns = now + NS_PER_S;
         if (s->options.loop_busy_permille != NULL)
             s->busy_permille = (3 * s->busy_permille + s->options.loop_busy_permille(s->loop)) / 4;
+        if (s->data != NULL) data_note_thread_use(s->data, s->busy_permille);
         if (s->index == 0) mem_reuse_tick();
         node_memory_tick(s);
         shard_tell_stats(s);

@@ -21,12 +21,14 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/batcher.h"
+#include "data/thread_use.h"
 #include "data/txn/group_internal.h"
 
 #define FIRST_TURN_NS (50 * NS_PER_MS) /* while the usual time of a commit is not known */
 
 enum {
-    BUSY_MEMBERS = 4, /* while fewer are committing in a lane, nobody waits */
+    FEW_MEMBERS = 4, /* while a shard has no more that wait or commit, nobody waits */
+    BUSY_PERMILLE = 500,
     GROUP_WEIGHT_MAX = 256 << 10,
     GROUP_LSNS = 220,   /* with so many it is full. The last member mostly still fits into STREAMED_COMMIT_STEP */
     ATTEMPTS_MAX = 4,   /* of a group */
@@ -92,6 +94,7 @@ static uint64_t hash_of_lane(const struct member *m)
 
 static void count_member(const struct member *m, int change)
 {
+    m->session->data->shard->group_members += (unsigned)change;
     for (size_t i = 0; i < need_count(m); i++) {
         struct partition_traffic *traffic = traffic_of(m->session->data, need_at(m, i)->partition_id);
         traffic->members += (unsigned)change;
@@ -100,11 +103,16 @@ static void count_member(const struct member *m, int change)
     }
 }
 
-/* A commit takes two rounds of replication, and the next one begins as it enters the second. */
+void data_note_thread_use(struct data *d, unsigned permille) { d->shard->busy_permille = permille; }
+
+/* A commit takes two rounds of replication, and the next one begins as it enters the second. But a busy thread has other work meanwhile,
+ * and gains more from larger groups. */
 static uint64_t turn_ns(struct data *d, const void *first_waiting)
 {
     uint64_t usual_ns = usual_commit_ns(first_waiting);
-    return usual_ns != 0 ? MIN(usual_ns / 2, GROUP_TURN_MAX_NS) : FIRST_TURN_NS;
+    if (d->shard->group_members <= FEW_MEMBERS) return 0;
+    if (usual_ns == 0) return FIRST_TURN_NS;
+    return MIN(d->shard->busy_permille >= BUSY_PERMILLE ? 2 * usual_ns : usual_ns / 2, GROUP_TURN_MAX_NS);
 }
 
 /* ---- committing ---- */
@@ -222,7 +230,7 @@ static void commit_members(struct data *d, void **members, size_t count, bool is
 
 static void join(struct member *m)
 {
-    static const struct batch_rules rules = {commit_members, turn_ns, .overlap_below = BUSY_MEMBERS};
+    static const struct batch_rules rules = {commit_members, turn_ns};
     m->decider = choose_decider(m);
     bool expects_conflict = m->is_optimistic &&
                             env_now_ns(m->session->data->env) < traffic_of_lane(m)->conflicts_until_ns;
