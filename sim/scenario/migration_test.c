@@ -205,7 +205,8 @@ static void test_a_stored_hold_is_obeyed(void **state)
     buf_deinit(&hold);
     world_run(rig.w, SETTLE_NS);
     stop_old(&rig, 1);
-    start_as(&rig, 1, CLUSTER_VERSION_NEWEST);
+    rig.c->base.newest_cluster_version = CLUSTER_VERSION_NEWEST;
+    server_start(&rig.c->servers[1]); /* it may end within its first millisecond */
     world_run(rig.w, NS_PER_S / 2);
     assert_non_null(sim_cluster_finding(rig.c));
     assert_non_null(strstr(sim_cluster_finding(rig.c), "run 'cairn upgrade finish'"));
