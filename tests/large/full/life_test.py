@@ -1,0 +1,253 @@
+#!/usr/bin/python3
+"""Three nodes hold 20 times their memory limit each, and go through what happens to a cluster in its life.
+
+An application that retries nothing runs beside each step. It gets no error, and no read of it takes a second. All runs
+at a tenth of the size first, and no step's cost may grow faster than the data. Where there are control groups, the
+kernel holds each node to the limit, with the cache of its files.
+
+Usage: life_test.py CAIRN [MIB], where MIB is the larger size on each node. The default needs 40 GiB of disk.
+"""
+# SPDX-License-Identifier: Apache-2.0
+# test-kind: alone
+# test-rotation: no, it takes half an hour
+import json
+import random
+import re
+import shutil
+import subprocess
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+import memory_group
+from cluster import Cluster
+from postgres import BIN
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from models import Rows, models  # noqa: E402
+
+LIMIT_MIB = 256
+SIZE_MIB = int(sys.argv[2]) if len(sys.argv) > 2 else 20 * LIMIT_MIB
+MISSED_SHARE = 0.02  # of the data, written while a node reboots
+READ_SECONDS_MAX = 1
+STEP_SECONDS_MAX = 3600
+# Ten times the data may cost this many times as much. A larger tree has more levels, and less of it is cached.
+GROWTH_MAX = 15
+NEGLIGIBLE = {"CPU seconds": 1, "MiB sent": 8}  # smaller costs count as these
+
+
+class Application:
+    """A client of each model, which reads old items and adds new ones."""
+
+    def __init__(self, node, counts):
+        self.counts, self.is_running, self.slowest = counts, True, (0, "")
+        self.models = list(models())
+        self.pool = ThreadPoolExecutor(len(self.models))
+        self.clients = [self.pool.submit(self.run, model, node) for model in self.models]
+
+    def run(self, model, node):
+        model.connect(node)
+        while self.is_running:
+            for _ in range(5):
+                began = time.monotonic()
+                model.check(random.randrange(self.counts[model.name]))
+                self.slowest = max(self.slowest, (time.monotonic() - began, model.name))
+                time.sleep(max(0.1, model.item_bytes / 1e6))
+            model.write(range(self.counts[model.name], self.counts[model.name] + 1))
+            self.counts[model.name] += 1
+
+    def stop(self):
+        self.is_running = False
+        self.pool.shutdown()
+        return [f"{model.name}: {client.exception()!r}" for model, client in zip(self.models, self.clients)
+                if client.exception()]
+
+
+class Life:
+    def __init__(self, size_mib, stack):
+        self.size_mib, self.stack, self.costs, self.groups = size_mib, stack, {}, {}
+        self.counts = {model.name: 0 for model in models()}
+        self.ended = dict.fromkeys(NEGLIGIBLE, 0)  # the costs of processes that have ended
+        self.cluster = self.new_cluster()
+
+    def new_cluster(self):
+        cluster = Cluster(sys.argv[1], 0, ["--memory-limit", f"{LIMIT_MIB}MiB"])
+        if memory_group.is_possible():
+            self.groups = self.groups or {
+                f"node-{n}": self.stack.enter_context(memory_group.memory_group(str(n), LIMIT_MIB << 20))
+                for n in (1, 2, 3, 4)}
+        self.stack.enter_context(cluster)
+        for _ in range(3):
+            self.start(cluster.new_node())
+        cluster.wait_healthy()
+        return cluster
+
+    def start(self, node):
+        node.start()
+        if self.groups:
+            self.groups[node.directory.name].write_text(str(node.process.pid))
+        node.wait_ready()
+
+    def stop(self, node):
+        peak_mib = int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{node.process.pid}/status").read_text())[1]) >> 10
+        if peak_mib > LIMIT_MIB:
+            failures.append(f"{node.directory.name} took {peak_mib} MiB")
+        for name, cost in costs_of(node).items():
+            self.ended[name] += cost
+        node.stop()
+
+    def spent(self):
+        running = [costs_of(node) for node in self.cluster.nodes if node.is_started]
+        return {name: cost + sum(costs[name] for costs in running) for name, cost in self.ended.items()}
+
+    @contextmanager
+    def step(self, name, beside_application=True):
+        before, began = self.spent(), time.monotonic()
+        application = Application(self.cluster.nodes[0], self.counts) if beside_application else None
+        try:
+            yield
+        finally:
+            errors = application.stop() if application else []
+        seconds, model = application.slowest if application else (0, "nothing")
+        if seconds >= READ_SECONDS_MAX:
+            errors.append(f"a read of {model} took {seconds:.1f} s")
+        failures.extend(f"{self.size_mib} MiB, {name}: {error}" for error in errors)
+        self.costs[name] = {cost: total - before[cost] for cost, total in self.spent().items()}
+        print(f"{self.size_mib} MiB, {name}: {time.monotonic() - began:.0f} s,",
+              *(f"{total:.0f} {cost}," for cost, total in self.costs[name].items()),
+              "disks of", *(f"{node.disk_mib():.0f}" for node in self.cluster.nodes),
+              f"MiB; the slowest read, of {model}, took {seconds:.2f} s", *errors, flush=True)
+
+    def cairn(self, *words):
+        command = [self.cluster.binary, *words, "--address", self.cluster.nodes[0].address]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=STEP_SECONDS_MAX)
+        assert done.returncode == 0, done
+        return done.stdout
+
+    def sql(self, statement):
+        rows = Rows()
+        rows.connect(self.cluster.nodes[1])
+        return rows.run(statement)
+
+    def settle(self):
+        """Waits until, for some seconds, nothing is missing or moving."""
+        def is_calm():
+            health = self.cluster.nodes[0].status()["health"]
+            problems = ("leaderless", "under_replicated", "replicas_stopped", "catching_up")
+            return not (any(health[name] for name in problems) or json.loads(self.cairn("moves", "--json"))["moves"]
+                        or any(node.metric("cairn_file_chunks_degraded") for node in self.cluster.nodes))
+
+        began = calm_since = time.monotonic()
+        while time.monotonic() < calm_since + 8:
+            assert time.monotonic() < began + STEP_SECONDS_MAX, self.cairn("status")
+            time.sleep(1)
+            if not is_calm():
+                calm_since = time.monotonic()
+
+    def add(self, size_mib):
+        def fill(model, share):
+            model.connect(self.cluster.nodes[0])
+            if self.counts[model.name] == 0:
+                model.create()
+            end = self.counts[model.name] + 1 + int(share * size_mib * 2**20 / model.item_bytes)
+            for first in range(self.counts[model.name], end, model.batch):
+                model.write(range(first, min(first + model.batch, end)))
+            self.counts[model.name] = end
+
+        for model, share in models().items():
+            fill(model, share)
+
+    def check_all(self):
+        for model in models():
+            model.connect(self.cluster.nodes[-1])
+            count = self.counts[model.name]
+            for number in (0, count - 1, *random.sample(range(count), min(count, 100))):
+                model.check(number)
+
+    def dump(self):
+        """Returns the number of lines, and stores none."""
+        node = self.cluster.nodes[1]
+        dump = subprocess.Popen([BIN / "pg_dump", "-h", node.host, "-p", str(node.port), "-U", "cairn", "cairn"],
+                                stdout=subprocess.PIPE)
+        lines = int(subprocess.check_output(["wc", "-l"], stdin=dump.stdout))
+        assert dump.wait() == 0
+        return lines
+
+    def change_nodes(self):
+        _, second, third = self.cluster.nodes
+        with self.step("a node stops"):
+            self.stop(second)
+            time.sleep(2)
+        with self.step("it misses writes", beside_application=False):
+            self.add(MISSED_SHARE * self.size_mib)
+        with self.step("it returns"):
+            self.start(second)
+            self.settle()
+        with self.step("a node is replaced"):
+            self.stop(third)
+            shutil.rmtree(third.directory)
+            self.start(third)
+            self.settle()
+        with self.step("a node is added"):
+            self.start(self.cluster.new_node())
+            self.settle()
+
+    def change_rows(self):
+        loaded = self.counts["rows"]
+        with self.step("a third is deleted"):
+            deleted = self.sql(f"DELETE FROM events WHERE id % 3 = 0 AND id < {loaded}")
+            assert deleted == len(range(0, loaded, 3))
+        with self.step("an index is built"):
+            self.sql("CREATE INDEX CONCURRENTLY ON events (account)")
+        with self.step("a dump"):
+            assert self.dump() > loaded - deleted
+        return deleted
+
+    def run(self):
+        with self.step("the load", beside_application=False):
+            self.add(self.size_mib)
+            self.settle()
+        assert min(node.disk_mib() for node in self.cluster.nodes) >= self.size_mib
+        self.change_nodes()
+        deleted = self.change_rows()
+        place = self.cluster.directory / "backup"
+        with self.step("a backup"):
+            self.cairn("backup", "create", "--to", place)
+        backed_up = dict(self.counts)
+        with self.step("a second backup"):
+            self.cairn("backup", "create", "--to", place)
+        self.check_all()
+        assert self.sql("SELECT count(*) FROM events") == self.counts["rows"] - deleted
+        for node in self.cluster.nodes:
+            self.stop(node)
+            shutil.rmtree(node.directory)
+        self.cluster, self.counts = self.new_cluster(), backed_up
+        with self.step("a restore", beside_application=False):
+            self.cairn("backup", "restore", "--from", place)
+            self.settle()
+        self.check_all()
+        assert self.sql(f"SELECT count(*) FROM events WHERE id < {backed_up['rows']}") == backed_up["rows"] - deleted
+        for node in self.cluster.nodes:
+            self.stop(node)
+
+
+def costs_of(node):
+    cpu_seconds = time.clock_gettime(~node.process.pid << 3 | 2)  # Linux's id of a process's clock
+    return {"CPU seconds": cpu_seconds, "MiB sent": node.metric("cairn_peer_sent_bytes_total") / 2**20}
+
+
+def costs_at(size_mib):
+    with ExitStack() as stack:
+        life = Life(size_mib, stack)
+        life.run()
+        return life.costs
+
+
+failures = []
+small, large = costs_at(SIZE_MIB // 10), costs_at(SIZE_MIB)
+failures += [f"{step}: {cost} grew from {small[step][cost]:.0f} to {large[step][cost]:.0f}"
+             for step in small for cost, negligible in NEGLIGIBLE.items()
+             if large[step][cost] > GROWTH_MAX * max(small[step][cost], negligible)]
+assert not failures, "\n".join(failures)
