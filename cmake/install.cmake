@@ -15,5 +15,7 @@ install(FILES packaging/cairn.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-com
 install(FILES README.md ARCHITECTURE.md LICENSE packaging/cairn.conf TYPE DOC)
 install(FILES deploy/prometheus-rules.yml deploy/grafana-dashboard.json DESTINATION ${CMAKE_INSTALL_DATADIR}/cairn)
 install(DIRECTORY docs TYPE DOC)
+install(DIRECTORY build/site TYPE DOC OPTIONAL) # of `./dev docs`
+install(FILES /usr/share/doc/mkdocs-material/copyright TYPE DOC RENAME mkdocs-material-copyright OPTIONAL)
 install(FILES /usr/share/doc/libjs-chart.js/copyright TYPE DOC RENAME chart.js-copyright OPTIONAL)
 install(FILES /usr/share/doc/node-llhttp/copyright TYPE DOC RENAME llhttp-copyright OPTIONAL)
