@@ -33,6 +33,7 @@ HEADLINES = (
              in_readme=True),
     Headline("TPC-H with warm caches", "PostgreSQL", "analytics/tpch", "TPC-H on tables .* PostgreSQL:"),
     Headline("TPC-H with warm caches", "DuckDB", "analytics/tpch", "TPC-H on tables .* DuckDB:", in_readme=True),
+    Headline("ClickBench with warm caches", "DuckDB", "analytics/clicks", "ClickBench on a table", in_readme=True),
     Headline("`redis-benchmark`: `GET`", "Valkey", "keys/redis_apps", r"`GET` \|"),
     Headline("`redis-benchmark`: `SET`", "Valkey", "keys/redis_apps", r"`SET` \|", in_readme=True),
     Headline("`redis-benchmark`: pipelined `SET`", "Valkey", "keys/redis_apps", "`SET`, 16 deep"),
