@@ -8,6 +8,7 @@ Every result is checked at the end. --only chooses among these, of which the fir
   reads      30 reads for a write
   tenants    keys that begin with a tenant
   inserts    inserts with rising keys
+  curve      the shop on 3, 6, 9 and 12 nodes
   keys       GET and SET through Redis's protocol
   documents  updates through MongoDB's protocol
   tpcc       TPC-C, unadvised, on six nodes and on three; each node has 16 clients, of all warehouses
@@ -48,6 +49,8 @@ APPLICATIONS = {"shop": "The shop", "reads": "30 reads for a write", "tenants": 
                 "inserts": "Inserts with rising keys"}
 TARGET_FOR_EACH_NODE = 0.8  # of what one of the fewest nodes does
 TPCC_SIZE, TPCC_CLIENTS = tpcc.Size(warehouses=12, items=10_000, customers=300), 16  # clients on each node
+CURVE = (3, 6, 9, 12)
+LOADED_SHARE_MAX = 0.6  # of the machine, for nodes; the rest is for their clients
 MERGE_SECONDS = 10
 ATTEMPTS_MAX = 3  # at the turns of one comparison
 KEYS, DOCUMENTS = 30_000, 30_000
@@ -122,8 +125,8 @@ def warehouses(system: Cairn, side: Side) -> Iterator[Load]:
 
 
 def comparisons(options: argparse.Namespace) -> dict[str, Comparison]:
-    def by_nodes(name: str, prepare: Preparer, table: str = "") -> Comparison:
-        least, *_ = sides = [Side(f"{n} nodes", n, n * options.clients, options.ranges) for n in sorted(options.nodes)]
+    def by_nodes(name: str, prepare: Preparer, table: str = "", nodes: Sequence[int] = options.nodes) -> Comparison:
+        least, *_ = sides = [Side(f"{n} nodes", n, n * options.clients, options.ranges) for n in sorted(nodes)]
         pairs = tuple(Pair(side.name, least.name, TARGET_FOR_EACH_NODE * side.nodes / least.nodes)
                       for side in sides[1:])
         return Comparison(Work(name, pairs=pairs, table=table), sides, prepare)
@@ -137,6 +140,7 @@ def comparisons(options: argparse.Namespace) -> dict[str, Comparison]:
         **{name: by_nodes(title, partial(from_folder, FOLDERS / name)) for name, title in APPLICATIONS.items()},
         **{str(folder): by_nodes(folder.resolve().name, partial(from_folder, folder), "applications")
            for folder in options.application},
+        "curve": by_nodes("The shop", partial(from_folder, FOLDERS / "shop"), "curve", CURVE),
         "keys": by_nodes("Redis's GET and SET", keys, "protocols"),
         "documents": by_nodes("Updates of documents", updated_documents, "protocols"),
         "tpcc": Comparison(Work("TPC-C's five transactions", pairs=(Pair("6 nodes", "3 nodes", 1.7),), table="tpcc"),
@@ -197,6 +201,17 @@ def started(side: Side, hosts: Sequence[Host], options: argparse.Namespace) -> I
             yield system
 
 
+def loaded_together(systems: Sequence[Cairn], percent: int) -> list[list[Cairn]]:
+    """A node that the machine keeps below its cap does not count as saturated, so its database would be split late."""
+    nodes_max = LOADED_SHARE_MAX * 100 * len(os.sched_getaffinity(0)) / percent
+    groups: list[list[Cairn]] = [[]]
+    for system in systems:
+        if groups[-1] and sum(len(each.ports) for each in (*groups[-1], system)) > nodes_max:
+            groups.append([])
+        groups[-1].append(system)
+    return groups
+
+
 def settle_and_measure(run: Run, comparison: Comparison, systems: Sequence[Cairn], loads: dict[str, Load],
                        options: argparse.Namespace) -> bool:
     """False: a database was split or merged during the turns, so it had not settled."""
@@ -204,8 +219,9 @@ def settle_and_measure(run: Run, comparison: Comparison, systems: Sequence[Cairn
         return turn(system, loads[system.name], comparison, options)
 
     quiet_seconds = options.quiet_seconds if comparison.settles else 0
-    with ThreadPoolExecutor(len(systems)) as pool:
-        list(pool.map(lambda system: await_settled(system, loads[system.name], quiet_seconds), systems))
+    for group in loaded_together(systems, options.percent):
+        with ThreadPoolExecutor(len(group)) as pool:
+            list(pool.map(lambda system: await_settled(system, loads[system.name], quiet_seconds), group))
     settled = list(map(partitions_of, systems))
     if options.counts:
         for system, partitions in zip(systems, settled):
@@ -236,10 +252,10 @@ def compare(run: Run, comparison: Comparison, hosts: Sequence[Host], options: ar
 
 def parse() -> argparse.Namespace:
     parser = arguments(__doc__, rounds=3, seconds=4, percent=10, clients=64, quiet_seconds=30)
-    parser.add_argument("--nodes", type=lambda text: list(map(int, text.split(","))), default=[3, 6, 9, 12],
-                        metavar="N,…", help="the others are compared with the least [3,6,9,12]")
+    parser.add_argument("--nodes", type=lambda text: list(map(int, text.split(","))), default=[3, 9],
+                        metavar="N,…", help="the others are compared with the least [3,9]")
     parser.add_argument("--only", nargs="+", default=[], metavar="NAME",
-                        choices=(*APPLICATIONS, "keys", "documents", "tpcc", "split", "clients", "shards"))
+                        choices=(*APPLICATIONS, "curve", "keys", "documents", "tpcc", "split", "clients", "shards"))
     parser.add_argument("--application", type=Path, nargs="+", default=[], metavar="FOLDER")
     parser.add_argument("--delay-us", type=int, default=0, metavar="N", help="of each packet, as for sql/delay")
     parser.add_argument("--ranges", type=int, default=1, metavar="N", help="first cuts each database into so many")
