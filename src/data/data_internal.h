@@ -445,7 +445,7 @@ struct resolution {
     struct data *data;
     uint64_t owner, attempt;
     hlc_t commit_ts; /* 0: abort */
-    uint32_t flags;
+    uint64_t flags;
     struct buf participants; /* struct txn_address */
     bool has_decision;       /* then the decider forgets it once all participants are resolved */
     struct txn_address decider;

@@ -130,6 +130,13 @@
     X(TXN_FLAG_FORGETS,         33, PREPARE, COMMIT, RESOLVE, FORGET) \
     /* It asks for a promise, or ends one: see txn_promise.h. */ \
     X(TXN_FLAG_PROMISE,         34, CONFIRM, RELEASE) \
+    /* A PREPARE without this flag comes before the COMMIT, or the partition is the decider. So the commit will be later than any \
+     * read that finds the flag in the record, which keeps it until then. See data/txn/commit.c. */ \
+    X(TXN_FLAG_STAGED,          35, PREPARE, RECORD) \
+    /* It has been staged, and a map leads from its keys to its pieces: see txn_exact.h. */ \
+    X(TXN_FLAG_MAPPED,          36, RECORD) \
+    /* It tells the outcome, and writes no piece. */ \
+    X(TXN_FLAG_OUTCOME_ONLY,    37, RESOLVE) \
     /* The owners of the locks that it names end with this commit: see data/txn/group_commit.c. */ \
     X(TXN_FLAG_SHARED,          39, PREPARE, COMMIT, CONFIRM)
 
