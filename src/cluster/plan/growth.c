@@ -259,7 +259,8 @@ static void begin_cutting(struct growth_table *s, unsigned goal)
     s->saturated = 0;
 }
 
-/* A leader may do much more than a follower. Then the goal leaves the leaders saturated beside threads with time, and is doubled. */
+/* A leader may do much more than a follower. Then the goal leaves the leaders saturated beside threads with time, and is doubled.
+ * That must last: while a load starts or stops, the threads' reports are of different moments. */
 static enum growth_limit grow_beyond_goal(const struct look *l, const struct part *heaviest, struct room room)
 {
     struct growth_table *s = l->state;
@@ -267,6 +268,7 @@ static enum growth_limit grow_beyond_goal(const struct look *l, const struct par
     if (s->knot != KNOT_NONE) return GROWTH_KNOT;
     if (2 * room.spare <= room.threads) return GROWTH_ALL_BUSY;
     if (2 * s->goal > room.threads) return GROWTH_FEW_THREADS;
+    if (++s->lopsided < GROWTH_SATURATED_SECONDS) return GROWTH_FREE;
     /* Two busy leaders on one thread are parted by a move. */
     if (heaviest->work >= 0.75 * work_on_thread(l, heaviest->thread)) begin_cutting(s, 2 * s->goal);
     return GROWTH_FREE;
@@ -381,8 +383,10 @@ static void step_table(struct growth *g, struct look *l)
     if (!s->is_spread && g->seconds <= ADOPTING_SECONDS && was_spread(l)) adopt(l);
     size_t heaviest = heaviest_saturated(l);
     count_seconds(l, heaviest < l->count);
+    unsigned lopsided = s->lopsided;
     if (s->measuring == 0 && s->cutting == 0 && heaviest < l->count && s->saturated == GROWTH_SATURATED_SECONDS)
         s->limit = grow(l, l->parts[heaviest]);
+    if (s->lopsided == lopsided) s->lopsided = 0;
     if (s->limit != GROWTH_FREE && s->knot != KNOT_NONE) s->limit = GROWTH_KNOT; /* more threads would not help */
     if (s->limit == GROWTH_KNOT && s->knot == KNOT_NONE) s->limit = GROWTH_FREE; /* there are too few samples */
     if (s->measuring == 0 && s->cutting != 0) s->cutting = s->cuts_left != 0 && cut_toward_goal(l) ? s->cutting - 1 : 0;
