@@ -19,6 +19,7 @@ import sys
 import tempfile
 import time
 from collections import defaultdict
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field, replace
 from functools import partial
@@ -268,6 +269,24 @@ class Run:
         """All rounds of a work."""
         for _ in self.rounds:
             self.take_turns(work, systems, measure)
+
+    def side_by_side(self, work: Work, systems: Sequence[S], measure: Callable[[S], Sample]) -> None:
+        """All rounds of a work, for systems whose caps leave the machine room for all of them at once.
+
+        They then meet the same speed of the machine, and none can defer work until another's turn."""
+        def undisturbed_round() -> list[Sample]:
+            for _ in range(ATTEMPTS_MAX):
+                bystanders = Bystanders({OTHER_PROGRAMS: other_programs})
+                samples = list(pool.map(measure, systems))
+                if not bystanders.busy():
+                    return samples
+                print(f"{OTHER_PROGRAMS} disturbed a round, which does not count", file=sys.stderr, flush=True)
+            raise Failed(f"a round was disturbed {ATTEMPTS_MAX} times by {OTHER_PROGRAMS}")
+
+        with ThreadPoolExecutor(len(systems)) as pool:
+            for _ in self.rounds:
+                for system, sample in zip(systems, undisturbed_round()):
+                    self.record(work, system.name, sample)
 
     def combine(self, work: Work, parts: Sequence[Work], how: Callable[[Sequence[float]], float]) -> None:
         """Adds a work whose figure in each round is the sum or the mean of those of others."""

@@ -1,7 +1,8 @@
 """One application that gives no hints, on more and more nodes.
 
 Each node has one shard, --percent of a core and --clients connections; the caps need root. Cairn is told nothing. The
-load runs under the caps until the partitions have stayed as they are for --quiet-seconds, and then the turns begin.
+load runs under the caps until the partitions have stayed as they are for --quiet-seconds, and then the rounds begin.
+Clusters that fit into the machine together run side by side, and others take turns.
 Every result is checked at the end. --only chooses among these, of which the first four are the default:
 
   shop       serial ids, a foreign key and four secondary indexes; pages mixed with small transactions
@@ -219,7 +220,8 @@ def settle_and_measure(run: Run, comparison: Comparison, systems: Sequence[Cairn
         return turn(system, loads[system.name], comparison, options)
 
     quiet_seconds = options.quiet_seconds if comparison.settles else 0
-    for group in loaded_together(systems, options.percent):
+    groups = loaded_together(systems, options.percent)
+    for group in groups:
         with ThreadPoolExecutor(len(group)) as pool:
             list(pool.map(lambda system: await_settled(system, loads[system.name], quiet_seconds), group))
     settled = list(map(partitions_of, systems))
@@ -230,6 +232,8 @@ def settle_and_measure(run: Run, comparison: Comparison, systems: Sequence[Cairn
     if options.beside_others:
         for system in run.turns(systems):
             run.record(comparison.work, system.name, measure(system))
+    elif len(groups) == 1:
+        run.side_by_side(comparison.work, systems, measure)
     else:
         run.compare(comparison.work, systems, measure)
     return quiet_seconds == 0 or list(map(len, settled)) == [len(partitions_of(system)) for system in systems]
@@ -251,7 +255,7 @@ def compare(run: Run, comparison: Comparison, hosts: Sequence[Host], options: ar
 
 
 def parse() -> argparse.Namespace:
-    parser = arguments(__doc__, rounds=3, seconds=4, percent=10, clients=64, quiet_seconds=30)
+    parser = arguments(__doc__, rounds=5, seconds=4, percent=10, clients=64, quiet_seconds=30)
     parser.add_argument("--nodes", type=lambda text: list(map(int, text.split(","))), default=[3, 9],
                         metavar="N,…", help="the others are compared with the least [3,9]")
     parser.add_argument("--only", nargs="+", default=[], metavar="NAME",
