@@ -273,20 +273,14 @@ class Run:
     def side_by_side(self, work: Work, systems: Sequence[S], measure: Callable[[S], Sample]) -> None:
         """All rounds of a work, for systems whose caps leave the machine room for all of them at once.
 
-        They then meet the same speed of the machine, and none can defer work until another's turn."""
-        def undisturbed_round() -> list[Sample]:
-            for _ in range(ATTEMPTS_MAX):
-                bystanders = Bystanders({OTHER_PROGRAMS: other_programs})
-                samples = list(pool.map(measure, systems))
-                if not bystanders.busy():
-                    return samples
-                print(f"{OTHER_PROGRAMS} disturbed a round, which does not count", file=sys.stderr, flush=True)
-            raise Failed(f"a round was disturbed {ATTEMPTS_MAX} times by {OTHER_PROGRAMS}")
-
+        They then meet the same speed of the machine and the same other programs, and none can defer its work."""
+        bystanders = Bystanders({OTHER_PROGRAMS: other_programs})
         with ThreadPoolExecutor(len(systems)) as pool:
             for _ in self.rounds:
-                for system, sample in zip(systems, undisturbed_round()):
+                for system, sample in zip(systems, pool.map(measure, systems)):
                     self.record(work, system.name, sample)
+        if bystanders.busy():
+            self.note("Other programs ran meanwhile, at a lower priority.")
 
     def combine(self, work: Work, parts: Sequence[Work], how: Callable[[Sequence[float]], float]) -> None:
         """Adds a work whose figure in each round is the sum or the mean of those of others."""

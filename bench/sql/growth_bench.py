@@ -2,14 +2,14 @@
 
 Each node has one shard, --percent of a core and --clients connections; the caps need root. Cairn is told nothing. The
 load runs under the caps until the partitions have stayed as they are for --quiet-seconds, and then the rounds begin.
-Clusters that fit into the machine together run side by side, and others take turns.
+The two clusters of a comparison run side by side, unless --by-turns is given.
 Every result is checked at the end. --only chooses among these, of which the first four are the default:
 
   shop       serial ids, a foreign key and four secondary indexes; pages mixed with small transactions
   reads      30 reads for a write
   tenants    keys that begin with a tenant
   inserts    inserts with rising keys
-  curve      the shop on 3, 6, 9 and 12 nodes
+  curve      the shop on 6, 9 and 12 nodes, each beside three; on two cores that needs --percent 8
   keys       GET and SET through Redis's protocol
   documents  updates through MongoDB's protocol
   tpcc       TPC-C, unadvised, on six nodes and on three; each node has 16 clients, of all warehouses
@@ -50,7 +50,7 @@ APPLICATIONS = {"shop": "The shop", "reads": "30 reads for a write", "tenants": 
                 "inserts": "Inserts with rising keys"}
 TARGET_FOR_EACH_NODE = 0.8  # of what one of the fewest nodes does
 TPCC_SIZE, TPCC_CLIENTS = tpcc.Size(warehouses=12, items=10_000, customers=300), 16  # clients on each node
-CURVE = (3, 6, 9, 12)
+CURVE = (6, 9, 12)
 LOADED_SHARE_MAX = 0.6  # of the machine, for nodes; the rest is for their clients
 MERGE_SECONDS = 10
 ATTEMPTS_MAX = 3  # at the turns of one comparison
@@ -126,11 +126,10 @@ def warehouses(system: Cairn, side: Side) -> Iterator[Load]:
 
 
 def comparisons(options: argparse.Namespace) -> dict[str, Comparison]:
-    def by_nodes(name: str, prepare: Preparer, table: str = "", nodes: Sequence[int] = options.nodes) -> Comparison:
-        least, *_ = sides = [Side(f"{n} nodes", n, n * options.clients, options.ranges) for n in sorted(nodes)]
-        pairs = tuple(Pair(side.name, least.name, TARGET_FOR_EACH_NODE * side.nodes / least.nodes)
-                      for side in sides[1:])
-        return Comparison(Work(name, pairs=pairs, table=table), sides, prepare)
+    def by_nodes(name: str, prepare: Preparer, table: str = "", nodes: int = options.nodes) -> Comparison:
+        few, many = (Side(f"{n} nodes", n, n * options.clients, options.ranges) for n in (3, nodes))
+        pair = Pair(many.name, few.name, TARGET_FOR_EACH_NODE * many.nodes / few.nodes)
+        return Comparison(Work(name, pairs=(pair,), table=table), (few, many), prepare)
 
     def cost(name: str, folder: str, target: float, ours: Side, theirs: Side) -> Comparison:
         work = Work(name, CPU_MICROSECONDS, pairs=(Pair(ours.name, theirs.name, target),), table="costs")
@@ -141,7 +140,8 @@ def comparisons(options: argparse.Namespace) -> dict[str, Comparison]:
         **{name: by_nodes(title, partial(from_folder, FOLDERS / name)) for name, title in APPLICATIONS.items()},
         **{str(folder): by_nodes(folder.resolve().name, partial(from_folder, folder), "applications")
            for folder in options.application},
-        "curve": by_nodes("The shop", partial(from_folder, FOLDERS / "shop"), "curve", CURVE),
+        **{f"curve {n}": by_nodes(f"The shop on {n} nodes", partial(from_folder, FOLDERS / "shop"), "curve", n)
+           for n in CURVE},
         "keys": by_nodes("Redis's GET and SET", keys, "protocols"),
         "documents": by_nodes("Updates of documents", updated_documents, "protocols"),
         "tpcc": Comparison(Work("TPC-C's five transactions", pairs=(Pair("6 nodes", "3 nodes", 1.7),), table="tpcc"),
@@ -202,44 +202,33 @@ def started(side: Side, hosts: Sequence[Host], options: argparse.Namespace) -> I
             yield system
 
 
-def loaded_together(systems: Sequence[Cairn], percent: int) -> list[list[Cairn]]:
+def check_room(comparison: Comparison, percent: int) -> None:
     """A node that the machine keeps below its cap does not count as saturated, so its database would be split late."""
-    nodes_max = LOADED_SHARE_MAX * 100 * len(os.sched_getaffinity(0)) / percent
-    groups: list[list[Cairn]] = [[]]
-    for system in systems:
-        if groups[-1] and sum(len(each.ports) for each in (*groups[-1], system)) > nodes_max:
-            groups.append([])
-        groups[-1].append(system)
-    return groups
+    nodes, cores = sum(side.nodes for side in comparison.sides), len(os.sched_getaffinity(0))
+    if nodes * percent > round(LOADED_SHARE_MAX * 100 * cores):
+        raise Failed(f"{cores} cores are too few for {nodes} nodes and their clients: give a lower --percent")
 
 
 def settle_and_measure(run: Run, comparison: Comparison, systems: Sequence[Cairn], loads: dict[str, Load],
                        options: argparse.Namespace) -> bool:
-    """False: a database was split or merged during the turns, so it had not settled."""
+    """False: a database was split or merged during the rounds, so it had not settled."""
     def measure(system: Cairn) -> Sample:
         return turn(system, loads[system.name], comparison, options)
 
     quiet_seconds = options.quiet_seconds if comparison.settles else 0
-    groups = loaded_together(systems, options.percent)
-    for group in groups:
-        with ThreadPoolExecutor(len(group)) as pool:
-            list(pool.map(lambda system: await_settled(system, loads[system.name], quiet_seconds), group))
+    with ThreadPoolExecutor(len(systems)) as pool:
+        list(pool.map(lambda system: await_settled(system, loads[system.name], quiet_seconds), systems))
     settled = list(map(partitions_of, systems))
     if options.counts:
         for system, partitions in zip(systems, settled):
             print(f"{system.name}: pids", *system.pids(), "and ports", *system.ports, file=sys.stderr)
             print(*partitions, sep="\n", file=sys.stderr, flush=True)
-    if options.beside_others:
-        for system in run.turns(systems):
-            run.record(comparison.work, system.name, measure(system))
-    elif len(groups) == 1:
-        run.side_by_side(comparison.work, systems, measure)
-    else:
-        run.compare(comparison.work, systems, measure)
+    (run.compare if options.by_turns else run.side_by_side)(comparison.work, systems, measure)
     return quiet_seconds == 0 or list(map(len, settled)) == [len(partitions_of(system)) for system in systems]
 
 
 def compare(run: Run, comparison: Comparison, hosts: Sequence[Host], options: argparse.Namespace) -> None:
+    check_room(comparison, options.percent)
     with ExitStack() as stack:
         systems = [stack.enter_context(started(side, hosts, options)) for side in comparison.sides]
         loads = {side.name: stack.enter_context(comparison.prepare(system, side))
@@ -249,15 +238,14 @@ def compare(run: Run, comparison: Comparison, hosts: Sequence[Host], options: ar
         for _ in range(ATTEMPTS_MAX):
             if settle_and_measure(run, comparison, systems, loads, options):
                 return
-            print("The partitions changed during these turns, which do not count", file=sys.stderr, flush=True)
+            print("The partitions changed during these rounds, which do not count", file=sys.stderr, flush=True)
             del run.samples[comparison.work]
-        raise Failed(f"{comparison.work.name}: the partitions changed during the turns {ATTEMPTS_MAX} times")
+        raise Failed(f"{comparison.work.name}: the partitions changed during the rounds {ATTEMPTS_MAX} times")
 
 
 def parse() -> argparse.Namespace:
     parser = arguments(__doc__, rounds=5, seconds=4, percent=10, clients=64, quiet_seconds=30)
-    parser.add_argument("--nodes", type=lambda text: list(map(int, text.split(","))), default=[3, 9],
-                        metavar="N,…", help="the others are compared with the least [3,9]")
+    parser.add_argument("--nodes", type=int, default=9, metavar="N", help="which are compared with three [9]")
     parser.add_argument("--only", nargs="+", default=[], metavar="NAME",
                         choices=(*APPLICATIONS, "curve", "keys", "documents", "tpcc", "split", "clients", "shards"))
     parser.add_argument("--application", type=Path, nargs="+", default=[], metavar="FOLDER")
@@ -265,13 +253,13 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--ranges", type=int, default=1, metavar="N", help="first cuts each database into so many")
     parser.add_argument("--counts", action="store_true",
                         help="adds the logged ops, messages and syncs of a transaction, and lists the partitions")
-    parser.add_argument("--beside-others", action="store_true", help="also counts turns that were disturbed")
-    parser.add_argument("--once", action="store_true", help="--rounds 1 --quiet-seconds 0 --counts --beside-others")
+    parser.add_argument("--by-turns", action="store_true", help="each cluster has the machine to itself for its turn")
+    parser.add_argument("--once", action="store_true", help="--rounds 1 --quiet-seconds 0 --counts")
     options = parser.parse_args()
     if options.once:
-        vars(options).update(rounds=1, quiet_seconds=0, counts=True, beside_others=True)
-    if options.write and (options.beside_others or options.ranges > 1):
-        parser.error("--write is not for disturbed turns, or ranges that were cut by hand")
+        vars(options).update(rounds=1, quiet_seconds=0, counts=True)
+    if options.write and options.ranges > 1:
+        parser.error("--write is not for ranges that were cut by hand")
     if options.delay_us and "documents" in options.only:
         parser.error("documents do not run with --delay-us")
     return options
@@ -284,7 +272,8 @@ def main() -> None:
             raise Failed("control groups need root")
         stack.enter_context(favoured())
         names = [*options.only, *map(str, options.application)] or list(APPLICATIONS)
-        chosen = [comparisons(options)[name] for name in names]
+        chosen = [comparison for name in names for known, comparison in comparisons(options).items()
+                  if known == name or (name, comparison.work.table) == ("curve", "curve")]
         hosts: Sequence[Host] = ()
         if options.delay_us:
             if not is_possible():
