@@ -317,6 +317,22 @@ static void test_a_burst_splits_nothing(void **state)
     assert_true(end(partitions() == 1));
 }
 
+/* For a moment, only the leaders have reported that they are busy. */
+static void test_followers_that_seem_idle_split_nothing(void **state)
+{
+    struct model model = usual(9, 1), lopsided = model;
+    lopsided.follower = 0.05;
+    lopsided.clients = 2;
+    begin(1, model);
+    for (unsigned i = 0; i < 5; i++) {
+        run_for(60);
+        bed.is = lopsided;
+        run_for(3);
+        bed.is = model;
+    }
+    assert_true(end(partitions() == 3));
+}
+
 static void test_it_merges_only_after_a_long_calm(void **state)
 {
     begin(1, usual(9, 1));
@@ -402,6 +418,7 @@ int main(void)
         cmocka_unit_test(test_idle_followers_get_leaders_too),
         cmocka_unit_test(test_limits),
         cmocka_unit_test(test_a_burst_splits_nothing),
+        cmocka_unit_test(test_followers_that_seem_idle_split_nothing),
         cmocka_unit_test(test_it_merges_only_after_a_long_calm),
         cmocka_unit_test(test_rules_and_their_planted_bugs),
     };
