@@ -300,6 +300,17 @@ class WithUsers(Case):
         self.assertEqual(self.s3.get_object(Bucket=self.bucket, Key="k")["Body"].read(), data)
         self.refused("NotImplemented", self.s3.put_object, Key="k", ACL="bucket-owner-misspelled")
 
+    def test_a_link_may_have_the_checksum_of_no_bytes(self):
+        def put(query, **headers):
+            link = AWSRequest("PUT", f"http://{node.address}/{self.bucket}/k?{query}", headers)
+            S3SigV4QueryAuth(Credentials(self.key["key"], self.key["secret"]), "s3", "us-east-1").add_auth(link)
+            return request(node, "PUT", target_of(link.url), b"content", headers)[0]
+
+        self.assertEqual(put("x-amz-checksum-crc32=AAAAAA%3D%3D&x-amz-sdk-checksum-algorithm=CRC32"), 200)
+        self.assertEqual(self.s3.get_object(Bucket=self.bucket, Key="k")["Body"].read(), b"content")
+        self.assertEqual(put("x-amz-checksum-crc32=AAAAAQ%3D%3D"), 400)
+        self.assertEqual(put("", **{"x-amz-checksum-crc32": "AAAAAA=="}), 400)
+
     def test_the_headers_in_a_link_may_have_capitals(self):
         checksum = urllib.parse.quote(base64.b64encode(hashlib.sha256(b"right").digest()), safe="")
         link = AWSRequest("PUT", f"http://{node.address}/{self.bucket}/k?X-Amz-Checksum-Sha256={checksum}")

@@ -136,6 +136,16 @@ static bool differs(const struct digest_value *promised, struct digest_value com
     return promised->size != 0 && !bytes_equal(digest_view(promised), digest_view(&computed));
 }
 
+/* The AWS SDK for JavaScript signs a link before the body is known, and puts the checksum of no bytes into it. */
+static bool is_of_unknown_body(const struct s3_request *r, const struct s3_algorithm *algorithm, const char *checksum)
+{
+    struct digest_value of_nothing = digest_of(algorithm->kind, BYTES_LIT(""));
+    char text[DIGEST_BASE64_MAX];
+    digest_base64(&of_nothing, text);
+    return s3_is(checksum, text) && r->signature.presigned &&
+           pairs_get(http_transfer_head(r->transfer)->headers, algorithm->header) == NULL;
+}
+
 /* `digest` gives a digest of the body. It is asked only for those that the request promises. */
 static enum status check_promise(struct s3_request *r, const struct promise *p,
                                  struct digest_value (*digest)(const void *body, enum digest_kind kind),
@@ -155,7 +165,8 @@ static enum status check_promise(struct s3_request *r, const struct promise *p,
     struct digest_value computed = digest(body, algorithm->kind);
     char text[DIGEST_BASE64_MAX];
     digest_base64(&computed, text);
-    if (promised == NULL || s3_is(promised, text)) return ST_OK;
+    if (promised == NULL || s3_is(promised, text) || (!in_trailer && is_of_unknown_body(r, algorithm, promised)))
+        return ST_OK;
     return s3_fail(r, 400, "BadDigest", "The body does not match its %s checksum.", algorithm->name);
 }
 
