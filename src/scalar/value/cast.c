@@ -113,6 +113,8 @@ static const struct {
     {TYPE_CIRCLE, TYPE_POLYGON, CAST_EXPLICIT},
 };
 
+static bool is_catalog_vector(uint32_t type) { return type == TYPE_OIDVECTOR || type == TYPE_INT2VECTOR; }
+
 static int weakest_context(uint32_t from, uint32_t to)
 {
     if (from == to || from == TYPE_UNKNOWN) return CAST_IMPLICIT;
@@ -135,6 +137,9 @@ static int weakest_context(uint32_t from, uint32_t to)
     if (type_is_range(from) && to == range_kind_of(from)->multirange) return CAST_EXPLICIT;
     if (type_is_array(from) && type_array_of(type_element(to)) == to && to != TYPE_NONE)
         return weakest_context(type_element(from), type_element(to));
+    if (is_catalog_vector(to) && type_is_array(from) &&
+        cast_allowed(type_element(from), type_element(to), CAST_EXPLICIT))
+        return CAST_EXPLICIT;
     return NO_CAST;
 }
 
@@ -266,6 +271,13 @@ static bool convert_array(struct sql_context *context, uint32_t to, int32_t modi
     struct value *elements = array_elements(context->arena, array, 0);
     uint32_t from = shape.element_type;
     shape.element_type = type_element(to);
+    if (is_catalog_vector(to)) {
+        bool is_valid = shape.dimensions <= 1;
+        for (size_t i = 0; i < array_count(array); i++) is_valid = is_valid && !elements[i].null;
+        if (!is_valid)
+            return sql_fail(context->error, "42804", "array is not a valid %s", type_format(context, to, -1));
+        shape.lower[0] = 0;
+    }
     for (size_t i = 0; i < array_count(array); i++)
         if (!value_cast(context, from, shape.element_type, modifier_of_element(modifier), where, elements[i],
                         &elements[i]))

@@ -23,6 +23,7 @@
 #include "sql/ddl/routines/event_trigger_ddl.h"
 #include "sql/ddl/routines/operator_ddl.h"
 #include "sql/ddl/routines/routine.h"
+#include "sql/ddl/tables/invalidation.h"
 #include "sql/ddl/tables/statistics_ddl.h"
 #include "sql/ddl/tables/tuning.h"
 #include "sql/ddl/types/collation.h"
@@ -536,6 +537,7 @@ static const char *tag_of(struct ddl *ddl, const PgQuery__Node *node)
     if (statistics_statement_tag(node) != NULL) return statistics_statement_tag(node);
     switch (node->node_case) {
     case PG_QUERY__NODE__NODE_CALL_STMT: return "CALL";
+    case PG_QUERY__NODE__NODE_UPDATE_STMT: return "UPDATE";
     case PG_QUERY__NODE__NODE_CREATE_STMT: return "CREATE TABLE";
     case PG_QUERY__NODE__NODE_CREATE_TABLE_AS_STMT:
         return node->create_table_as_stmt->objtype == OBJECT_TYPE(MATVIEW) ? "CREATE MATERIALIZED VIEW"
@@ -638,6 +640,7 @@ static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
     case PG_QUERY__NODE__NODE_ALTER_DATABASE_STMT: return database_home_alter(ddl, node->alter_database_stmt);
     case PG_QUERY__NODE__NODE_DROPDB_STMT: return drop_database(ddl, node->dropdb_stmt);
     case PG_QUERY__NODE__NODE_CALL_STMT: return run_call(ddl, node->call_stmt->funccall);
+    case PG_QUERY__NODE__NODE_UPDATE_STMT: return invalidate_constraints(ddl, node->update_stmt);
     case PG_QUERY__NODE__NODE_TRUNCATE_STMT: return truncate_tables(ddl, node->truncate_stmt);
     case PG_QUERY__NODE__NODE_COMMENT_STMT: return comment_on(ddl, node->comment_stmt);
     case PG_QUERY__NODE__NODE_CLUSTER_STMT: return tuning_cluster(ddl, node->cluster_stmt);
@@ -665,7 +668,7 @@ static bool cache_new_table(struct ddl *ddl, const PgQuery__Node *node)
 static bool runs_own_statements(const PgQuery__Node *node)
 {
     return NODE_IS(node, CREATE_TABLE_AS_STMT) || NODE_IS(node, SELECT_STMT) || NODE_IS(node, CREATE_EXTENSION_STMT) ||
-           NODE_IS(node, ALTER_EXTENSION_STMT);
+           NODE_IS(node, ALTER_EXTENSION_STMT) || NODE_IS(node, UPDATE_STMT);
 }
 
 static bool only_describes(const PgQuery__Node *node)

@@ -54,14 +54,21 @@ static bool changes_schema(const PgQuery__FuncCall *call)
     return strcmp(name, "undo") == 0 || strcmp(name, "replace_view") == 0 || strcmp(name, "refresh_view") == 0;
 }
 
+/* Its UPDATE is DDL (sql/ddl/tables/invalidation.h). */
+static bool is_pg_constraint(const PgQuery__RangeVar *name)
+{
+    return strcmp(name->relname, "pg_constraint") == 0 &&
+           (*name->schemaname == 0 || strcmp(name->schemaname, "pg_catalog") == 0);
+}
+
 bool query_handles(const PgQuery__Node *statement)
 {
     switch (statement->node_case) {
     case PG_QUERY__NODE__NODE_SELECT_STMT:
     case PG_QUERY__NODE__NODE_INSERT_STMT:
-    case PG_QUERY__NODE__NODE_UPDATE_STMT:
     case PG_QUERY__NODE__NODE_MERGE_STMT:
     case PG_QUERY__NODE__NODE_DELETE_STMT: return true;
+    case PG_QUERY__NODE__NODE_UPDATE_STMT: return !is_pg_constraint(statement->update_stmt->relation);
     case PG_QUERY__NODE__NODE_EXPLAIN_STMT: /* the session first puts the prepared statement in EXECUTE's place */
         return statement->explain_stmt->query->node_case != PG_QUERY__NODE__NODE_EXECUTE_STMT;
     case PG_QUERY__NODE__NODE_CALL_STMT: return !changes_schema(statement->call_stmt->funccall);
