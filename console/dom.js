@@ -27,9 +27,9 @@ export function fill(parent, ...children) {
   const next = complete(parent.cloneNode(false), {}, children);
   if (next.isEqualNode(parent)) return;
   const focused = parent.contains(document.activeElement) ? document.activeElement.id : '';
-  const scrolled = [...parent.querySelectorAll('.scroll')].map(element => element.scrollTop);
+  const scrolled = [...parent.querySelectorAll('.scroll')].map(element => [element.scrollLeft, element.scrollTop]);
   parent.replaceChildren(...next.childNodes);
-  parent.querySelectorAll('.scroll').forEach((element, index) => { element.scrollTop = scrolled[index] ?? 0; });
+  parent.querySelectorAll('.scroll').forEach((element, index) => element.scrollTo(...scrolled[index] ?? [0, 0]));
   if (focused) document.getElementById(focused)?.focus({ preventScroll: true });
 }
 

@@ -1,8 +1,9 @@
-// The sessions of all nodes and protocols, those that block others first.
+// The sessions of all nodes and protocols. When the page opens, those that block others come first. After that none changes its place.
 // SPDX-License-Identifier: Apache-2.0
 import { OWN_MARK, query } from './api.js';
 import { administers, overseesProjects } from './cluster.js';
-import { badge, card, failure, fill, h, loader, notice, table } from './dom.js';
+import { ask } from './dialog.js';
+import { badge, card, fill, h, loader, notice, table } from './dom.js';
 import { counted, duration } from './format.js';
 
 const ROWS = 200;
@@ -49,21 +50,35 @@ function waits({ blockers, heldUp: blocked }) {
 export function sessionsPage(root) {
   const outcome = root.appendChild(h('div', { role: 'status' }));
   const load = loader(root.appendChild(h('div.stack')));
+  let places = new Map(); // by pid
 
-  async function signal(name, pid, done, refused) {
-    fill(outcome, await query(`SELECT ${name}(${Number(pid)}) AS found`).then(({ rows }) =>
-      rows[0].found === 't' ? notice('good', done) : notice('plain', refused), failure));
+  function inShownOrder(sessions) {
+    const placeOf = ({ pid }) => places.get(pid) ?? places.size;
+    sessions.sort((a, b) => placeOf(a) - placeOf(b));
+    places = new Map(sessions.map(({ pid }, place) => [pid, place]));
+    return sessions;
+  }
+
+  /** A row moves up when one above it ends, perhaps just before a click. So the question says whose session it is. */
+  async function signal(name, { pid, usename, datname, query: statement }, question, done, refused) {
+    const text = [[usename, datname].filter(Boolean).join(' on '), statement?.slice(0, 300)].filter(Boolean).join(': ');
+    const answer = await ask({ ...question, text, isHarmful: true }, () => query(`SELECT ${name}(${Number(pid)}) AS found`));
+    if (answer) fill(outcome, answer.rows[0].found === 't' ? notice('good', done) : notice('plain', refused));
     load(report);
   }
 
   // Only ending its session takes the locks from a transaction that runs no statement.
-  const buttons = ({ pid, state }) => h('div.row', {},
-    state === 'active' && h('button', { id: `cancel-${pid}`, 'aria-label': `Cancel the statement of session ${pid}`,
-      click: () => signal('pg_cancel_backend', pid, `The statement of session ${pid} was cancelled.`,
-        `Nothing was cancelled: session ${pid} has ended, or its request cannot be cancelled.`) }, 'Cancel'),
-    h('button', { id: `end-${pid}`, 'aria-label': `End session ${pid}`,
-      click: () => signal('pg_terminate_backend', pid, `Session ${pid} was ended.`,
-        `Session ${pid} has ended already.`) }, 'End'));
+  function buttons(session) {
+    const { pid, state } = session, [cancel, end] = [`Cancel the statement of session ${pid}`, `End session ${pid}`];
+    return h('div.row', {},
+      state === 'active' && h('button', { id: `cancel-${pid}`, 'aria-label': cancel,
+        click: () => signal('pg_cancel_backend', session, { title: cancel, verb: 'Cancel statement' },
+          `The statement of session ${pid} was cancelled.`,
+          `Nothing was cancelled: session ${pid} has ended, or its request cannot be cancelled.`) }, 'Cancel'),
+      h('button', { id: `end-${pid}`, 'aria-label': end,
+        click: () => signal('pg_terminate_backend', session, { title: end, verb: 'End session' },
+          `Session ${pid} was ended.`, `Session ${pid} has ended already.`) }, 'End'));
+  }
 
   async function report() {
     const { sessions, total, scope, hasProjects, notices } = await readSessions();
@@ -71,7 +86,7 @@ export function sessionsPage(root) {
     const only = (isShown, content) => isShown ? [content] : [];
     return card('Sessions', remark, [...new Set(notices)].map(text => h('p.muted', {}, text)), table(
       ['Session', ...only(hasProjects, 'Project'), 'User and database', 'Client', 'State', ['Last statement', 'mono long'], ...only(administers(), 'Stop')],
-      sessions.map(each => [twoLines(each.pid, each.protocol), ...only(hasProjects, h('strong', {}, each.project)),
+      inShownOrder(sessions).map(each => [twoLines(each.pid, each.protocol), ...only(hasProjects, h('strong', {}, each.project)),
         twoLines(each.usename, each.datname), twoLines(each.client, each.application_name),
         [twoLines(each.state, each.ms && `for ${duration(Math.max(Number(each.ms), 0))}`), waits(each)], each.query,
         ...only(administers(), buttons(each))]),

@@ -2,15 +2,21 @@
 // SPDX-License-Identifier: Apache-2.0
 import { identifier, post, query } from './api.js';
 import { downloadCsv } from './csv.js';
-import { card, failure, fill, h, notice, nullValue, setOptions, table } from './dom.js';
+import { card, failure, fill, folded, h, notice, nullValue, setOptions, table } from './dom.js';
 import { count, counted, duration } from './format.js';
 import { planCard } from './plan.js';
 
 const LIST_TABLES = `SELECT table_schema, table_name FROM information_schema.tables
   WHERE table_schema NOT IN ('pg_catalog', 'information_schema') ORDER BY 1, 2`;
 const NUMBER_TYPES = new Set([20, 21, 23, 700, 701, 1700]);
+const SHOWN_LENGTH = 2000;
 
-const draft = { database: 'cairn', text: 'SELECT version()' }; // kept while the user looks at other pages
+// These are kept while the user looks at other pages, and a run goes on meanwhile.
+const draft = { database: 'cairn', text: 'SELECT version()' };
+const state = h('span.muted.grow.number', { role: 'status' }, 'Ctrl+Enter runs the text, or the selection');
+const results = h('div.stack');
+let isRunning = false;
+
 const quoted = name => /^[a-z_][a-z0-9_]*$/.test(name) ? name : identifier(name);
 const rowsOf = async sql => (await query(sql, draft.database)).rows.map(Object.values);
 
@@ -24,14 +30,15 @@ function planOf(columns, rows) {
   }
 }
 
-function resultCard({ tag, columns, rows, row_count: total }) {
+function resultCard({ tag, columns, rows, row_count: total, is_cut: isCut }) {
   if (!columns) return notice('good', tag);
   const plan = planOf(columns, rows);
   if (plan) return planCard(plan);
-  const download = h('button.link', { click: () => downloadCsv('result.csv', [columns.map(column => column.name), ...rows]) }, 'Download these as CSV');
+  const download = isCut ? 'a value is too long for the console and was cut, so there is no CSV'
+    : h('button.link', { click: () => downloadCsv('result.csv', [columns.map(column => column.name), ...rows]) }, 'Download these as CSV');
   const remark = total > rows.length ? `the first ${count(rows.length)} of ${counted(total, 'row')}` : counted(total, 'row');
   return card('Result', [remark, rows.length > 0 && [' · ', download]], table(columns.map(column => [column.name, NUMBER_TYPES.has(column.type) ? 'number' : 'mono']),
-    rows.map(row => row.map(value => value ?? nullValue())), 'No rows.'));
+    rows.map(row => row.map(value => value === null ? nullValue() : folded(value, SHOWN_LENGTH))), 'No rows.'));
 }
 
 function outcome({ results, notices, error, left_open: leftOpen }, isTrial) {
@@ -51,12 +58,16 @@ export function sqlPage(root) {
     keydown: event => { if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) run(); } }, draft.text);
   const database = h('select', { change: () => { draft.database = database.value; listTables(); } }, h('option', {}, draft.database));
   const tables = h('select', { change: () => {
-    if (tables.value) editor.value = draft.text = `SELECT * FROM ${tables.value} LIMIT 100`;
+    if (!tables.value) return;
+    // The new statement is selected, so that Run leaves the rest of the text alone.
+    const kept = editor.value.trim() && `${editor.value.trimEnd()}\n`;
+    editor.value = draft.text = `${kept}SELECT * FROM ${tables.value} LIMIT 100;`;
+    editor.focus();
+    editor.setSelectionRange(kept.length, editor.value.length);
   } });
   const button = h('button.primary', { click: () => run() }, 'Run');
   const explain = h('button', { click: () => run('EXPLAIN (FORMAT JSON)') }, 'Plan');
   const analyze = h('button', { click: () => run('EXPLAIN (ANALYZE, FORMAT JSON)'), title: 'Runs the statement, and rolls it back' }, 'Plan with times');
-  const [state, results] = [h('span.muted.grow.number', { role: 'status' }, 'Ctrl+Enter runs the text, or the selection'), h('div.stack')];
   root.append(h('section.card', {}, editor, h('div.row', {}, button, explain, analyze, h('label', {}, 'Database', database), h('label', {}, 'Table', tables), state)), results);
 
   async function listTables() {
@@ -71,15 +82,17 @@ export function sqlPage(root) {
 
   /** With a prefix, the text must be one statement, and changes nothing. */
   async function run(prefix) {
-    if (button.ariaDisabled) return; // not `disabled`, which would lose the keyboard's focus
+    if (isRunning) return;
     const sql = editor.value.slice(editor.selectionStart, editor.selectionEnd) || editor.value;
     const began = performance.now();
-    button.ariaDisabled = 'true';
+    isRunning = true;
+    button.ariaDisabled = 'true'; // not `disabled`, which would lose the keyboard's focus
     fill(state, 'Running');
     const body = prefix ? { sql: `${prefix} ${sql}`, trial: true } : { sql };
-    fill(results, await post('sql', { database: draft.database, ...body }).then(answer => outcome(answer, body.trial), error =>
+    fill(results, await post('sql', { database: draft.database, whole: true, ...body }).then(answer => outcome(answer, body.trial), error =>
       error.status ? failure(error) : notice('bad', 'No answer.', 'The statements may or may not have run.')));
     fill(state, `Took ${duration(performance.now() - began)}`);
+    isRunning = false;
     button.ariaDisabled = null;
     if (/\b(create|drop|alter)\b/i.test(sql)) await Promise.all([listDatabases(), listTables()]);
   }

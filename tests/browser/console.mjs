@@ -122,7 +122,21 @@ async function csvAndPlans() {
   const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Download these as CSV' }).click()]);
   assert.equal(await readFile(await download.path(), 'utf8'),
     `\ufeff"'@name","b","c","d","e","f","g"\r\n"'=1+1","' +x","'-2+3",-1.5,"a,""b""",,"'\tx"\r\n`);
+  await run('Run', "SELECT repeat('x', 20480) AS long");
+  await page.getByRole('columnheader', { name: 'long' }).waitFor();
+  const [whole] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Download these as CSV' }).click()]);
+  assert.equal(await readFile(await whole.path(), 'utf8'), `\ufeff"long"\r\n"${'x'.repeat(20480)}"\r\n`);
+  await run('Run', "SELECT repeat('x ', 5000000)");
+  await sees('was cut, so there is no CSV');
+  await run('Run', "SELECT 'slept' || pg_sleep(1)");
+  await go('Tables');
+  await go('SQL');
+  await row('slept').waitFor();
   await page.getByLabel('Database').selectOption('shop');
+  await page.getByLabel('Table').selectOption('public.customer');
+  await page.getByRole('button', { name: 'Run', exact: true }).click();
+  await row('Customer 100').waitFor();
+  assert.match(await page.getByLabel('SQL statements').inputValue(), /^SELECT 'slept'.*\nSELECT \* FROM public.customer/);
   await run('Plan with times', `SELECT name, sum(total) FROM sale JOIN customer c ON c.id = customer
 WHERE name <> '${MARKUP}' GROUP BY name ORDER BY 2 DESC LIMIT 5`);
   await sees(/^5 rows · /, page.locator('.step').first());
@@ -212,7 +226,10 @@ async function sessions() {
   await sees(`waits for ${holder}`);
   await sees(MARKUP);
   await done('sessions');
+  await page.getByRole('button', { name: `End session ${holder}` }).click();
+  await page.getByRole('dialog', { name: `End session ${holder}` }).getByRole('button', { name: 'Cancel' }).click();
   await page.getByRole('button', { name: `Cancel the statement of session ${holder}` }).click();
+  await page.getByRole('dialog').getByRole('button', { name: 'Cancel statement' }).click();
   await sees(`The statement of session ${holder} was cancelled.`);
   await ask('wait for that session');
   await go('Statements');

@@ -5,25 +5,21 @@
  * `left_open`. Rows beyond the limits are counted but not kept, so a statement has the same effect as anywhere else.
  *
  * With "trial": true, the text must be one statement, and it runs in a transaction that is rolled back. Plans are asked for so.
+ * A long value is cut, and its result then has `is_cut`. With "whole": true, a value may take all the room that the answer has left.
  * With "read_only": true, transactions begin read-only, so that looking at a view changes nothing. */
 #include "node/console/console_internal.h"
 #include "sql/session/activity/statement_log.h"
 #include "sql/session/session.h"
 
 #define STATEMENT_TIMEOUT "60s"
-enum {
-    ROWS_MAX = 1000,
-    NOTICES_MAX = 100,
-    CELL_BYTES_MAX = 16 << 10,
-    PLAN_BYTES_MAX = 256 << 10,
-    ANSWER_BYTES_MAX = 8 << 20
-};
+enum { ROWS_MAX = 1000, NOTICES_MAX = 100, CELL_BYTES_MAX = 16 << 10, ANSWER_BYTES_MAX = 8 << 20 };
 
 struct editor {
     struct sql_session *session;
     struct json *json;
-    size_t cell_bytes_max;
+    bool wants_whole;
     bool in_rows; /* a result has been begun */
+    bool is_cut;  /* a value of that result has been */
     uint64_t row_count;
     struct buf text;
     struct buf notices; /* each lp */
@@ -45,12 +41,17 @@ static void on_describe(void *ctx, const struct sql_result_shape *shape)
     json_end_array(e->json);
     json_begin_array(e->json, "rows");
     e->in_rows = true;
+    e->is_cut = false;
     e->row_count = 0;
 }
 
-static void shorten(struct buf *text, size_t bytes_max)
+static void shorten(struct editor *e)
 {
+    struct buf *text = &e->text;
+    size_t room = e->wants_whole ? ANSWER_BYTES_MAX - MIN(e->json->out->n, ANSWER_BYTES_MAX) : 0;
+    size_t bytes_max = MAX(room, CELL_BYTES_MAX);
     if (text->n <= bytes_max) return;
+    e->is_cut = true;
     text->n = bytes_max;
     while (text->n > 0 && (text->p[text->n] & 0xc0) == 0x80) text->n--;
     buf_printf(text, "…");
@@ -69,7 +70,7 @@ static bool on_row(void *ctx, const struct sql_result_shape *shape, const struct
     for (size_t i = 0; i < shape->column_count; i++) {
         buf_clear(&e->text);
         ok = ok && (values[i].null || value_to_text(&context, shape->columns[i].type, values[i], &e->text));
-        shorten(&e->text, e->cell_bytes_max);
+        shorten(e);
         if (values[i].null || !ok) json_put_null(e->json, NULL);
         else json_put_bytes(e->json, NULL, buf_view(&e->text));
     }
@@ -84,6 +85,7 @@ static void on_complete(void *ctx, const char *tag)
     if (e->in_rows) {
         json_end_array(e->json);
         json_put_u64(e->json, "row_count", e->row_count);
+        if (e->is_cut) json_put_bool(e->json, "is_cut", true);
     } else if (tag != NULL) {
         json_begin_object(e->json, NULL);
     } else {
@@ -161,7 +163,7 @@ enum status console_sql(struct console_request *r)
 {
     bool reads_only = json_is_true(json_object_get(r->body, "read_only"));
     bool is_trial = json_is_true(json_object_get(r->body, "trial"));
-    struct editor e = {.json = &r->answer, .cell_bytes_max = is_trial ? PLAN_BYTES_MAX : CELL_BYTES_MAX};
+    struct editor e = {.json = &r->answer, .wants_whole = json_is_true(json_object_get(r->body, "whole"))};
     struct sql_error error;
     struct sql_engine *engine = data_servers(r->data)->sql;
     if (engine == NULL) return error_set(&r->err, ST_UNAVAILABLE, "the node does not serve SQL now");
