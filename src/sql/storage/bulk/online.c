@@ -48,6 +48,11 @@ static bool list_keys(struct pass *pass, struct table_row *rows, size_t *out_cou
         buf_put_bytes(&pass->next, page[count - 1].key);
         buf_put_u8(&pass->next, 0);
     }
+    /* Writers maintain the rows that they add from here on, and a pass that followed rising keys might never end. */
+    if (ok && count != 0 && count < pass->batch_rows) {
+        ok = sql_txn_ok(txn, rows_cursor_next(&cursor, &page, &count, &txn->data_error), err);
+        if (count == 0) buf_clear(&pass->next);
+    }
     rows_cursor_close(&cursor);
     return ok;
 }

@@ -73,33 +73,57 @@ static bool exists_unlocked(struct table_writer *writer, const struct index *ind
     return check_in_snapshot(txn, &stored, err);
 }
 
-/* For DO NOTHING: finds the key taken, or locks it while it is absent. It waits for a transaction that is adding the key without asking
- * for the lock, which would else stay on that transaction's row. */
+/* Locks a key that was absent a moment ago, unless `*out_waited`. It waits for a transaction that is adding the key without asking for the
+ * lock, which would else stay on that transaction's row or entry. */
+static bool lock_or_wait(struct sql_txn *txn, struct bytes key, bool *out_waited, struct sql_error *err)
+{
+    struct data_value stored;
+    if (!lock_key(txn, key, DATA_SKIP_LOCKED, &stored, err)) return false;
+    if (!stored.skipped) pending_note_locked(txn, key, &stored);
+    *out_waited = stored.skipped && stored.version != DATA_OWN_VERSION;
+    return !*out_waited || storage_get(txn, &key, 1, DATA_UPDATE, DATA_LATEST | DATA_LOCK_NOT_KEPT, &stored, err);
+}
+
+/* For DO NOTHING: finds the key taken, or locks it while it is absent. */
 static bool find_or_lock(struct table_writer *writer, const struct index *index, struct bytes key, bool *out_found,
                          struct sql_error *err)
 {
-    struct sql_txn *txn = writer->txn;
-    for (struct data_value stored;;) {
+    for (bool waited = true; waited;) {
         if (!exists_unlocked(writer, index, key, out_found, err)) return false;
-        if (*out_found || pending_find(txn, key) != NULL) return true;
-        if (!lock_key(txn, key, DATA_SKIP_LOCKED, &stored, err)) return false;
-        if (!stored.skipped) pending_note_locked(txn, key, &stored);
-        if (!stored.skipped || stored.version == DATA_OWN_VERSION) return true;
-        if (!storage_get(txn, &key, 1, DATA_UPDATE, DATA_LATEST | DATA_LOCK_NOT_KEPT, &stored, err)) return false;
+        if (*out_found || pending_find(writer->txn, key) != NULL) return true;
+        if (!lock_or_wait(writer->txn, key, &waited, err)) return false;
     }
+    return true;
 }
 
-/* An UPDATE of the primary key or of an INCLUDE column locks the row, and later writes its entry. Taking the two in that order avoids a deadlock. */
+/* For DO UPDATE: locks the row that the entry names, and gives the entry; or else locks the entry, and leaves `out` alone.
+ *
+ * Whoever changes an entry locks its row first. So the row's lock holds the entry too, once that has been read again. Locking both
+ * would deadlock with an upsert that has locked the entry just as it appeared, and then needs the row. */
 static bool lock_row_of_entry(struct table_writer *writer, const struct index *index, struct bytes key,
-                              struct sql_error *err)
+                              struct bytes *out, struct sql_error *err)
 {
-    struct data_value entry;
-    struct bytes row;
-    bool own;
-    if (!storage_get(writer->txn, &key, 1, DATA_NO_LOCK, DATA_LATEST, &entry, err)) return false;
-    if (!entry.found) return true;
-    key = storage_row_key(&writer->scratch.arena, writer->table, entry_value_owner(index, entry.value));
-    return locked_value(writer->txn, key, &row, &own, err);
+    struct sql_txn *txn = writer->txn;
+    struct bytes locked = {0}, row;
+    bool written = pending_find(txn, key) != NULL, own;
+    if (!written && !pending_was_passed_on(txn, key, &written, err)) return false;
+    for (bool again = !written; again;) {
+        struct data_value entry;
+        if (!storage_get(txn, &key, 1, DATA_NO_LOCK, DATA_LATEST, &entry, err)) return false;
+        if (!entry.found) {
+            if (!lock_or_wait(txn, key, &again, err)) return false;
+            continue;
+        }
+        struct bytes value = arena_bytes(&writer->scratch.arena, entry.value);
+        struct bytes row_key = storage_row_key(&writer->scratch.arena, writer->table, entry_value_owner(index, value));
+        if (bytes_equal(row_key, locked)) {
+            *out = value;
+            return true;
+        }
+        locked = row_key;
+        if (!locked_value(txn, row_key, &row, &own, err)) return false;
+    }
+    return true;
 }
 
 /* Looks up the unique entry in writer->scratch.key. */
@@ -107,12 +131,12 @@ static bool find_row_of_entry(struct search *search, struct table_writer *writer
                               struct sql_error *err)
 {
     struct sql_txn *txn = writer->txn;
-    struct bytes key = buf_view(&writer->scratch.key), stored;
-    bool own;
+    struct bytes key = buf_view(&writer->scratch.key), stored = {0};
+    bool own = false;
     if (!search->for_update && !find_or_lock(writer, index, key, &search->found, err)) return false;
     if (search->found) return true;
-    if (search->for_update && !index->primary && !lock_row_of_entry(writer, index, key, err)) return false;
-    if (!locked_value(txn, key, &stored, &own, err)) return false;
+    if (search->for_update && !index->primary && !lock_row_of_entry(writer, index, key, &stored, err)) return false;
+    if (stored.p == NULL && !locked_value(txn, key, &stored, &own, err)) return false;
     search->found = stored.p != NULL;
     if (!search->found || !search->for_update) return true;
     if (!index->primary) {
