@@ -25,7 +25,7 @@ static void print_limit(const json_t *table)
     if (strcmp(limit, "one key") == 0) {
         printf("one key");
         print_hot_place(table);
-        printf(" takes most of that load. cairn hot says what helps");
+        printf(" takes most of that load. Spread its writes over several keys, or cache its reads");
     } else if (strcmp(limit, "rising keys") == 0) {
         printf("most of that load is at the end of the rising keys");
         print_hot_place(table);
