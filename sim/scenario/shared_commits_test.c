@@ -211,6 +211,28 @@ static void test_a_slow_partition_holds_up_only_those_that_need_it(void **state)
     assert_int_equal(count_held_up(), 0);
 }
 
+static void test_members_wait_only_once_for_a_lost_partition(void **state)
+{
+    open_with(1, (struct sim_cluster_options){0},
+              "CREATE TABLE pairs (k int PRIMARY KEY, n int) "
+              "WITH (replicas = 1, split_at = '100000, 200000, 300000, 400000, 500000, 600000, 700000')");
+    unsigned away = database_leader() == 1 ? 2 : 1, common = part_led_by(HOME, 0), lost = part_led_by(away, 0);
+    for (size_t i = 0; i < MEMBERS; i++) {
+        send_for_parts(clients[i] = session_on(HOME), "BEGIN; " INSERT_PAIR, common, lost, i);
+        assert_string_equal(await_sql(clients[i]), "");
+    }
+    for (unsigned i = 1; i < NODES; i++) net_cut_both(machine(away), machine((away + i) % NODES));
+    commit_all();
+    world_run(stage.world, 8 * NS_PER_S); /* a request has five */
+    for (size_t i = 0; i < MEMBERS; i++) {
+        assert_int_equal(clients[i]->state, SESSION_IDLE);
+        assert_string_not_equal(clients[i]->sqlstate, "");
+    }
+    net_heal_all(stage.world);
+    world_run(stage.world, 20 * NS_PER_S);
+    stage_close();
+}
+
 /* The way from the members' node is slow, so a rival at the leader that has its snapshot comes before any release. */
 static unsigned count_locks_left(void)
 {
@@ -415,6 +437,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_few_clients_never_wait),
         cmocka_unit_test(test_a_duplicate_key_sends_only_its_writer_back),
         cmocka_unit_test(test_a_slow_partition_holds_up_only_those_that_need_it),
+        cmocka_unit_test(test_members_wait_only_once_for_a_lost_partition),
         cmocka_unit_test(test_a_member_holds_nothing_once_it_is_answered),
         cmocka_unit_test(test_members_have_no_write_skew),
         cmocka_unit_test(test_the_bank_adds_up_under_faults),

@@ -1,7 +1,8 @@
 /* group_calls.c - watches the requests of a group's commit, so that no member pays for the trouble of another.
  * SPDX-License-Identifier: Apache-2.0
  *
- * A refusal is blamed on the members that write the key which it names, or else on all that need its partition.
+ * A refusal is blamed on the members that write the key which it names, or else on all that need its partition. If that had no leader
+ * in time, they get its error, as each would only wait as long again by itself.
  *
  * A partition *lags* if it has not answered in several times the usual time of a commit. That time grows with the load, so mere load
  * breaks up no groups, which would add to it. If some members do not need such a partition, its request is given up. The attempt then
@@ -59,7 +60,8 @@ static struct bytes refused_key(const struct call *c)
 static void blame_for(const struct group *g, const struct call *c)
 {
     struct bytes key = MUTATION("group_blames_all") ? (struct bytes){0} : refused_key(c);
-    if (key.n == 0 || !blame_writers(g, c->request.table, key)) blame_partition(g, partition_of(g, c).id, MEMBER_ALONE);
+    if (key.n == 0 || !blame_writers(g, c->request.table, key))
+        blame_partition(g, partition_of(g, c).id, c->status == ST_UNAVAILABLE ? MEMBER_DONE : MEMBER_ALONE);
 }
 
 /* ---- lagging partitions ---- */

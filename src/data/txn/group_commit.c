@@ -160,13 +160,15 @@ static void hand_outcome(const struct group *g, struct member *m, enum status st
 }
 
 /* After a failure without effect. If no member is to blame, nothing says that another attempt would do better. */
-static void dismiss_blamed(struct group *g)
+static void dismiss_blamed(struct group *g, enum status st, const struct error *err)
 {
     size_t kept = 0;
     for (size_t i = 0; i < g->count; i++) {
         struct member *m = g->members[i];
         if (m->if_failed == MEMBER_WAITS) g->members[kept++] = m;
-        else dismiss(m, m->if_failed);
+        else if (m->if_failed != MEMBER_DONE) dismiss(m, m->if_failed);
+        else if (st == ST_UNAVAILABLE) hand_outcome(g, m, st, err);
+        else dismiss(m, MEMBER_ALONE);
     }
     if (kept == g->count)
         while (kept != 0) dismiss(g->members[--kept], MEMBER_ALONE);
@@ -196,7 +198,7 @@ static bool attempt(struct data *d, struct group *g)
         struct partition_traffic *traffic = traffic_of_lane(g->members[0]);
         if (g->members[0]->is_optimistic && st != ST_EXISTS)
             traffic->conflicts_until_ns = env_now_ns(d->env) + MIN(CONFLICT_REST * traffic->usual_ns, 10 * NS_PER_S);
-        dismiss_blamed(g);
+        dismiss_blamed(g, st, &err);
     }
     buf_deinit(&g->told);
     data_session_close(s);
