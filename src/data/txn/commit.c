@@ -23,7 +23,11 @@
  *   piece is resolved.
  * - At most eight PREPAREs, or four RESOLVEs for each partition, are under way, which bounds what other requests queue
  *   behind. They are not background work, as holding them back would keep the transaction's keys blocked.
- * - The client is answered once each partition knows of the commit and has released its locks. A read of a key that has
+ * - Its pieces are *staged*: their intents stop writers and lockers, but no reader. Once all are there, a PREPARE without items
+ *   *announces* the commit to each participant but the decider, and the COMMIT is stamped above those. So a read that finds a
+ *   staged record is earlier than the commit, and a reader waits only from the announcement to the first RESOLVE, which
+ *   writes nothing. After that it reads the stored pieces (model/txn/txn_unwritten.h).
+ * - The client is answered once each partition knows of the commit and has released its locks. A writer of a key that has
  *   yet to be written waits. The client itself waits for the last piece if there are more than 256 MiB, if its shard is
  *   still writing another large commit, or if its requests have a time limit. */
 #include "base/cluster_version.h"
@@ -71,7 +75,7 @@ struct participant {
     struct buf promised; /* the items that it has promised */
     bool writes;
     bool needs_record;   /* no promise will do */
-    bool unannounced;    /* its record has yet to get TXN_FLAG_CROSS_TABLE */
+    bool unannounced;    /* its record is staged, or has yet to get TXN_FLAG_CROSS_TABLE */
     bool sent, prepared; /* a PREPARE was sent; one has succeeded */
 };
 
@@ -439,6 +443,11 @@ static bool delays_cross_table(const struct commit *c, const struct participant 
     return c->large && !c->deciding && p->table.id != participant(c, c->decider)->table.id;
 }
 
+static bool stages_pieces(const struct commit *c)
+{
+    return c->is_bulk && !c->deciding && gate_has_feature(c->txn->data->gate, FEATURE_PUSHED_COMMITS);
+}
+
 static void build_prepare(struct commit *c, const struct piece *piece, struct call *call)
 {
     struct participant *p = participant(c, piece->participant);
@@ -448,6 +457,8 @@ static void build_prepare(struct commit *c, const struct piece *piece, struct ca
     if (p->prepared) header.flags |= TXN_FLAG_CONTINUES;
     if (delays_cross_table(c, p)) p->unannounced = true;
     else if (decider.table != to.table) header.flags |= TXN_FLAG_CROSS_TABLE;
+    if (stages_pieces(c)) header.flags |= TXN_FLAG_STAGED;
+    if (stages_pieces(c) && !MUTATION("staged_commit_not_announced")) p->unannounced = true;
     if (c->large) header.flags |= TXN_FLAG_EXACT;
     if (has_sorted_pieces(c, p)) header.flags |= TXN_FLAG_SORTED | TXN_FLAG_STACKS;
     if (c->is_bulk && piece->items.n != 0) header.flags |= TXN_FLAG_BULK;
@@ -902,15 +913,22 @@ static enum status decide(struct commit *c, struct error *err)
     return st;
 }
 
-/* See guarded.c. The decider is prepared too, as it may be among the partitions of the ranges. */
-static enum status prepare_guarded_ranges(struct commit *c, struct error *err)
+/* The decider's piece too. */
+static enum status prepare_all(struct commit *c, struct error *err)
 {
     enum status st = ST_OK;
     while (st == ST_OK && c->buffered != 0) {
-        for (size_t i = 0; i < participant_count(c); i++) close_piece(c, i);
+        close_all_pieces(c);
         if (c->decider == NONE) st = open_at_decider(c, err);
         if (st == ST_OK) st = prepare_pieces(c, BUF_COUNT(c->pieces, struct piece), err);
     }
+    return st;
+}
+
+/* See guarded.c. The decider is prepared too, as it may be among the partitions of the ranges. */
+static enum status prepare_guarded_ranges(struct commit *c, struct error *err)
+{
+    enum status st = prepare_all(c, err);
     return st == ST_OK ? guarded_await_records(c->session, &c->above, err) : st;
 }
 
@@ -941,6 +959,7 @@ static enum status make_attempt(struct commit *c, struct error *err)
     if (st == ST_OK) st = journal_each_item(c->session, add_journal_item, c, err);
     if (st == ST_OK) st = add_ranges(c, ITEM_RANGE, err);
     if (st == ST_OK) st = add_other_locks(c, err);
+    if (st == ST_OK && stages_pieces(c)) st = prepare_all(c, err); /* while it holds up no reader */
     /* Last, as these hold up every guarded request of their partitions until they are resolved. */
     if (st == ST_OK) st = add_ranges(c, ITEM_GUARDED, err);
     if (st == ST_OK && c->txn->checks.guards_ranges) st = prepare_guarded_ranges(c, err);
@@ -951,6 +970,8 @@ static enum status make_attempt(struct commit *c, struct error *err)
     if (st == ST_OK) st = add_foreign_anchors(c, err);
     c->deciding = true;
     c->shuns_promises = c->shuns_promises || must_outwait_leases(c);
+    /* The COMMIT itself is later than all that the decider's replicas have read, unless they read under leases of their own. */
+    if (!must_outwait_leases(c)) participant(c, c->decider)->unannounced = false;
     for (bool waits = must_outwait_leases(c); st == ST_OK && c->commit_ts == 0;) {
         if (c->promised_until != 0 && c->above >= c->promised_until) give_up_promises(c);
         for (size_t i = 0; i < participant_count(c); i++) {
@@ -980,6 +1001,7 @@ static struct resolution resolution_of(const struct commit *c)
         if (participant(c, i)->sent) buf_put(&r.participants, &address, sizeof address);
     }
     if (c->is_bulk) r.flags = TXN_FLAG_BULK;
+    if (c->is_bulk && gate_has_feature(r.data->gate, FEATURE_PUSHED_COMMITS)) r.flags |= TXN_FLAG_OUTCOME_ONLY;
     r.has_decision = c->commit_ts != 0 && r.participants.n != 0;
     if (r.has_decision) r.decider = address_of(participant(c, c->decider));
     return r;

@@ -19,7 +19,9 @@
 
 static struct txn_header header_of(const struct resolution *r)
 {
-    return (struct txn_header){.owner = r->owner, .attempt = r->attempt, .above = r->commit_ts, .flags = r->flags};
+    uint64_t flags = r->flags & TXN_FLAG_OUTCOME_ONLY ? r->flags & ~(uint64_t)TXN_FLAG_BULK
+                                                      : r->flags; /* it is short */
+    return (struct txn_header){.owner = r->owner, .attempt = r->attempt, .above = r->commit_ts, .flags = flags};
 }
 
 /* One RESOLVE for each of r->participants. A partition with pieces left is listed again, several times if it has many. False if a
@@ -45,6 +47,7 @@ static bool resolve_round(struct resolution *r)
     }
     mem_free(calls);
     buf_deinit(&asked);
+    r->flags &= ~(uint64_t)TXN_FLAG_OUTCOME_ONLY;
     return reached;
 }
 

@@ -47,6 +47,9 @@ static enum status ask_partition(struct asking *a, struct error *err)
         data_see(s, call.answer.number);
         a->at = call.request.seen_hi;
         st = take_list(a, call.answer.rest, err);
+    } else if (verdict == VERDICT_CONFLICT) {
+        a->at = call.request.seen_hi;
+        a->outcome = WRITTEN_UNKNOWN;
     } else if (verdict == VERDICT_GUARD_CHANGED) {
         st = guards_refresh(s, &a->table, call.answer.number, a->ask.read_ts, err);
     } else if (verdict != VERDICT_BLOCKED) {

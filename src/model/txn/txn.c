@@ -11,6 +11,7 @@
 #include "model/txn/txn_internal.h"
 #include "model/txn/txn_new_key.h"
 #include "model/txn/txn_proof.h"
+#include "model/txn/txn_sorted.h"
 #include "model/txn/txn_tuples.h"
 #include "model/txn/txn_versions.h"
 #include "model/txn/txn_written.h"
@@ -33,18 +34,28 @@ enum status txn_moved(struct txn_run *run)
     return ST_OK;
 }
 
-enum status txn_check_others(struct txn_run *run, hlc_t prepared_up_to)
+static enum status check_records(struct txn_run *run, struct intent_query query)
 {
     struct op_view *view = run->kv.view;
     hlc_t guard = run->header.guard;
     if (guard != 0 && guard < view->counters->guarded_ts)
         return txn_verdict(run, VERDICT_GUARD_CHANGED, view->counters->guarded_ts);
     if (run->header.flags & TXN_FLAG_PROOF && MUTATION("follower_passes_intent")) return ST_OK;
-    struct intent_query query = {.intents = buf_view(&run->intents.encoded),
-                                 .attempt = run->header.attempt,
-                                 .prepared_up_to = prepared_up_to,
-                                 .any_of_flags = guard != 0 ? TXN_FLAG_GUARDED : 0};
+    query.intents = buf_view(&run->intents.encoded);
+    query.attempt = run->header.attempt;
+    query.any_of_flags = guard != 0 ? TXN_FLAG_GUARDED : 0;
     return txn_directory_blocks(view, &query, &run->number);
+}
+
+enum status txn_check_others(struct txn_run *run, hlc_t prepared_up_to)
+{
+    return check_records(run, (struct intent_query){.prepared_up_to = prepared_up_to});
+}
+
+enum status txn_check_read(struct txn_run *run, hlc_t prepared_up_to)
+{
+    struct intent_query query = {.prepared_up_to = prepared_up_to, .passes_staged = true, .committed = &run->committed};
+    return check_records(run, query);
 }
 
 static bool is_bulk_step(const struct op *op, const struct txn_header *header)
@@ -93,8 +104,11 @@ static enum status dispatch_with_options(struct txn_run *run, uint16_t opcode)
 {
     struct txn_read_options options = txn_read_options_get(opcode, run->header.flags, &run->kv.body);
     if (!options.follows) run->fields = options.fields;
+    struct op_view *view = run->kv.view;
     enum status st = txn_forget_carried(run);
     if (txn_going(run, st)) st = dispatch_noting(run, opcode);
+    run->kv.view = view;
+    if (st == ST_CONFLICT && run->unwritten != NULL) st = txn_verdict(run, VERDICT_CONFLICT, 0);
     if (options.follows && txn_going(run, st)) txn_follow_entries(run, &options);
     return st;
 }
@@ -119,6 +133,8 @@ static enum status run_op(const struct op *op, struct op_view *view, struct buf 
     kv_run_deinit(&run.kv);
     buf_deinit(&run.rest);
     buf_deinit(&run.projected);
+    buf_deinit(&run.committed);
+    txn_unwritten_free(run.unwritten);
     buf_deinit(&run.intents.encoded);
     return st;
 }
@@ -156,18 +172,31 @@ struct bytes txn_items_of(uint16_t opcode, struct reader body, bool *out_makes_r
     return reader_bytes(&body, reader_left(&body));
 }
 
-/* The piece that a RESOLVE would write after `earlier` others, if the directory and the piece are in memory. */
+/* The items that a RESOLVE would write after `earlier` others, if the directory and the piece are in memory. */
 static struct bytes next_piece(struct op_view *view, const struct txn_header *header, uint32_t earlier, struct buf *row,
                                op_reads_each each, void *ctx)
 {
     struct bytes value;
     struct txn_record record;
-    if (!txn_directory_peek(view, header->attempt, each, ctx, &record)) return (struct bytes){0};
+    if (!txn_directory_peek(view, header->attempt, each, ctx, &record) || header->flags & TXN_FLAG_OUTCOME_ONLY)
+        return (struct bytes){0};
     bool commits = record.state == RECORD_COMMITTED || (record.state == RECORD_PREPARED && header->above != 0);
-    if (!commits || record.pieces - record.pieces_resolved <= earlier) return (struct bytes){0};
-    txn_piece_row(view, &record, record.pieces_resolved + earlier, row);
-    each(ctx, buf_view(row), (struct bytes){0}, true);
-    return view->get(view->ctx, buf_view(row), &value) == ST_OK ? value : (struct bytes){0};
+    if (!commits) return (struct bytes){0};
+    uint32_t skipped = txn_sorted_takes_steps(&record) ? 0 : earlier;
+    earlier -= skipped;
+    for (uint32_t number = record.pieces_resolved + skipped; number < record.pieces; number++) {
+        buf_clear(row);
+        txn_piece_row(view, &record, number, row);
+        each(ctx, buf_view(row), (struct bytes){0}, true);
+        if (view->get(view->ctx, buf_view(row), &value) != ST_OK) break;
+        struct reader rest = reader_of(txn_piece_rest(&record, number, value));
+        do {
+            struct bytes step = txn_sorted_next_step(&record, bytes_of(rest.p, reader_left(&rest)));
+            if (earlier-- == 0) return step;
+            reader_bytes(&rest, step.n);
+        } while (reader_left(&rest) != 0);
+    }
+    return (struct bytes){0};
 }
 
 uint64_t txn_bulk_attempt(const struct op *op)
@@ -296,18 +325,20 @@ static bool add_plain_key(void *ctx, struct bytes key, bool read)
 
 static const struct intent ALL_KEYS = {INTENT_READ, {(const uint8_t *)"", 0}, {(const uint8_t *)"\xff\xff\xff\xff", 4}};
 
-/* Heeds the records that were prepared up to a time; 0: all. */
-static enum status check_intents(struct op_view *view, struct intents *intents, hlc_t up_to)
+/* Heeds the records that were prepared up to a time; 0: all. With `committed` it checks as txn_check_read does. */
+static enum status check_intents(struct op_view *view, struct intents *intents, hlc_t up_to, struct buf *committed)
 {
     uint64_t priority;
     struct intent_query query = {.intents = buf_view(&intents->encoded),
-                                 .prepared_up_to = up_to != 0 ? up_to : UINT64_MAX};
+                                 .prepared_up_to = up_to != 0 ? up_to : UINT64_MAX,
+                                 .passes_staged = committed != NULL,
+                                 .committed = committed};
     enum status st = intents->count != 0 ? txn_directory_blocks(view, &query, &priority) : ST_OK;
     buf_deinit(&intents->encoded);
     return st;
 }
 
-enum status txn_check_plain(const struct op *op, struct op_view *view)
+static enum status check_plain(const struct op *op, struct op_view *view, struct buf *committed)
 {
     struct plain_keys keys = {.view = view};
     if (op->opcode == KV_HANDOVER) /* records are not handed over */
@@ -318,7 +349,23 @@ enum status txn_check_plain(const struct op *op, struct op_view *view)
     /* A read may pass over transactions that were prepared after it arrived, which keeps it from starving. A read of several keys
      * may not: it could see a write that depends on such a transaction. The time 1 is that of levels which heed no intents. */
     bool heeds_all = keys.count > 1 && view->intents_up_to != 1;
-    return check_intents(view, &keys.intents, heeds_all ? 0 : view->intents_up_to);
+    return check_intents(view, &keys.intents, heeds_all ? 0 : view->intents_up_to, committed);
+}
+
+enum status txn_check_plain(const struct op *op, struct op_view *view) { return check_plain(op, view, NULL); }
+
+static enum status run_plain_read(const struct op *op, struct op_view *view, struct buf *out)
+{
+    struct buf committed = {0};
+    struct txn_unwritten *unwritten = NULL;
+    enum status st = check_plain(op, view, &committed);
+    if (st == ST_OK) unwritten = txn_unwritten_new(view, buf_view(&committed), UINT64_MAX, LATER_COMMITS_HIDDEN);
+    if (unwritten != NULL) view = txn_unwritten_view(unwritten);
+    if (unwritten != NULL && op->opcode == KV_DBSIZE) view->as_of = true; /* so it counts, and trusts no counter */
+    if (st == ST_OK) st = kv_model.run(op, view, out);
+    txn_unwritten_free(unwritten);
+    buf_deinit(&committed);
+    return st;
 }
 
 /* These ops find their keys as they go, so they run on an overlay, which is checked before it is written. */
@@ -332,11 +379,11 @@ static enum status run_sweeping(const struct op *op, struct op_view *view, struc
     for (struct row_node *n = row_tree_first(&overlay.writes); st == ST_OK && n != NULL; n = row_tree_next(n))
         if (row_parse(n->key, &parts) && parts.space == SPACE_HEAD)
             intents_add(&written, (struct intent){.mode = INTENT_DELETE, .lo = n->key});
-    if (st == ST_OK) st = check_intents(view, &written, 0);
+    if (st == ST_OK) st = check_intents(view, &written, 0, NULL);
     if (st == ST_OK && op->opcode == KV_FLUSH) { /* an acknowledged transaction may have yet to create its keys */
         struct intents all = {0};
         intents_add(&all, ALL_KEYS);
-        st = check_intents(view, &all, 0);
+        st = check_intents(view, &all, 0, NULL);
     }
     if (st == ST_OK) op_overlay_commit(&overlay);
     op_overlay_deinit(&overlay);
@@ -345,7 +392,8 @@ static enum status run_sweeping(const struct op *op, struct op_view *view, struc
 
 enum status txn_run_plain(const struct op *op, struct op_view *view, struct buf *out)
 {
-    if (view->put != NULL && op_has(op->opcode, OP_FINDS_KEYS)) return run_sweeping(op, view, out);
+    if (view->put == NULL) return run_plain_read(op, view, out);
+    if (op_has(op->opcode, OP_FINDS_KEYS)) return run_sweeping(op, view, out);
     enum status st = txn_check_plain(op, view);
     return st == ST_OK ? kv_model.run(op, view, out) : st;
 }

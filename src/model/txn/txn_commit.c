@@ -57,13 +57,15 @@ static struct bytes piece_row(struct txn_run *run, const struct txn_record *reco
 /* ---- PREPARE ---- */
 
 /* Leaves in run->intents only those that it could not list. */
-static enum status list_intents(struct txn_run *run, struct txn_record *record, bool *out_listed)
+static enum status list_intents(struct txn_run *run, struct txn_record *record, size_t written_bytes, bool *out_listed)
 {
     struct intents ranges = {0};
     struct intent intent;
     record->flags |= run->header.flags & (TXN_FLAG_EXACT | TXN_FLAG_CROSS_TABLE);
     enum status st = txn_exact_add(run->kv.view, record, record->pieces, buf_view(&run->intents.encoded),
                                    kv_temp(&run->kv), out_listed);
+    if (record->flags & TXN_FLAG_MAPPED && (*out_listed || written_bytes != 0))
+        txn_exact_map(run->kv.view, record, written_bytes, buf_view(&run->intents.encoded), *out_listed);
     if (!*out_listed) return st;
     for (struct reader in = reader_of(buf_view(&run->intents.encoded)); intent_get(&in, &intent);)
         if (intent.hi.n != 0) intents_add(&ranges, intent);
@@ -110,6 +112,16 @@ static struct bytes writes_among(struct txn_run *run, struct bytes items)
     return buf_view(writes);
 }
 
+/* Only its first PREPARE can stage a record, as readers may rely on one that is not staged to block them. A map needs all pieces to
+ * have TXN_FLAG_EXACT. False if this one lacks it. */
+static bool note_staging(const struct txn_run *run, bool is_new, struct txn_record *record)
+{
+    uint64_t flags = run->header.flags;
+    if (is_new && flags & TXN_FLAG_STAGED) record->flags |= TXN_FLAG_STAGED | TXN_FLAG_MAPPED;
+    if (!(flags & TXN_FLAG_STAGED)) record->flags &= ~(uint64_t)TXN_FLAG_STAGED;
+    return !(record->flags & TXN_FLAG_MAPPED) || flags & TXN_FLAG_EXACT;
+}
+
 static enum status prepare(struct txn_run *run, struct txn_directory *d)
 {
     struct op_view *view = run->kv.view;
@@ -123,9 +135,12 @@ static enum status prepare(struct txn_run *run, struct txn_directory *d)
     struct bytes items = reader_bytes(body, reader_left(body));
     if (record.state != RECORD_PREPARED) return txn_verdict(run, VERDICT_ABORTED, view->ts);
     if (!has_room(run, d)) return txn_verdict(run, VERDICT_BLOCKED, 0);
+    if (!note_staging(run, !d->found, &record)) return txn_malformed(run);
     enum status st = txn_piece_validate(run, items, &piece);
     bool listed = false;
-    if (txn_going(run, st) && run->header.flags & TXN_FLAG_EXACT) st = list_intents(run, &record, &listed);
+    if (txn_going(run, st) && run->header.flags & TXN_FLAG_SORTED) items = writes_among(run, items);
+    if (txn_going(run, st) && run->header.flags & TXN_FLAG_EXACT)
+        st = list_intents(run, &record, piece.writes ? items.n : 0, &listed);
     else if (txn_going(run, st) && d->is_indexed && run->intents.encoded.n != 0) st = index_intents(run, d, &record);
     if (!txn_going(run, st)) return st;
 
@@ -133,10 +148,8 @@ static enum status prepare(struct txn_run *run, struct txn_directory *d)
     if (piece.guarded) record.flags |= TXN_FLAG_GUARDED;
     /* Without this flag, the piece's incarnations were counted without those of its tuples. */
     if (!(run->header.flags & TXN_FLAG_TUPLES)) record.flags &= ~(uint64_t)TXN_FLAG_TUPLES;
-    if (run->header.flags & TXN_FLAG_SORTED) {
+    if (run->header.flags & TXN_FLAG_SORTED)
         record.flags |= run->header.flags & (TXN_FLAG_SORTED | TXN_FLAG_STACKS | TXN_FLAG_FEW_INTENTS);
-        items = writes_among(run, items);
-    }
     if (piece.writes || listed) /* a list goes with its piece */
         view->put(view->ctx, piece_row(run, &record, record.pieces++), piece.writes ? items : BYTES_LIT(""));
     run->number = view->ts;
@@ -161,6 +174,7 @@ static void mark_committed(struct op_view *view, struct txn_record *record, hlc_
     ASSERT(commit_ts != 0);
     record->state = RECORD_COMMITTED;
     record->commit_ts = commit_ts;
+    record->flags &= ~(uint64_t)TXN_FLAG_STAGED;
     if (record->flags & TXN_FLAG_GUARDED) view->counters->guarded_ts = MAX(view->counters->guarded_ts, commit_ts);
     if (record->pieces_resolved == record->pieces) clear_intents(record);
 }
@@ -169,6 +183,7 @@ static void mark_aborted(struct txn_record *record)
 {
     ASSERT(record->state != RECORD_COMMITTED); /* model/txn invariant 1 */
     record->state = RECORD_ABORTED;
+    record->flags &= ~(uint64_t)TXN_FLAG_STAGED;
     clear_intents(record);
 }
 
@@ -222,34 +237,45 @@ enum status txn_op_settle(struct txn_run *run) { return with_directory(run, run-
 
 /* ---- finishing ---- */
 
+/* Writes the record's next piece, or a part of it. */
+static enum status write_piece(struct txn_run *run, struct txn_record *record, struct bytes row, bool *out_is_done)
+{
+    struct op_view *view = run->kv.view;
+    struct buf *items = kv_temp(&run->kv);
+    struct bytes stored;
+    hlc_t commit_ts = MUTATION("txn_commit_ts_too_low") ? record->prepare_ts : record->commit_ts;
+    enum status st = view->get(view->ctx, row, &stored);
+    if (st != ST_OK) return st == ST_NOT_FOUND ? ST_CORRUPT : st;
+    struct bytes rest = txn_piece_rest(record, record->pieces_resolved, stored);
+    bool sorted = record->flags & TXN_FLAG_SORTED && run->header.flags & TXN_FLAG_BULK;
+    buf_put_bytes(items, sorted ? txn_sorted_next_step(record, rest) : rest);
+    struct bytes left = sorted ? buf_view(items) : BYTES_LIT("");
+    st = sorted ? txn_sorted_apply(run, record, &left, commit_ts)
+                : txn_piece_apply(run, buf_view(items), commit_ts, record->flags);
+    if (st != ST_OK) return st;
+    *out_is_done = items->n - left.n == rest.n;
+    if (*out_is_done) record->written_bytes = 0;
+    else if (txn_sorted_takes_steps(record)) record->written_bytes += (uint32_t)(items->n - left.n);
+    else view->put(view->ctx, row, left);
+    return ST_OK;
+}
+
 static enum status resolve_piece(struct txn_run *run, struct txn_record *record)
 {
     struct op_view *view = run->kv.view;
     ASSERT(record->state != RECORD_PREPARED); /* model/txn invariant 2 */
     ASSERT(record->pieces_resolved < record->pieces);
-    struct bytes row = piece_row(run, record, record->pieces_resolved++), stored;
-    if (record->state == RECORD_COMMITTED) {
-        struct buf *items = kv_temp(&run->kv);
-        enum status st = view->get(view->ctx, row, &stored);
-        if (st != ST_OK) return st == ST_NOT_FOUND ? ST_CORRUPT : st;
-        buf_put_bytes(items, stored);
-        hlc_t commit_ts = MUTATION("txn_commit_ts_too_low") ? record->prepare_ts : record->commit_ts;
-        bool sorted = record->flags & TXN_FLAG_SORTED && run->header.flags & TXN_FLAG_BULK;
-        struct bytes left = buf_view(items);
-        st = sorted ? txn_sorted_apply(run, &left, commit_ts, record->flags)
-                    : txn_piece_apply(run, left, commit_ts, record->flags);
-        if (st != ST_OK) return st;
-        if (sorted && left.n != 0) { /* the next RESOLVE goes on with these */
-            record->pieces_resolved--;
-            view->put(view->ctx, row, left);
-            return ST_OK;
-        }
-    }
+    uint32_t number = record->pieces_resolved;
+    struct bytes row = piece_row(run, record, number);
+    bool is_done = true;
+    enum status st = record->state == RECORD_COMMITTED ? write_piece(run, record, row, &is_done) : ST_OK;
+    if (st != ST_OK || !is_done) return st;
+    record->pieces_resolved++;
     view->del(view->ctx, row);
-    return record->flags & TXN_FLAG_EXACT ? txn_exact_drop(view, record->attempt, record->pieces_resolved - 1) : ST_OK;
+    return record->flags & TXN_FLAG_EXACT ? txn_exact_drop(view, record, number) : ST_OK;
 }
 
-/* Writes one piece, or drops many. A record that knows its outcome already keeps it. */
+/* Writes a piece or a step of it, or drops many. A record that knows its outcome already keeps it. */
 static enum status resolve(struct txn_run *run, struct txn_directory *d)
 {
     struct txn_record record = d->record;
@@ -259,9 +285,11 @@ static enum status resolve(struct txn_run *run, struct txn_directory *d)
         mark_committed(run->kv.view, &record, run->header.above);
     if (record.state == RECORD_PREPARED) mark_aborted(&record);
     uint32_t at_once = record.state == RECORD_COMMITTED ? 1 : record.flags & TXN_FLAG_EXACT ? DROPPED_MAX : UINT32_MAX;
-    for (; st == ST_OK && at_once != 0 && record.pieces_resolved < record.pieces; at_once--)
+    bool writes = !(run->header.flags & TXN_FLAG_OUTCOME_ONLY);
+    for (; writes && st == ST_OK && at_once != 0 && record.pieces_resolved < record.pieces; at_once--)
         st = resolve_piece(run, &record);
-    if (st == ST_OK && record.span.modes != 0) st = txn_exact_narrow(run->kv.view, &record, kv_temp(&run->kv));
+    if (writes && st == ST_OK && record.span.modes != 0)
+        st = txn_exact_narrow(run->kv.view, &record, kv_temp(&run->kv));
     if (st != ST_OK) return st;
     uint32_t left = record.pieces - record.pieces_resolved;
     if (left == 0) clear_intents(&record);

@@ -19,6 +19,7 @@
 /* attempt u64 | owner u64 | priority u64 | prepare_ts u64 | commit_ts u64 | state u8 | is_decision u8 | flags varint |
  * pieces varint | pieces_resolved varint | decider lp | participants lp | intents lp |
  * with TXN_FLAG_INDEXED: seat varint | is_in_tree u8 |
+ * with TXN_FLAG_MAPPED: written_bytes varint | step_items varint |
  * with TXN_FLAG_EXACT: the span's modes u8 | first lp | last lp */
 void txn_record_put(const struct txn_record *record, struct buf *out)
 {
@@ -38,6 +39,10 @@ void txn_record_put(const struct txn_record *record, struct buf *out)
     if (record->flags & TXN_FLAG_INDEXED) {
         buf_put_varint(out, record->seat);
         buf_put_u8(out, record->is_in_tree);
+    }
+    if (record->flags & TXN_FLAG_MAPPED) {
+        buf_put_varint(out, record->written_bytes);
+        buf_put_varint(out, record->step_items);
     }
     if (!(record->flags & TXN_FLAG_EXACT)) return;
     buf_put_u8(out, record->span.modes);
@@ -64,6 +69,8 @@ bool txn_record_get(struct reader *in, struct txn_record *out)
     out->intents = reader_lp(in);
     out->seat = out->flags & TXN_FLAG_INDEXED ? (uint32_t)reader_varint(in) : 0;
     out->is_in_tree = out->flags & TXN_FLAG_INDEXED && reader_u8(in) != 0;
+    out->written_bytes = out->flags & TXN_FLAG_MAPPED ? (uint32_t)reader_varint(in) : 0;
+    out->step_items = out->flags & TXN_FLAG_MAPPED ? (uint32_t)reader_varint(in) : 0;
     out->span = (struct intent_span){0};
     if (out->flags & TXN_FLAG_EXACT) {
         out->span.modes = reader_u8(in);
@@ -361,13 +368,28 @@ struct check {
     uint64_t priority; /* with ST_LOCKED */
 };
 
+/* It reads no list, as the caller will look at the pieces anyway. */
+static void note_committed(struct check *c, const struct txn_record *record)
+{
+    size_t before = c->suspects.n;
+    if (c->ours.all == NULL) c->ours = searchable_of(c->query->intents);
+    note_suspects(record, &c->ours, &c->suspects);
+    if (c->suspects.n != before || record_blocks(record, &c->ours)) txn_record_put(record, c->query->committed);
+    c->suspects.n = before;
+}
+
 /* Looks at the record's flags and at the intents that it has itself. It does not call the view. */
 static enum status check_record(struct check *c, const struct txn_record *record)
 {
     const struct intent_query *query = c->query;
+    if (query->committed != NULL && record->state == RECORD_COMMITTED && record->flags & TXN_FLAG_MAPPED) {
+        note_committed(c, record);
+        return ST_OK;
+    }
     if (record->attempt == query->attempt || record->prepare_ts > query->prepared_up_to) return ST_OK;
     bool blocks = record->state == RECORD_PREPARED && (record->flags & query->any_of_flags) != 0;
-    if (!blocks && (record->intents.n != 0 || record->span.modes != 0)) {
+    bool is_passed = query->passes_staged && record->flags & TXN_FLAG_STAGED;
+    if (!blocks && !is_passed && (record->intents.n != 0 || record->span.modes != 0)) {
         if (c->ours.all == NULL) c->ours = searchable_of(query->intents);
         blocks = record_blocks(record, &c->ours);
         note_suspects(record, &c->ours, &c->suspects);
@@ -574,7 +596,9 @@ static void check_change(const struct txn_record *before, const struct txn_recor
     ASSERT(prepared || after->is_decision || after->pieces_resolved < after->pieces); /* 3 */
     ASSERT(after->state != RECORD_ABORTED || !has_intents);                           /* 4 */
     ASSERT(prepared || after->pieces_resolved < after->pieces || !has_intents);       /* 4 */
+    ASSERT(prepared || !(after->flags & TXN_FLAG_STAGED));                            /* 7 */
     if (before == NULL) return;
+    ASSERT(before->flags & TXN_FLAG_STAGED || !(after->flags & TXN_FLAG_STAGED)); /* 7 */
     ASSERT(after->attempt == before->attempt);
     ASSERT(after->prepare_ts == before->prepare_ts);
     ASSERT(before->state == RECORD_PREPARED || after->state == before->state);          /* 1 */

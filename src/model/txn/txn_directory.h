@@ -14,7 +14,7 @@
  *               0 u64 | number u32                            the other numbered rows
  *               0 u64 | 0xffffffff u32 | kind u8 | number u32   see enum txn_index_row
  *               attempt u64 | number u32                      a prepared piece: txn_item, to the end
- *             txn_exact.h has two more.
+ *             txn_exact.h has more.
  * Threading:  pure. */
 #ifndef CAIRN_MODEL_TXN_DIRECTORY_H
 #define CAIRN_MODEL_TXN_DIRECTORY_H
@@ -55,6 +55,9 @@ struct txn_record {
     /* With TXN_FLAG_INDEXED. */
     uint32_t seat; /* no other record of its bucket has it, so it names the record's own rows */
     bool is_in_tree;
+    /* With TXN_FLAG_MAPPED: a sorted piece is written in steps (txn_sorted.h). */
+    uint32_t written_bytes; /* of the next piece */
+    uint32_t step_items;    /* that the next step takes; 0: it is the first */
 };
 void txn_record_put(const struct txn_record *record, struct buf *out);
 /* False at the end, and if it is malformed: then in->failed is set. */
@@ -66,6 +69,10 @@ struct intent_query {
     uint64_t attempt;      /* its own record blocks nothing */
     hlc_t prepared_up_to;  /* records prepared later block nothing */
     uint64_t any_of_flags; /* a record with one of these blocks it, whatever their intents */
+    bool
+        passes_staged; /* for a read that locks nothing: the intents of a record with TXN_FLAG_STAGED do not block it */
+    /* Not NULL: a committed record with TXN_FLAG_MAPPED blocks nothing. It is appended here if it may have a conflicting intent. */
+    struct buf *committed;
 };
 /* ST_OK, ST_LOCKED with the priority of a record that blocks it, or the view's status. */
 enum status txn_directory_blocks(struct op_view *view, const struct intent_query *query, uint64_t *out_priority);
@@ -94,6 +101,13 @@ void txn_index_put(struct op_view *view, enum txn_index_row kind, uint32_t numbe
 /* These append a row's key. */
 void txn_attempt_row(const struct op_view *view, uint64_t attempt, uint32_t number, struct buf *out);
 void txn_piece_row(const struct op_view *view, const struct txn_record *record, uint32_t number, struct buf *out);
+
+/* What has yet to be written of a piece, given its row's value. */
+static inline struct bytes txn_piece_rest(const struct txn_record *record, uint32_t number, struct bytes stored)
+{
+    size_t written = number == record->pieces_resolved ? MIN(record->written_bytes, stored.n) : 0;
+    return written != 0 ? bytes_of(stored.p + written, stored.n - written) : stored;
+}
 
 /* Of the indexed records. */
 struct txn_summary {

@@ -4,9 +4,13 @@
 
 #include "base/mutation.h"
 
-#define LISTS_NUMBER UINT32_MAX /* in place of a piece's, in the rows of lists */
-#define BYTE_COST    8u         /* of going through a list, in the units of op_view.budget */
-#define LIST_COST    (4u * OP_ROW_COST)
+/* These stand in place of a piece's number in the keys of rows. */
+#define LISTS_NUMBER    UINT32_MAX
+#define LISTED_NUMBER   (UINT32_MAX - 1)
+#define UNLISTED_NUMBER (UINT32_MAX - 2)
+
+#define BYTE_COST       8u /* of going through a list, in the units of op_view.budget */
+#define LIST_COST       (4u * OP_ROW_COST)
 
 static void list_row(const struct op_view *view, uint64_t attempt, struct bytes last, struct buf *out)
 {
@@ -20,6 +24,20 @@ static void link_row(const struct op_view *view, uint64_t attempt, uint32_t piec
     buf_clear(out);
     txn_attempt_row(view, attempt, piece, out);
     buf_put_u8(out, 0);
+}
+
+static void listed_row(const struct op_view *view, uint64_t attempt, struct bytes last, struct buf *out)
+{
+    buf_clear(out);
+    txn_attempt_row(view, attempt, LISTED_NUMBER, out);
+    buf_put_bytes(out, last);
+}
+
+static void unlisted_row(const struct op_view *view, uint64_t attempt, uint32_t piece, struct buf *out)
+{
+    buf_clear(out);
+    txn_attempt_row(view, attempt, UNLISTED_NUMBER, out);
+    buf_put_be32(out, piece);
 }
 
 /* Calls each with the lists that end at or above a head row. *out_prefix is where a list's last head row begins in its key. */
@@ -91,7 +109,7 @@ enum status txn_exact_add(struct op_view *view, struct txn_record *record, uint3
     struct buf list = {0}, row = {0}, next = {0};
     struct intent_span added;
     enum status st = ST_OK;
-    ASSERT(piece != LISTS_NUMBER && space->n == 0);
+    ASSERT(piece < UNLISTED_NUMBER && space->n == 0);
     bool fits = encode_list(intents, &list, &added) && added.modes != 0;
     if (fits && record->span.modes != 0 && bytes_compare(added.first, record->span.last) <= 0)
         st = first_listed(view, record->attempt, added.first, &next);
@@ -109,17 +127,22 @@ enum status txn_exact_add(struct op_view *view, struct txn_record *record, uint3
     return st;
 }
 
-enum status txn_exact_drop(struct op_view *view, uint64_t attempt, uint32_t piece)
+enum status txn_exact_drop(struct op_view *view, const struct txn_record *record, uint32_t piece)
 {
-    struct buf link = {0}, list = {0};
+    struct buf link = {0}, list = {0}, entry = {0};
     struct bytes last;
-    link_row(view, attempt, piece, &link);
+    link_row(view, record->attempt, piece, &link);
     enum status st = view->get(view->ctx, buf_view(&link), &last);
     if (st == ST_OK) {
-        list_row(view, attempt, last, &list);
+        list_row(view, record->attempt, last, &list);
+        listed_row(view, record->attempt, last, &entry);
         view->del(view->ctx, buf_view(&list));
         view->del(view->ctx, buf_view(&link));
+    } else {
+        unlisted_row(view, record->attempt, piece, &entry);
     }
+    if (record->flags & TXN_FLAG_MAPPED) view->del(view->ctx, buf_view(&entry));
+    buf_deinit(&entry);
     buf_deinit(&link);
     buf_deinit(&list);
     return st == ST_NOT_FOUND ? ST_OK : st;
@@ -190,4 +213,89 @@ enum status txn_exact_blocks(struct op_view *view, uint64_t attempt, uint8_t mod
     }
     buf_deinit(&s.row);
     return st != ST_OK ? st : s.status;
+}
+
+/* ---- the map ---- */
+
+bool mapped_piece_get(struct reader *in, struct mapped_piece *out)
+{
+    if (reader_left(in) == 0) return false;
+    out->number = (uint32_t)reader_varint(in);
+    out->bytes = reader_varint(in);
+    out->first = reader_lp(in);
+    out->last = reader_lp(in);
+    return !in->failed;
+}
+
+void txn_exact_map(struct op_view *view, const struct txn_record *record, size_t piece_bytes, struct bytes intents,
+                   bool is_listed)
+{
+    struct bytes first = {0}, last = {0};
+    struct buf row = {0}, entry = {0};
+    struct intent intent;
+    for (struct reader in = reader_of(intents); intent_get(&in, &intent);) {
+        if (intent.hi.n != 0) continue;
+        if (first.n == 0 || bytes_compare(intent.lo, first) < 0) first = intent.lo;
+        if (bytes_compare(intent.lo, last) > 0) last = intent.lo;
+    }
+    if (first.n == 0) return; /* it has only chunks of the journal */
+    buf_put_varint(&entry, record->pieces);
+    buf_put_varint(&entry, piece_bytes);
+    buf_put_lp(&entry, first);
+    buf_put_lp(&entry, last);
+    if (is_listed) listed_row(view, record->attempt, last, &row);
+    else unlisted_row(view, record->attempt, record->pieces, &row);
+    view->put(view->ctx, buf_view(&row), buf_view(&entry));
+    buf_deinit(&row);
+    buf_deinit(&entry);
+}
+
+static bool take_entries(void *out, struct bytes row, struct bytes entry)
+{
+    buf_put_bytes(out, entry);
+    return true;
+}
+
+static bool take_one_entry(void *out, struct bytes row, struct bytes entry) { return !take_entries(out, row, entry); }
+
+static bool begins_below(struct bytes entry, struct bytes row)
+{
+    struct reader in = reader_of(entry);
+    struct mapped_piece piece;
+    return mapped_piece_get(&in, &piece) && bytes_compare(piece.first, row) < 0;
+}
+
+/* The searches stay within the span, so they do not step over the tombstones of the pieces that have been written. */
+enum status txn_exact_find_listed(struct op_view *view, const struct txn_record *record, struct bytes lo,
+                                  struct bytes hi, bool reverse, struct buf *out)
+{
+    const struct intent_span *span = &record->span;
+    struct buf first = {0}, near = {0}, end = {0};
+    ASSERT(out->n == 0);
+    if (span->modes == 0 || bytes_compare(span->last, lo) < 0 || bytes_compare(hi, span->first) <= 0) return ST_OK;
+    listed_row(view, record->attempt, bytes_compare(lo, span->first) > 0 ? lo : span->first, &first);
+    listed_row(view, record->attempt, hi, &near);
+    txn_attempt_row(view, record->attempt, LISTED_NUMBER + 1, &end);
+    enum status st = view->scan(view->ctx, buf_view(reverse ? &near : &first), buf_view(&end), false, take_one_entry,
+                                out);
+    if (st == ST_OK && reverse && !begins_below(buf_view(out), hi)) {
+        buf_clear(out);
+        st = view->scan(view->ctx, buf_view(&first), buf_view(&near), true, take_one_entry, out);
+    }
+    buf_deinit(&first);
+    buf_deinit(&near);
+    buf_deinit(&end);
+    return st;
+}
+
+enum status txn_exact_find_unlisted(struct op_view *view, const struct txn_record *record, struct buf *out)
+{
+    struct buf lo = {0}, hi = {0};
+    if (record->intents.n == 0) return ST_OK; /* it has those of such pieces itself */
+    unlisted_row(view, record->attempt, record->pieces_resolved, &lo);
+    unlisted_row(view, record->attempt, UINT32_MAX, &hi);
+    enum status st = view->scan(view->ctx, buf_view(&lo), buf_view(&hi), false, take_entries, out);
+    buf_deinit(&lo);
+    buf_deinit(&hi);
+    return st;
 }

@@ -8,6 +8,7 @@
 
 #include "model/kv/kv_internal.h"
 #include "model/txn/txn_directory.h"
+#include "model/txn/txn_unwritten.h"
 
 struct txn_run {
     struct kv_run kv;
@@ -15,9 +16,11 @@ struct txn_run {
     enum txn_verdict verdict;
     uint64_t number;
     struct buf rest;
-    struct intents intents; /* of the op */
-    struct bytes fields;    /* that a read names (txn_tuples.h); empty: all */
-    struct buf projected;   /* the text of the last head that was projected on those */
+    struct intents intents;          /* of the op */
+    struct bytes fields;             /* that a read names (txn_tuples.h); empty: all */
+    struct buf projected;            /* the text of the last head that was projected on those */
+    struct buf committed;            /* see txn_check_read */
+    struct txn_unwritten *unwritten; /* not NULL: kv.view is its view */
 };
 
 static inline enum status txn_verdict(struct txn_run *run, enum txn_verdict verdict, uint64_t number)
@@ -41,6 +44,9 @@ static inline bool txn_going(const struct txn_run *run, enum status st)
 /* Checks the header's guard and run->intents against the records prepared up to a time. A guard that is out of date becomes the
  * verdict. ST_LOCKED: run->number is the priority of the transaction in the way. */
 enum status txn_check_others(struct txn_run *run, hlc_t prepared_up_to);
+/* The same for a read that locks nothing. No large commit is in its way, but for the moment of its decision. Those that have been
+ * committed and may have yet to write what it reads are left in run->committed, for txn_unwritten_new. */
+enum status txn_check_read(struct txn_run *run, hlc_t prepared_up_to);
 
 static inline bool txn_has_history(const struct op_view *view, hlc_t ts)
 {
@@ -97,6 +103,7 @@ struct piece_summary {
 enum status txn_piece_validate(struct txn_run *run, struct bytes items, struct piece_summary *out);
 /* Writes what a validated piece says, as of commit_ts. */
 enum status txn_piece_apply(struct txn_run *run, struct bytes items, hlc_t commit_ts, uint64_t flags);
+void txn_piece_write_head(struct kv_run *kv, struct kv_key *k, const struct txn_item *item); /* an ITEM_HEAD */
 
 /* txn_append.c. Replaces the appends of a validated piece by puts. VERDICT_MOVED: a head is gone, or its batch would lie in another
  * partition. */

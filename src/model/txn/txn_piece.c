@@ -247,7 +247,7 @@ enum status txn_piece_validate(struct txn_run *run, struct bytes items, struct p
 
 /* ---- writing ---- */
 
-static void write_head(struct kv_run *kv, struct kv_key *k, const struct txn_item *item)
+void txn_piece_write_head(struct kv_run *kv, struct kv_key *k, const struct txn_item *item)
 {
     struct op_view *view = kv->view;
     struct reader in = reader_of(item->value);
@@ -292,7 +292,7 @@ static enum status write_items(struct kv_run *kv, struct bytes items, uint64_t f
                                                  : kv_open_stored(kv, &k, item.key);
         if (st != ST_OK) return st;
         if (item.kind == ITEM_DELETE) kv_delete(kv, &k);
-        else if (item.kind == ITEM_HEAD) write_head(kv, &k, &item);
+        else if (item.kind == ITEM_HEAD) txn_piece_write_head(kv, &k, &item);
         else if (item.kind != ITEM_PATCH) write_string(kv, &k, &item, flags);
     }
     return ST_OK;

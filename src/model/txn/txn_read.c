@@ -116,10 +116,20 @@ static enum status scan_elements(struct txn_run *run, const struct kv_key *k, st
                       (run->header.flags & TXN_FLAG_REVERSE) != 0, add_element, page);
 }
 
+/* The op waits for no intent, as it names the version that it wants. */
+static enum status show_unwritten_key(struct txn_run *run, struct bytes key)
+{
+    if (run->kv.view->counters->transactions == 0) return ST_OK;
+    intents_add_key(&run->intents, run->kv.view, key, INTENT_READ);
+    struct intent_query query = {.intents = buf_view(&run->intents.encoded), .committed = &run->committed};
+    enum status st = txn_directory_blocks(run->kv.view, &query, &(uint64_t){0});
+    if (st == ST_OK) txn_show_unwritten(run, UINT64_MAX);
+    return st;
+}
+
 enum status txn_op_elements(struct txn_run *run)
 {
     struct reader *body = &run->kv.body;
-    struct op_view *view = run->kv.view;
     struct element_page page = {.rows = kv_temp(&run->kv), .bytes_max = ELEMENTS_BYTES};
     struct kv_key k;
     uint64_t version = reader_varint(body);
@@ -127,8 +137,10 @@ enum status txn_op_elements(struct txn_run *run)
     struct bytes key = reader_lp(body), lo = reader_lp(body), hi = reader_lp(body);
     if (!reader_done(body) || page.count_max == 0) return txn_malformed(run);
     enum status st = kv_through_rows(&run->kv, page.count_max);
+    if (st == ST_OK) st = show_unwritten_key(run, key);
     if (st == ST_OK) st = kv_open_stored(&run->kv, &k, key);
     if (st != ST_OK) return st;
+    struct op_view *view = run->kv.view;
     if (k.head.type == KV_NONE || k.head.version != version) return txn_verdict(run, VERDICT_CONFLICT, 0);
     if (run->header.flags & TXN_FLAG_POINT) {
         struct bytes row = element_row(run, &k, lo), value;
@@ -212,12 +224,23 @@ hlc_t txn_newest_time(const struct txn_run *run)
     return MIN(view->ts, MAX(view->intents_up_to, run->header.above));
 }
 
-enum status txn_wait_for(struct txn_run *run, hlc_t ts)
+static enum status wait_by(struct txn_run *run, hlc_t ts, enum status (*check)(struct txn_run *run, hlc_t up_to))
 {
     if (run->kv.view->ts < MAX(ts, run->header.above)) return ST_LOCKED;
     if (run->header.flags & TXN_FLAG_UNCERTAIN) ts = MAX(ts, txn_newest_time(run));
     if (heeds_no_intents(run->kv.view)) ts = 1;
-    return txn_check_others(run, MUTATION("txn_snapshot_ignores_intents") ? 0 : ts);
+    return check(run, MUTATION("txn_snapshot_ignores_intents") ? 0 : ts);
+}
+
+enum status txn_wait_for(struct txn_run *run, hlc_t ts) { return wait_by(run, ts, txn_check_others); }
+enum status txn_wait_to_read(struct txn_run *run, hlc_t ts) { return wait_by(run, ts, txn_check_read); }
+
+void txn_show_unwritten(struct txn_run *run, hlc_t ts)
+{
+    enum later_commits later = run->header.flags & TXN_FLAG_UNCERTAIN ? LATER_COMMITS_CONFLICT : LATER_COMMITS_HIDDEN;
+    ASSERT(run->unwritten == NULL);
+    run->unwritten = txn_unwritten_new(run->kv.view, buf_view(&run->committed), ts, later);
+    if (run->unwritten != NULL) run->kv.view = txn_unwritten_view(run->unwritten);
 }
 
 hlc_t txn_time_to_read_at(struct txn_run *run, hlc_t named)
@@ -342,8 +365,9 @@ enum status txn_op_read(struct txn_run *run)
     if (count == 0) return txn_malformed(run);
     hlc_t ts = locking ? view->ts : read_ts != 0 ? read_ts : txn_newest_time(run);
     enum status st = kv_through_rows(&run->kv, count / 8); /* look-ups cost less than a scan's rows */
-    if (st == ST_OK) st = txn_wait_for(run, ts);
+    if (st == ST_OK) st = (locking ? txn_wait_for : txn_wait_to_read)(run, ts);
     if (!txn_going(run, st)) return st;
+    txn_show_unwritten(run, read_ts != 0 ? read_ts : UINT64_MAX);
     bool many = count >= MANY_KEYS, on_worker = view->budget == NULL;
     if (many && locking && !on_worker) return ST_TOO_LARGE;
     run->number = ts;
@@ -397,7 +421,12 @@ static enum status run_inner_op(struct txn_run *run, const struct op *inner, con
     if (st != ST_OK) return st;
     run->number = MAX(then->ts, k.stored.version);
     buf_put_varint(&run->rest, k.head.type != KV_NONE ? k.head.version : 0);
-    return op_run(inner, then, &run->rest);
+    /* The intents have been checked for this time. The inner op would check them for the present. */
+    struct op_counters counters = *then->counters;
+    struct op_view checked = *then;
+    counters.transactions = 0;
+    checked.counters = &counters;
+    return op_run(inner, &checked, &run->rest);
 }
 
 enum status txn_op_read_at(struct txn_run *run)
@@ -420,7 +449,9 @@ enum status txn_op_read_at(struct txn_run *run)
     else intents_add(&run->intents, (struct intent){INTENT_READ, BYTES_LIT(""), BYTES_LIT("\xff\xff\xff\xff")});
     hlc_t ts = read_ts != 0 ? read_ts : txn_newest_time(run);
     bool unchanged = false;
-    enum status st = txn_wait_for(run, ts);
+    enum status st = txn_wait_to_read(run, ts);
+    if (txn_going(run, st)) txn_show_unwritten(run, read_ts != 0 ? ts : UINT64_MAX);
+    view = run->kv.view;
     if (txn_going(run, st)) st = is_unchanged_since(run, key, read_ts != 0 ? ts : UINT64_MAX, &unchanged);
     if (!txn_going(run, st)) return st;
     if (unchanged || MUTATION("key_read_passes_its_snapshot")) {
@@ -457,6 +488,7 @@ static bool may_be_decided(const struct txn_record *record, uint32_t own_rows)
     struct reader in = reader_of(record->decider);
     struct txn_address decider;
     if (record->state != RECORD_PREPARED || record->pieces == 0 || !txn_address_get(&in, &decider)) return false;
+    if (record->flags & TXN_FLAG_STAGED) return false;
     return decider.rows == own_rows || record->flags & TXN_FLAG_CROSS_TABLE;
 }
 

@@ -19,6 +19,10 @@ enum status txn_with_key_at(struct txn_run *run, struct bytes key, hlc_t ts,
 hlc_t txn_newest_time(const struct txn_run *run);
 /* Waits until nothing can commit at or below ts any more among run->intents. */
 enum status txn_wait_for(struct txn_run *run, hlc_t ts);
+/* The same for a read that locks nothing, by txn_check_read. */
+enum status txn_wait_to_read(struct txn_run *run, hlc_t ts);
+/* After that: run->kv.view shows the writes of run->committed up to a time, for the rest of the op. UINT64_MAX: all. */
+void txn_show_unwritten(struct txn_run *run, hlc_t ts);
 /* The time at which to read: the op's own, or with TXN_FLAG_TAKES_SNAPSHOT the partition's. That is a snapshot of the table if no other
  * partition has keys of it, and if no transaction is prepared here, whose commit another table may have stamped later. */
 hlc_t txn_time_to_read_at(struct txn_run *run, hlc_t named);

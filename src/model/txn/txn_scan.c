@@ -356,12 +356,16 @@ static void put_scan_end(struct scan *s, struct bytes lo, struct bytes hi)
     }
 }
 
+/* The caller holds up readers meanwhile. It only has to commit later, so it does not wait until a large commit is written. */
 static enum status await_records(struct txn_run *run, struct intent rows, hlc_t ts)
 {
+    struct op_view *view = run->kv.view;
     rows.mode = INTENT_DELETE; /* which conflicts with all */
     intents_add(&run->intents, rows);
-    enum status st = txn_wait_for(run, ts);
-    if (txn_going(run, st)) run->number = ts;
+    struct intent_query query = {buf_view(&run->intents.encoded), run->header.attempt, ts,
+                                 .committed = &run->committed};
+    enum status st = txn_directory_blocks(view, &query, &run->number);
+    if (st == ST_OK) run->number = run->committed.n != 0 ? view->ts : ts;
     return st;
 }
 
@@ -471,7 +475,8 @@ static enum status scan_ranges(struct scan s, struct reader in)
     }
     size_t count = BUF_COUNT(*ranges, struct asked_range);
     enum status st = kv_through_rows(&run->kv, count);
-    if (st == ST_OK) st = txn_wait_for(run, s.ts);
+    if (st == ST_OK) st = txn_wait_to_read(run, s.ts);
+    if (txn_going(run, st)) txn_show_unwritten(run, s.ts);
     if (txn_going(run, st)) run->number = s.ts;
     if (count == 0) return st;
     struct range_list l = {s, .range = BUF_ITEMS(*ranges, struct asked_range)};
@@ -508,9 +513,10 @@ static enum status scan_leaving_gaps(struct txn_run *run, struct value_gaps *gap
     struct intent rows = txn_range_rows(run, lo, hi);
     if (run->header.flags & TXN_FLAG_AWAIT_RECORDS) return await_records(run, rows, s.ts);
     intents_add(&run->intents, rows);
-    enum status st = txn_wait_for(run, s.ts);
+    enum status st = txn_wait_to_read(run, s.ts);
     if (txn_going(run, st) && run->header.flags & TXN_FLAG_BULK && kv->view->budget != NULL) st = ST_TOO_LARGE;
     if (!txn_going(run, st)) return st;
+    txn_show_unwritten(run, s.ts);
     run->number = s.ts;
     return scan_range(s, rows, lo, hi);
 }
@@ -554,7 +560,9 @@ enum status txn_op_written(struct txn_run *run)
     struct txn_written ask;
     if (!txn_written_get(&run->kv.body, &ask) || !place_ordered(run->kv.view->by)) return txn_malformed(run);
     if (!MUTATION("written_keys_not_awaited")) intents_add(&run->intents, txn_range_rows(run, ask.lo, ask.hi));
-    enum status st = txn_wait_for(run, ask.read_ts);
+    enum status st = txn_wait_to_read(run, ask.read_ts);
+    /* Also if the commit is later than the read, whose copy may be later still. */
+    if (txn_going(run, st) && run->committed.n != 0) return txn_verdict(run, VERDICT_CONFLICT, 0);
     if (txn_going(run, st)) run->number = ask.read_ts;
     return st;
 }

@@ -13,7 +13,10 @@
  * - RESOLVE packs the old values into blocks of up to 256 keys, each one row (model/view/history_blocks.h). Readers of
  *   the past get them merged with ordinary history. A block among the keys of an earlier one is stacked on that, so
  *   one seek finds all blocks of a key. Where the stack is full, the piece writes ordinary history.
- * - RESOLVE deletes 1,024 or more neighbouring keys with one range tombstone, so later scans do not step over them. */
+ * - RESOLVE deletes 1,024 or more neighbouring keys with one range tombstone, so later scans do not step over them.
+ * - RESOLVE writes a piece in steps of about equal work. How large the old values are is known only when they are read, so each step
+ *   sets the number of items of the next, in the record. The leader can thus tell which keys the coming steps will read, and fetches
+ *   each once (replica/fetch/write_fetch.c). The number is a power of two, so that it rarely changes under such a forecast. */
 #include "model/txn/txn_sorted.h"
 
 #include "base/mutation.h"
@@ -27,11 +30,17 @@
 #include "model/view/version_log.h"
 #include "store/rows/history.h"
 
-#define OLD_BYTES_MAX (4u << 20) /* of values that one op replaces */
-#define FIRST_LOG_ROW (1u << 31) /* the items that take the ordinary way number theirs from 0 */
-#define RUN_MIN       1024u /* fewer deleted neighbours are not worth a range tombstone, which every read pays for */
-#define KEYS_A_STACK  16u   /* a piece with fewer would read more of the earlier blocks than it saves */
-#define RUN_MIN_FEW   2u    /* with TXN_FLAG_FEW_INTENTS */
+#define OLD_BYTES_MAX    (4u << 20) /* of values that one op replaces */
+#define FIRST_LOG_ROW    (1u << 31) /* the items that take the ordinary way number theirs from 0 */
+#define RUN_MIN          1024u /* fewer deleted neighbours are not worth a range tombstone, which every read pays for */
+#define KEYS_A_STACK     16u   /* a piece with fewer would read more of the earlier blocks than it saves */
+#define RUN_MIN_FEW      2u    /* with TXN_FLAG_FEW_INTENTS */
+
+/* All replicas must take the same steps, so these never change. */
+#define STEP_WORK        (2u << 20) /* in bytes of items and old values, and … */
+#define ITEM_WORK        192u       /* … so many for each item */
+#define FIRST_STEP_ITEMS 1024u
+#define STEP_ITEMS_FEW   2u /* with TXN_FLAG_FEW_INTENTS */
 
 /* ---- validating ---- */
 
@@ -223,8 +232,31 @@ static enum status write_items(struct writing *w, struct bytes *items, size_t co
     return st;
 }
 
-enum status txn_sorted_apply(struct txn_run *run, struct bytes *items, hlc_t commit_ts, uint64_t flags)
+struct bytes txn_sorted_next_step(const struct txn_record *record, struct bytes rest)
 {
+    struct reader in = reader_of(rest), end = in;
+    struct txn_item item, last = {0};
+    if (!txn_sorted_takes_steps(record)) return rest;
+    size_t wanted = record->step_items != 0 ? record->step_items : FIRST_STEP_ITEMS;
+    if (record->flags & TXN_FLAG_FEW_INTENTS) wanted = STEP_ITEMS_FEW;
+    for (size_t count = 0; txn_item_get(&in, &item); count++, end = in, last = item)
+        if (count >= wanted && !bytes_equal(item.key, last.key)) return bytes_of(rest.p, rest.n - reader_left(&end));
+    return rest;
+}
+
+static uint32_t items_of_next_step(struct bytes written, size_t old_bytes)
+{
+    struct txn_item item;
+    uint64_t count = 0;
+    for (struct reader in = reader_of(written); txn_item_get(&in, &item);) count++;
+    uint64_t fitting = STEP_WORK / (ITEM_WORK + (written.n + old_bytes) / MAX(count, 1));
+    return 1u << (63 - __builtin_clzll(MAX(fitting, 1)));
+}
+
+enum status txn_sorted_apply(struct txn_run *run, struct txn_record *record, struct bytes *items, hlc_t commit_ts)
+{
+    const struct bytes given = *items;
+    uint64_t flags = record->flags;
     struct op_view *view = run->kv.view;
     struct writing w = {.view = view,
                         .commit_ts = commit_ts,
@@ -256,5 +288,6 @@ enum status txn_sorted_apply(struct txn_run *run, struct bytes *items, hlc_t com
         *items = BYTES_LIT("");
     }
     heads_view_deinit(&w.heads);
+    record->step_items = items_of_next_step(bytes_of(given.p, given.n - items->n), w.old_bytes);
     return st == ST_OK && w.others->n != 0 ? txn_piece_apply(run, buf_view(w.others), commit_ts, flags) : st;
 }

@@ -9,7 +9,7 @@
 #ifndef CAIRN_MODEL_TXN_SORTED_H
 #define CAIRN_MODEL_TXN_SORTED_H
 
-#include "model/txn/txn_op.h"
+#include "model/txn/txn_directory.h"
 
 struct txn_run;
 /* Whether the history shows that all keys that a piece has read under a lock are unchanged. False says nothing. */
@@ -17,6 +17,14 @@ enum status txn_sorted_probe(struct txn_run *run, struct bytes items, bool *out_
 /* Whether that answer covers an item. */
 bool txn_sorted_probe_covers(const struct txn_item *item);
 /* Writes the first items of a piece, a bounded amount, and leaves the others in *items. `flags` are the record's. */
-enum status txn_sorted_apply(struct txn_run *run, struct bytes *items, hlc_t commit_ts, uint64_t flags);
+enum status txn_sorted_apply(struct txn_run *run, struct txn_record *record, struct bytes *items, hlc_t commit_ts);
+
+/* Any other record has its piece stored again if a RESOLVE leaves some of it. */
+static inline bool txn_sorted_takes_steps(const struct txn_record *record)
+{
+    return record->flags & TXN_FLAG_SORTED && record->flags & TXN_FLAG_MAPPED;
+}
+/* The items that the record's next RESOLVE is given, of those that are left of a piece. It parts no items of one key. */
+struct bytes txn_sorted_next_step(const struct txn_record *record, struct bytes rest);
 
 #endif

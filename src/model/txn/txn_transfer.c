@@ -365,6 +365,16 @@ static bool is_head_position(const struct export_position *position)
     return position->row.n == 0 || (position->row.n > 2 && position->row.p[2] == SPACE_HEAD);
 }
 
+/* An export reads the stored rows, so it waits for the pieces of a commit up to its time. */
+static enum status await_rows(struct txn_run *run, hlc_t ts)
+{
+    struct txn_record record;
+    enum status st = txn_check_read(run, ts);
+    for (struct reader in = reader_of(buf_view(&run->committed)); txn_going(run, st) && txn_record_get(&in, &record);)
+        if (record.commit_ts <= ts) st = ST_LOCKED;
+    return st;
+}
+
 enum status txn_op_export(struct txn_run *run)
 {
     struct kv_run *kv = &run->kv;
@@ -383,7 +393,7 @@ enum status txn_op_export(struct txn_run *run)
     intents_add(&run->intents, (struct intent){INTENT_READ, BYTES_LIT(""), BYTES_LIT("\xff\xff\xff\xff")});
     bool awaits_intents = read_ts != 0 && !MUTATION("backup_ignores_intents");
     if (MUTATION("branch_leaves_intents")) awaits_intents = false;
-    enum status st = awaits_intents ? txn_check_others(run, read_ts) : ST_OK;
+    enum status st = awaits_intents ? await_rows(run, read_ts) : ST_OK;
     if (!txn_going(run, st)) return st;
     /* A partition that has never had a key needs no history. So an unused table does not prevent a branch of the past. */
     bool was_empty = view->counters->keys == 0 && view->counters->last_delete == 0 &&

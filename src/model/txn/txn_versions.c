@@ -66,7 +66,7 @@ static enum status find_resolved(struct txn_run *run, hlc_t *out)
     *out = view->ts;
     for (struct reader in = reader_of(buf_view(records)); st == ST_OK && txn_record_get(&in, &record);) {
         if (record.pieces_resolved == record.pieces || record.state == RECORD_ABORTED) continue;
-        if (MUTATION("versions_pass_an_intent")) continue;
+        if (record.flags & TXN_FLAG_STAGED || MUTATION("versions_pass_an_intent")) continue;
         *out = MIN(*out, record.state == RECORD_PREPARED ? record.prepare_ts : record.commit_ts - 1);
     }
     return st;

@@ -6,6 +6,7 @@
  * Answer:    the model only waits until nothing can commit in the range at or below read_ts, and leaves the rest of the answer
  *            empty. The leader fills it from its memory (replica/txn/recent_writes.h): the earliest `since` that it can answer
  *            for (a varint), and if this `since` is no earlier, keys (lp, to the end). An empty rest means that it cannot say.
+ *            So does VERDICT_CONFLICT: a large commit has yet to write keys there, which reads see already (txn_unwritten.h).
  * Threading: pure. */
 #ifndef CAIRN_MODEL_TXN_WRITTEN_H
 #define CAIRN_MODEL_TXN_WRITTEN_H

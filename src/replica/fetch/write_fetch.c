@@ -5,7 +5,11 @@
  * submitted anew. So whatever happens to its partition meanwhile, it is treated as one that the network has delayed.
  *
  * A RESOLVE does not name its piece, but writes the next one. So those of one transaction keep their order, and each fetches the
- * piece that will be next after those before it. If that turns out wrong, apply fetches what it misses. */
+ * piece that will be next after those before it. If that turns out wrong, apply fetches what it misses.
+ *
+ * The steps of large commits also take turns here. Each keeps a worker busy for milliseconds, and a read or a write may have to wait for
+ * all entries that are in the log before it. So a partition has only two steps there, one being applied and one being replicated. While
+ * reads wait, it lets the log run empty, because its time stands still until then (replica_lead.c). */
 #include "replica/fetch/write_fetch.h"
 
 #include "base/mem.h"
@@ -17,6 +21,7 @@
 #define WRITES_MAX   256u        /* of a store; further ones are proposed at once */
 #define BYTES_MAX    (64u << 20) /* of their ops; likewise */
 #define OP_BYTES_MIN 1024u       /* a shorter op names few rows, unless it is a RESOLVE */
+#define STEPS_MAX    2u          /* of large commits, in the log of one partition */
 
 /*   FETCHING ──► FETCHED ──► SUBMITTED ──► freed when the write is answered */
 enum write_state { WRITE_FETCHING, WRITE_FETCHED, WRITE_SUBMITTED };
@@ -29,6 +34,7 @@ struct write_fetch {
                  struct bytes result); /* the request's own */
     size_t op_bytes;
     uint64_t resolves; /* the attempt of a RESOLVE; else 0 */
+    bool is_step;      /* of a large commit */
     struct cold_search search;
     enum write_state state;
     unsigned looks_left; /* 0: all of its rows have been named */
@@ -67,17 +73,45 @@ static void end_write(struct write_fetch *w, enum status st, bool maybe_executed
     q->done(q, st, maybe_executed, result);
 }
 
+static bool is_step_of(const struct write_fetch *w, const struct replica *r, enum write_state state)
+{
+    return w->is_step && w->replica == r && w->state == state;
+}
+
+/* The next step is looked at in a later task, as its replica is in the middle of an entry. */
 static void on_answer(struct replica_request *q, enum status st, bool maybe_executed, struct bytes result)
 {
+    struct list *all = &q->replica->host->write_fetch.all;
     struct write_fetch *w = find(q->replica->host, q);
     ASSERT(w != NULL && w->state == WRITE_SUBMITTED);
+    struct link *k = w->is_step ? list_first(all) : NULL;
+    while (k != NULL && !is_step_of(write_at(k), w->replica, WRITE_FETCHED)) k = list_next(all, k);
+    if (k != NULL) {
+        write_at(k)->state = WRITE_FETCHING;
+        fetch_set_add(write_at(k)->search.rows, &(struct row_names){0});
+    }
     end_write(w, st, maybe_executed, result);
+}
+
+static bool has_room_for_step(struct replica *r)
+{
+    struct list *all = &r->host->write_fetch.all;
+    unsigned steps = 0;
+    for (struct link *k = list_first(all); k != NULL; k = list_next(all, k))
+        steps += is_step_of(write_at(k), r, WRITE_SUBMITTED);
+    return steps == 0 || (steps < STEPS_MAX && list_empty(&queues(r)->reads));
+}
+
+static bool may_submit(const struct write_fetch *w)
+{
+    return w->state == WRITE_FETCHED && count_earlier(w, WRITE_FETCHED) == 0 &&
+           (!w->is_step || has_room_for_step(w->replica));
 }
 
 static struct write_fetch *next_to_submit(struct host *h)
 {
     for (struct link *k = list_first(&h->write_fetch.all); k != NULL; k = list_next(&h->write_fetch.all, k))
-        if (write_at(k)->state == WRITE_FETCHED && count_earlier(write_at(k), WRITE_FETCHED) == 0) return write_at(k);
+        if (may_submit(write_at(k))) return write_at(k);
     return NULL;
 }
 
@@ -102,6 +136,7 @@ static void on_fetched(void *ctx)
         look_again(w);
         return;
     }
+    if (w->is_step && !w->replica->dropped && !w->replica->installing) replica_run_reads(w->replica);
     w->state = WRITE_FETCHED;
     while ((w = next_to_submit(h)) != NULL) {
         w->state = WRITE_SUBMITTED;
@@ -127,20 +162,21 @@ bool write_fetch_holds_back(struct replica *r, struct replica_request *q)
         return false;
     /* Background work is paced by how long it takes, and has a wrapper of its own for `done`. */
     if (!has_room(h, q->op.n) || !op_decode(q->op, &op) || op.flags & OP_BACKGROUND) return false;
-    uint64_t resolves = is_resolve ? txn_bulk_attempt(&op) : 0;
+    uint64_t attempt = txn_bulk_attempt(&op);
     struct cold_search search = {0};
     bool has_all = !is_resolve && cold_rows_name(r, &op, 0, &search, &names);
-    if (resolves == 0 && names.count == 0) return false;
+    if (attempt == 0 && names.count == 0) return false;
 
     struct write_fetch *w = mem_alloc(sizeof *w);
     *w = (struct write_fetch){.replica = r,
                               .request = q,
                               .done = q->done,
                               .op_bytes = q->op.n,
-                              .resolves = resolves,
+                              .resolves = is_resolve ? attempt : 0,
+                              .is_step = attempt != 0,
                               .search = search,
                               .looks_left = has_all ? 0 : COLD_ROWS_LOOKS_MAX};
-    w->search.rows = fetch_set_new(h->rows, txn_bulk_attempt(&op) != 0 ? LANE_BULK : LANE_REQUESTS, on_fetched, w);
+    w->search.rows = fetch_set_new(h->rows, w->is_step ? LANE_BULK : LANE_REQUESTS, on_fetched, w);
     fetch_set_add(w->search.rows, &names);
     row_names_deinit(&names);
     list_push_back(&h->write_fetch.all, &w->link);
