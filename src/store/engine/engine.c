@@ -186,6 +186,18 @@ enum status engine_compact(struct engine *e, const struct engine_compaction *c, 
     return noted(e, e->ops->compact(e, c, err), err);
 }
 
+enum status engine_shrink(struct engine *e, const struct engine_compaction *c, enum engine_shrinking how,
+                          uint64_t *freed_bytes, struct error *err)
+{
+    if (e->ops->shrink != NULL) return noted(e, e->ops->shrink(e, c, how, freed_bytes, err), err);
+    struct engine_stats before, after;
+    engine_stats(e, &before);
+    enum status st = engine_compact(e, c, err);
+    engine_stats(e, &after);
+    *freed_bytes += before.disk_bytes - MIN(before.disk_bytes, after.disk_bytes);
+    return st;
+}
+
 void engine_hold_compactions(struct engine *e, bool held) { e->ops->hold_compactions(e, held); }
 
 enum status engine_verify(struct engine *e, struct error *err)

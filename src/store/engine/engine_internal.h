@@ -6,7 +6,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "store/engine/engine.h"
+#include "store/engine/engine_shrink.h"
 #include "store/engine/gaps.h"
 #include "store/engine/ingest_parts.h"
 
@@ -43,6 +43,9 @@ struct engine_ops {
     enum status (*checkpoint)(struct engine *, const char *, struct error *);
     enum status (*verify)(struct engine *, struct error *); /* NULL: by reading all rows */
     enum status (*compact)(struct engine *, const struct engine_compaction *, struct error *);
+    /* NULL: by `compact` */
+    enum status (*shrink)(struct engine *, const struct engine_compaction *, enum engine_shrinking, uint64_t *,
+                          struct error *);
     void (*hold_compactions)(struct engine *, bool);
     void (*allow_parallel_compactions)(struct engine *, bool); /* may be NULL */
     uint64_t (*range_bytes)(struct engine *, struct bytes, struct bytes);

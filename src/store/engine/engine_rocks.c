@@ -40,6 +40,9 @@ enum {
     L0_FILES_SLOWDOWN = 24, /* … before writes are refused at times … */
     L0_FILES_STOP = 36,     /* … and always */
     FILE_BYTES = 64 << 20,
+    STEP_BYTES_MIN = 32 << 20, /* see sizes_for */
+    STEP_BYTES_MAX = 1 << 30,
+    BASE_LEVEL_BYTES_MIN = 128 << 20,
     SYNC_BYTES = 512 << 10,
     BLOCK_BYTES = 4096,
     PAGE_CACHE_BLOCKS_MAX = 64, /* that one iterator reads on an event loop */
@@ -110,6 +113,16 @@ static uint64_t base_level_bytes(const struct engine_options *o)
     return MAX(o->write_buffer_bytes * 8, (uint64_t)FILE_BYTES);
 }
 
+/* A compaction keeps its input until its output is complete, so it should be a small part of the engine. The *step* is about a tenth
+ * of that. A smaller base level would have the rows of a small engine rewritten much more often, to save little. */
+static struct rocks_sizes sizes_for(const struct engine_options *o, uint64_t step_bytes)
+{
+    return (struct rocks_sizes){
+        .file_bytes = MIN(step_bytes / 2, (uint64_t)FILE_BYTES),
+        .compaction_bytes = MAX(step_bytes, (uint64_t)FILE_BYTES),
+        .base_level_bytes = MIN(MAX(step_bytes, (uint64_t)BASE_LEVEL_BYTES_MIN), base_level_bytes(o))};
+}
+
 static void log_message(bool is_error, const char *line)
 {
     diag(is_error ? DIAG_WARN : DIAG_DEBUG, "engine.message text=\"%s\"", line);
@@ -131,8 +144,10 @@ static enum status make_options(const struct engine_options *o, rocksdb_options_
     rocksdb_options_set_level0_slowdown_writes_trigger(p, L0_FILES_SLOWDOWN);
     rocksdb_options_set_level0_stop_writes_trigger(p, L0_FILES_STOP);
     rocksdb_options_set_level_compaction_dynamic_level_bytes(p, 1);
-    rocksdb_options_set_target_file_size_base(p, FILE_BYTES);
-    rocksdb_options_set_max_bytes_for_level_base(p, base_level_bytes(o));
+    struct rocks_sizes sizes = sizes_for(o, STEP_BYTES_MIN);
+    rocksdb_options_set_target_file_size_base(p, sizes.file_bytes);
+    rocksdb_options_set_max_compaction_bytes(p, sizes.compaction_bytes);
+    rocksdb_options_set_max_bytes_for_level_base(p, sizes.base_level_bytes);
     rocksdb_options_set_compression(p, rocksdb_lz4_compression);
     rocksdb_options_compaction_readahead_size(p, 1 << 20);
     /* The disk's queue holds at most so much of a flush and of a compaction: what they write goes to the disk as it comes,
@@ -545,7 +560,7 @@ enum status rocks_resume_if_stopped(struct rocks *e, struct error *err)
     return st;
 }
 
-static enum status flush_memory(struct rocks *e, struct error *err)
+enum status rocks_flush_memory(struct rocks *e, struct error *err)
 {
     char *text = NULL;
     rocksdb_flush(e->db, e->flush, &text);
@@ -585,7 +600,7 @@ static enum status flush_and_reap(struct rocks *e, struct error *err)
     bool shares = rocks_has_shared_tables(e->directory), compacts = !atomic_load(&e->held);
     bool has_anchors = shares && set_anchors(e), holds = doomed != NULL || has_anchors;
     if (holds) hold_compactions(&e->base, true);
-    enum status st = flush_memory(e, err);
+    enum status st = rocks_flush_memory(e, err);
     if (st == ST_OK && doomed != NULL) rocks_delete_files(doomed, e->db);
     if (st == ST_OK && shares && compacts && rocks_version() < 802) rocks_open_upper_level(e->db);
     if (holds) hold_compactions(&e->base, false);
@@ -594,12 +609,26 @@ static enum status flush_and_reap(struct rocks *e, struct error *err)
     return st;
 }
 
+/* The bounds overlap, so an engine whose size swings a little keeps its step. */
+static void follow_size(struct rocks *e)
+{
+    uint64_t bytes = rocks_directory_bytes(e->directory), step_bytes = e->step_bytes;
+    while (step_bytes < STEP_BYTES_MAX && bytes >= 16 * step_bytes) step_bytes *= 2;
+    while (step_bytes > STEP_BYTES_MIN && bytes < 6 * step_bytes) step_bytes /= 2;
+    if (step_bytes == e->step_bytes) return;
+    pthread_mutex_lock(&e->gate);
+    e->step_bytes = step_bytes;
+    rocks_set_sizes(e->db, sizes_for(&e->given, step_bytes));
+    pthread_mutex_unlock(&e->gate);
+}
+
 enum status rocks_flush(struct engine *base, struct error *err)
 {
     struct rocks *e = (struct rocks *)base;
     enum status st = rocks_resume_if_stopped(e, err);
     if (st != ST_OK) return st;
-    if (atomic_exchange(&e->reaping, true)) return flush_memory(e, err);
+    if (atomic_exchange(&e->reaping, true)) return rocks_flush_memory(e, err);
+    follow_size(e);
     st = flush_and_reap(e, err);
     atomic_store(&e->reaping, false);
     return st;
@@ -738,7 +767,7 @@ static enum status rocks_compact(struct engine *base, const struct engine_compac
     atomic_fetch_add(&e->hurried, 1);
     enum status st = rocks_flush(base, err); /* before the snapshot, which would keep it from deleting dead files */
     const rocksdb_snapshot_t *snapshot = rocksdb_create_snapshot(e->db);
-    if (st == ST_OK) st = flush_memory(e, err);
+    if (st == ST_OK) st = rocks_flush_memory(e, err);
     uint64_t room = c->room(c->ctx);
     bool fits = property(e, "rocksdb.total-sst-files-size") <= room;
     if (st == ST_OK && !fits && !rocks_is_oldest_snapshot(e->db, snapshot))
@@ -817,6 +846,7 @@ static const struct engine_ops rocks_ops = {
     .checkpoint = rocks_checkpoint,
     .verify = rocks_verify,
     .compact = rocks_compact,
+    .shrink = rocks_shrink,
     .hold_compactions = hold_compactions,
     .allow_parallel_compactions = allow_parallel_compactions,
     .ingest_new = rocks_ingest_new,
@@ -849,6 +879,12 @@ static enum status leave_sequence_zero(struct rocks *e, struct error *err)
     return rocks_take_error(text, ST_IO, "opening the engine", err);
 }
 
+static rocksdb_t *opened_db(void *ctx)
+{
+    const struct rocks *e = ctx;
+    return atomic_load(&e->open) ? e->db : NULL;
+}
+
 enum status rocks_open(struct env *env, const char *dir, const struct engine_options *options, struct engine **out,
                        struct error *err)
 {
@@ -860,6 +896,7 @@ enum status rocks_open(struct env *env, const char *dir, const struct engine_opt
     e->dir = mem_strdup(dir);
     e->directory = rocks_directory_open(dir);
     e->given = *options;
+    e->step_bytes = STEP_BYTES_MIN;
     pthread_mutex_init(&e->gate, NULL);
     e->dead = rocks_dead_files_new();
     e->anchors = rocks_anchors_new();
@@ -890,7 +927,7 @@ enum status rocks_open(struct env *env, const char *dir, const struct engine_opt
         e->held = options->compactions_held;
         e->holds = options->compactions_held;
         rocksdb_options_set_disable_auto_compactions(e->options, options->compactions_held);
-        if (options->compacts_deletions) rocks_compact_deleted_rows(e->options);
+        if (options->compacts_deletions) rocks_compact_deleted_rows(e->options, opened_db, e);
         rocks_on_no_space(e->options, on_no_space, e);
         e->db = rocksdb_open(e->options, dir, &text);
         st = rocks_take_error(text, ST_IO, "opening the engine", err);
@@ -900,6 +937,7 @@ enum status rocks_open(struct env *env, const char *dir, const struct engine_opt
         rocks_close(&e->base);
         return st;
     }
+    follow_size(e);
     atomic_store(&e->open, true);
     *out = &e->base;
     return ST_OK;

@@ -10,12 +10,12 @@
 #include <rocksdb/perf_level.h>
 #include <rocksdb/rate_limiter.h>
 #include <rocksdb/table.h>
-#include <rocksdb/table_properties.h>
 
 #include <algorithm>
 #include <cstdio>
 #include <cstring>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "store/engine/engine_rocks_version.h"
@@ -135,37 +135,6 @@ class NoSpace : public rocksdb::EventListener
     void *ctx_;
 };
 
-/* A marked file is compacted into the next level, whose new files are marked in turn, until the tombstone has met all that it
- * covers. The marks are in the manifest, so a restart loses none. */
-class MarksDeletions : public rocksdb::TablePropertiesCollector
-{
-  public:
-    rocksdb::Status AddUserKey(const rocksdb::Slice &, const rocksdb::Slice &, rocksdb::EntryType type,
-                               rocksdb::SequenceNumber, uint64_t) override
-    {
-        run_ = type == rocksdb::kEntryDelete ? run_ + 1 : 0;
-        marked_ = marked_ || type == rocksdb::kEntryRangeDeletion || run_ == RUN_MIN;
-        return rocksdb::Status::OK();
-    }
-    rocksdb::Status Finish(rocksdb::UserCollectedProperties *) override { return rocksdb::Status::OK(); }
-    rocksdb::UserCollectedProperties GetReadableProperties() const override { return {}; }
-    const char *Name() const override { return "cairn.deletions"; }
-    bool NeedCompact() const override { return marked_; }
-
-  private:
-    static constexpr uint64_t RUN_MIN =
-        32768; /* a steady sweep of history leaves shorter runs, between rows that stay */
-    uint64_t run_ = 0;
-    bool marked_ = false;
-};
-
-class MarksDeletionsFactory : public rocksdb::TablePropertiesCollectorFactory
-{
-  public:
-    rocksdb::TablePropertiesCollector *CreateTablePropertiesCollector(Context) override { return new MarksDeletions; }
-    const char *Name() const override { return "cairn.deletions"; }
-};
-
 class ToCallback : public rocksdb::Logger
 {
   public:
@@ -211,8 +180,12 @@ extern "C" void rocks_between_pieces(rocksdb_options_t *options, size_t piece_by
     o->writable_file_max_buffer_size = piece_bytes;
 }
 
-extern "C" void rocks_compact_deleted_rows(rocksdb_options_t *options)
+extern "C" void rocks_set_sizes(rocksdb_t *db, rocks_sizes sizes)
 {
-    reinterpret_cast<rocksdb::Options *>(options)->table_properties_collector_factories.push_back(
-        std::make_shared<MarksDeletionsFactory>());
+    /* This cannot fail for valid options: RocksDB only logs it if the file OPTIONS can't be written. */
+    db_of(db)
+        ->SetOptions({{"target_file_size_base", std::to_string(sizes.file_bytes)},
+                      {"max_compaction_bytes", std::to_string(sizes.compaction_bytes)},
+                      {"max_bytes_for_level_base", std::to_string(sizes.base_level_bytes)}})
+        .PermitUncheckedError();
 }

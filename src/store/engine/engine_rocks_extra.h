@@ -94,6 +94,8 @@ bool rocks_is_oldest_snapshot(rocksdb_t *db, const rocksdb_snapshot_t *snapshot)
 bool rocks_live_rows_fit(rocksdb_t *db, const rocksdb_snapshot_t *snapshot, uint64_t bytes_max);
 /* The snapshot has to be flushed, and the oldest. Returns NULL, or the error, to be freed with rocksdb_free. */
 char *rocks_sift(rocksdb_t *handle, const rocksdb_snapshot_t *view, const struct rocks_sifting *c);
+/* The same for one file. The error begins with "Result incomplete" if a compaction has taken it. */
+char *rocks_sift_file(rocksdb_t *handle, const rocksdb_snapshot_t *view, const char *path, uint64_t *out_written_bytes);
 
 /* Registers the memtable of engine_rocks_memtable.cc, and returns the value for RocksDB's option "memtable". Any thread. */
 const char *rocks_memtable(void);
@@ -105,8 +107,13 @@ struct rocks_steps {
 struct rocks_steps rocks_count_steps(void);
 
 /* Has files compacted that hold a range tombstone or a long run of tombstones, so that the rows below them stop taking space and
- * time without further writes. */
-void rocks_compact_deleted_rows(rocksdb_options_t *options);
+ * time without further writes. `opened` is called on RocksDB's threads, and gives NULL while the database is not open. */
+void rocks_compact_deleted_rows(rocksdb_options_t *options, rocksdb_t *(*opened)(void *ctx), void *ctx);
+
+struct rocks_sizes {
+    uint64_t file_bytes, compaction_bytes, base_level_bytes;
+};
+void rocks_set_sizes(rocksdb_t *db, struct rocks_sizes sizes); /* writers wait during the call */
 
 #ifdef __cplusplus
 }

@@ -1,4 +1,4 @@
-/* engine_rocks_internal.h - what engine_rocks.c and engine_rocks_ingest.c share.
+/* engine_rocks_internal.h - what the C files of the engine on RocksDB share.
  * SPDX-License-Identifier: Apache-2.0 */
 #ifndef CAIRN_STORE_ENGINE_ROCKS_INTERNAL_H
 #define CAIRN_STORE_ENGINE_ROCKS_INTERNAL_H
@@ -20,7 +20,8 @@ struct rocks {
     rocksdb_writebatch_t *batch; /* the one writer's, reused */
     /* Held by an ingest while RocksDB keeps writers waiting; a write that finds it taken is refused instead. */
     pthread_mutex_t gate;
-    unsigned holds; /* under the gate: compactions are held while there are any */
+    unsigned holds;              /* under the gate: compactions are held while there are any */
+    _Atomic uint64_t step_bytes; /* what the sizes of its compactions follow; changed under the gate */
     struct rocks_dead_files *dead;
     struct rocks_anchors *anchors;
     atomic_bool reaping; /* a flush is deleting dead files */
@@ -38,8 +39,11 @@ struct rocks {
 /* Takes RocksDB's text (NULL: none) and makes it a status. `incomplete` is what "would have to wait" means here. */
 enum status rocks_take_error(char *text, enum status incomplete, const char *doing, struct error *err);
 enum status rocks_resume_if_stopped(struct rocks *e, struct error *err); /* for lack of space */
+enum status rocks_flush_memory(struct rocks *e, struct error *err);      /* and nothing else */
 
 /* Of struct engine_ops. */
+enum status rocks_shrink(struct engine *base, const struct engine_compaction *c, enum engine_shrinking how,
+                         uint64_t *freed_bytes, struct error *err);
 enum status rocks_flush(struct engine *base, struct error *err);
 enum status rocks_ingest_new(struct engine *base, struct engine_ingest **out, struct error *err);
 enum status rocks_ingest_add(struct engine_ingest *base, struct bytes key, struct bytes value, struct error *err);

@@ -1,4 +1,4 @@
-/* engine_rocks_sift.cc - gives the space of dead rows back on a disk that has no room for a compaction.
+/* engine_rocks_sift.cc - gives the space of dead rows back without the room that a compaction needs.
  * SPDX-License-Identifier: Apache-2.0
  *
  * A compaction keeps all its input files until it has written all its output, and the input may be most of the engine. Sifting rewrites
@@ -13,6 +13,7 @@
  *  3. no other snapshot is older. Open iterators keep their files. */
 #include <rocksdb/compaction_filter.h>
 #include <rocksdb/db.h>
+#include <rocksdb/listener.h>
 #include <rocksdb/metadata.h>
 
 #include <algorithm>
@@ -168,7 +169,8 @@ std::vector<Step> plan(rocksdb::DB *db, const rocksdb::Snapshot *snapshot, const
 }
 
 /* Each step has its own iterator, which would otherwise keep the files of the earlier steps on the disk. */
-rocksdb::Status take_step(rocksdb::DB *db, const rocksdb::Snapshot *snapshot, const Step &step)
+rocksdb::Status take_step(rocksdb::DB *db, const rocksdb::Snapshot *snapshot, const Step &step,
+                          rocksdb::CompactionJobInfo *out_job = nullptr)
 {
     rocksdb::CompactionOptions options;
     options.compression = rocksdb::kDisableCompressionOption; /* as the engine is configured */
@@ -176,7 +178,7 @@ rocksdb::Status take_step(rocksdb::DB *db, const rocksdb::Snapshot *snapshot, co
     if (step.level != 0) options.output_file_size_limit = FILE_BYTES;
     LiveRows rows(db, snapshot);
     sieve = &rows;
-    rocksdb::Status status = db->CompactFiles(options, step.names, step.level);
+    rocksdb::Status status = db->CompactFiles(options, step.names, step.level, -1, nullptr, out_job);
     sieve = nullptr;
     return status;
 }
@@ -220,4 +222,22 @@ extern "C" char *rocks_sift(rocksdb_t *handle, const rocksdb_snapshot_t *view, c
         else if (!status.ok()) return strdup(status.ToString().c_str());
     }
     return outcome.ok() ? nullptr : strdup(outcome.ToString().c_str());
+}
+
+extern "C" char *rocks_sift_file(rocksdb_t *handle, const rocksdb_snapshot_t *view, const char *path,
+                                 uint64_t *out_written_bytes)
+{
+    rocksdb::DB *db = db_of(handle);
+    std::vector<rocksdb::LiveFileMetaData> files;
+    db->GetLiveFilesMetaData(&files);
+    auto file = std::find_if(files.begin(), files.end(), [&](const auto &f) { return f.db_path + f.name == path; });
+    rocksdb::CompactionJobInfo job;
+    rocksdb::Status status = rocksdb::Status::Aborted();
+    if (file != files.end() && file->largest_seqno <= snapshot_of(view)->GetSequenceNumber())
+        status = take_step(db, snapshot_of(view), {file->level, {file->name}, {}, {}, file->size, true}, &job);
+    job.status.PermitUncheckedError();
+    if (status.IsAborted() || status.IsInvalidArgument())
+        status = rocksdb::Status::Incomplete("a compaction has taken a file");
+    if (status.ok()) *out_written_bytes = job.stats.total_output_bytes;
+    return status.ok() ? nullptr : strdup(status.ToString().c_str());
 }

@@ -170,6 +170,19 @@ void sst_reader_seek(struct sst_reader *r, struct bytes key)
     while (r->has_entry && bytes_compare(sst_reader_key(r), key) < 0) advance(r, key);
 }
 
+bool sst_reader_seek_block(struct sst_reader *r, uint64_t offset, uint64_t *out_end)
+{
+    const struct block_handle *at = &r->cursors[INDEX_PARTITION].handle;
+    r->has_entry = false;
+    do {
+        if (!find_block(r, BYTES_LIT(""))) return false;
+    } while (at->offset + at->size + BLOCK_TRAILER_BYTES <= offset);
+    if (!read_block(r, *at, 0, &r->blocks[DATA_BLOCK])) return false;
+    block_cursor_begin(&r->cursors[DATA_BLOCK], buf_view(&r->blocks[DATA_BLOCK]), BLOCK_OF_ROWS);
+    *out_end = at->offset + at->size + BLOCK_TRAILER_BYTES;
+    return r->has_entry = r->begins_block = check(r, step(r, DATA_BLOCK));
+}
+
 uint64_t sst_reader_measure(struct sst_reader *r, struct bytes lo, struct bytes hi)
 {
     uint64_t bytes = 0;

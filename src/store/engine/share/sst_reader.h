@@ -30,6 +30,8 @@ void sst_reader_close(struct sst_reader *r);
 void sst_reader_seek(struct sst_reader *r, struct bytes key); /* it never goes back */
 void sst_reader_next(struct sst_reader *r);
 static inline struct bytes sst_reader_key(const struct sst_reader *r) { return block_row_key(&r->cursors[DATA_BLOCK]); }
+/* To the first entry of the next block that ends beyond an offset of the file. False if there is none. */
+bool sst_reader_seek_block(struct sst_reader *r, uint64_t offset, uint64_t *out_end);
 /* About how many bytes the blocks of the range take in the file. It is the only call for its reader. */
 uint64_t sst_reader_measure(struct sst_reader *r, struct bytes lo, struct bytes hi);
 
