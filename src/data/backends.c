@@ -164,6 +164,7 @@ void backend_request_use(struct backend_request *request, struct data_session *f
     request->sessions[0] = first;
     request->sessions[1] = second;
     request->use = use;
+    if (first != NULL) first->process_id = request->process_id;
     if (request->cancelled && (use & USE_CANCELS) != 0) cancel_sessions(request);
 }
 

@@ -179,9 +179,10 @@ bool data_disk_is_short(const struct data *d)
     return d->shard->options.disk != NULL && disk_is_short(d->shard->options.disk);
 }
 
-uint64_t data_oldest_transaction_ns(const struct data *d, uint32_t *out_project)
+uint64_t data_oldest_transaction_ns(const struct data *d, uint32_t *out_project, uint32_t *out_process_id)
 {
     *out_project = PROJECT_DEFAULT;
+    *out_process_id = 0;
     uint64_t now = env_now_ns(d->env), began_ns = now;
     for (struct link *k = list_first(&d->shard->beating); k != NULL; k = list_next(&d->shard->beating, k)) {
         const struct txn *t = CONTAINER_OF(k, struct txn, beat.link);
@@ -190,6 +191,7 @@ uint64_t data_oldest_transaction_ns(const struct data *d, uint32_t *out_project)
         if (marks_a_role || t->began_ns >= began_ns) continue;
         began_ns = t->began_ns;
         *out_project = t->data->project;
+        *out_process_id = t->process_id;
     }
     return now - began_ns;
 }
@@ -230,6 +232,7 @@ struct data_session *data_session_fork(const struct data_session *s)
 {
     struct data_session *other = data_session_open(s->data, s->principal);
     other->authorized = s->authorized;
+    other->process_id = s->process_id;
     other->frees_space = s->frees_space;
     other->patient = s->patient;
     other->passes_read_only = s->passes_read_only;

@@ -54,6 +54,7 @@ struct data_shard {
     bool keeps_holds;    /* see data_watch_holds */
     struct {
         uint64_t full_since_ns, full_ns; /* when this node's disk became full, and when it last was; 0: never */
+        uint64_t seen_ns;                /* the last time that it was full, whether or not that counted */
         uint64_t shorten_ns;             /* when holds may be halved again */
         uint64_t count;                  /* of holds that it has shortened, and dropped tables that it has given up */
         bool spares_when_short, spares_when_full; /* see data_spare_neighbours */
@@ -102,6 +103,7 @@ struct data_session {
     bool authorized;            /* it may use internal tables: see permit.c */
     struct access_draft *draft; /* NULL: it has no uncommitted grants; see access/draft.h */
     struct txn *txn;            /* NULL: none is open */
+    uint32_t process_id;        /* data_set_process_id */
     struct level level;
     hlc_t token;
     hlc_t floor;                           /* see session_raise_floor */
@@ -328,6 +330,8 @@ void heartbeat_add_pin(struct txn *t, uint32_t table);
 void heartbeat_pin_range(struct txn *t, uint32_t table, struct data_range range);
 /* Pins the whole table, unless a pinned range has all these keys. */
 void heartbeat_pin_read(struct txn *t, uint32_t table, struct data_range keys);
+/* The oldest timestamp from `floor` on whose history the transaction needs; 0: none. */
+hlc_t heartbeat_oldest_needed(const struct txn *t, hlc_t floor);
 void heartbeat_send(struct txn *t);                  /* now, to its sites: they learn how it waits */
 void heartbeat_confirm_watched(struct txn *t);       /* now, if anybody watches its locks */
 uint64_t heartbeat_running_ns(const struct data *d); /* a clock that leaves out the shard's pauses */
@@ -356,7 +360,7 @@ void range_locks_deinit(struct buf *locks);
 /* ---- savepoint_locks.c, parked.c ---- */
 
 void savepoint_name(const struct txn *t, struct txn_header *header); /* for any request that locks */
-hlc_t parked_oldest_snapshot(const struct txn *t);                   /* UINT64_MAX: none */
+hlc_t parked_oldest_snapshot(const struct txn *t, hlc_t floor);      /* of those from there on; UINT64_MAX: none */
 
 /* ---- fetch.c: reads and locks keys at their partitions ---- */
 
@@ -436,7 +440,7 @@ void followed_answer(struct txn *t, const struct fetch *f); /* the keys that it 
 
 void cursors_move_snapshot(struct txn *t, hlc_t from);
 /* those at that time, or with 0 at none, get the transaction's */ /* those that have none get the transaction's */
-hlc_t cursors_oldest_snapshot(const struct txn *t);                /* and of its parked statements */
+hlc_t cursors_oldest_snapshot(const struct txn *t, hlc_t floor);   /* and of its parked statements */
 void cursors_detach(struct txn *t);
 
 /* ---- resolve.c: the second phase ---- */

@@ -70,7 +70,7 @@ struct data_stats {
 };
 bool data_disk_is_short(const struct data *d); /* of space: see store/disk_space.h */
 /* The age of the oldest that holds locks or a snapshot, in any project. */
-uint64_t data_oldest_transaction_ns(const struct data *d, uint32_t *out_project);
+uint64_t data_oldest_transaction_ns(const struct data *d, uint32_t *out_project, uint32_t *out_process_id);
 void data_stats(const struct data *d, struct data_stats *out);
 
 #endif

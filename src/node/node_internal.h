@@ -35,7 +35,7 @@ struct shard_stats {
     struct sql_stats sql;
     struct latencies latencies;
     uint64_t failed_logins, oldest_transaction_ns;
-    uint32_t oldest_transaction_project;
+    uint32_t oldest_transaction_project, oldest_transaction_process_id;
     uint64_t column_cache_bytes, column_files_bytes;
     bool has_stopped_replica;
     uint64_t laggard;             /* a node whose voter has long taken none of the entries that it lacks; 0: none */
@@ -95,7 +95,8 @@ struct shard {
     struct catalog *saved;   /* the last of them that is on disk: which replicas are here */
     struct clock_guard clock;
     struct pins pins;
-    bool logs_read; /* since the start, of all its replicas */
+    bool keeps_pins; /* pin_keeper.c's fiber runs */
+    bool logs_read;  /* since the start, of all its replicas */
     struct env_timer tick;
     uint64_t stats_ns;
     unsigned busy_permille; /* of its loop, averaged over some seconds */

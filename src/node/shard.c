@@ -16,6 +16,7 @@
 #include "node/init.h"
 #include "node/memory/node_memory.h"
 #include "node/migrate/migrate.h"
+#include "node/pin_keeper.h"
 #include "node/project/account_host.h"
 #include "node/project/served.h"
 #include "node/recover/salvage.h"
@@ -63,6 +64,7 @@ static void deliver(void *ctx, const struct mesh_frame *f)
         reclaim_on_roll_call(s->data, f);
     } else if (f->kind == MESH_PINS) {
         pins_take(&s->pins, f->from_node, f->from_shard, f->body, env_now_ns(s->node->env));
+        pin_keeper_wake(s);
     } else if (f->kind == MESH_REDIS) {
         if (s->resp != NULL) resp_door_deliver(s->resp, f);
     } else if (f->endpoint == MESH_NODE) {

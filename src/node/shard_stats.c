@@ -212,7 +212,8 @@ void shard_read_stats(struct shard *s, struct shard_stats *out)
     if (s->index == 0) out->column_files_bytes = segment_files_bytes(s->node->segment_files);
     out->latencies = *latencies_of_thread();
     out->failed_logins = access_failed_logins(s->access);
-    out->oldest_transaction_ns = data_oldest_transaction_ns(s->data, &out->oldest_transaction_project);
+    out->oldest_transaction_ns = data_oldest_transaction_ns(s->data, &out->oldest_transaction_project,
+                                                            &out->oldest_transaction_process_id);
     out->alert_visits = s->alert_visits;
     if (s->index == 0) alerts_count(s->node, out->alerts);
     port_stats(s->port, &out->port);

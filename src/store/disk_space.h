@@ -34,6 +34,7 @@ struct disk_space {
     _Atomic uint64_t claimed_bytes;    /* by stores whose turn it is to compact */
     _Atomic uint64_t promised_bytes;   /* what the step of reclaiming that is under way may write */
     _Atomic uint64_t pressed_until_ns; /* see disk_is_pressed */
+    _Atomic uint64_t full_ns;          /* when a store last was full; 0: never */
     _Atomic uint32_t full_stores;
     atomic_bool reclaiming; /* one store at a time does, as each may take all the room */
     atomic_bool hurried;    /* a store has urgent work for that, to which a run without deletes gives way */
@@ -87,6 +88,12 @@ static inline bool disk_is_short(const struct disk_space *disk)
 static inline bool disk_is_filling(const struct disk_space *disk)
 {
     return disk->free_bytes / 4 < disk->reserve_bytes || disk->full_stores != 0;
+}
+
+/* A disk that refuses writes again and again may be full for only a moment each time, as its logs shrink and its compactions end. */
+static inline bool disk_was_full_since(const struct disk_space *disk, uint64_t since_ns)
+{
+    return disk->full_ns > since_ns;
 }
 
 /* Whether a disk of the cluster is full, or has been in the last minute. Then work that frees space does not rest. It may be another

@@ -5,12 +5,17 @@
 #include "base/hash.h"
 #include "data/bulk/transfer.h"
 #include "data/changes/holds.h"
+#include "data/clock.h"
 #include "data/data_internal.h"
+#include "data/txn/pin_floor.h"
+#include "model/catalog/catalog_space.h"
 #include "model/txn/txn_erase.h"
+#include "store/disk_space.h"
 
 enum { FEW_KEYS = 2000, FEW_BYTES = 1 << 20, SIMULATED_FEW_KEYS = 8, SIMULATED_ROWS_MAX = 64 };
 enum { COUNTED_MAX = 1 << 16 }; /* others may erase what this shard has counted, so beyond this it forgets them all */
 enum { REST_FACTOR = 9 };
+#define FULL_LATELY_NS (2 * NS_PER_S)
 
 /* A transaction copies what it deletes into the history, so the values have to be small too. */
 static enum status has_few_keys(struct data_session *s, const struct retired_keys *keys, bool *out, struct error *err)
@@ -78,6 +83,16 @@ static enum status erase_some(struct data_session *s, const struct table_ref *ta
     return st;
 }
 
+/* No store measures retired keys as history, so it is here that the snapshots which keep them give way. */
+static void free_from_pins(struct data *d, const struct retired_keys *keys)
+{
+    /* The time for which a disk is pressed begins anew with every sign that one is full. */
+    bool is_any_full = disk_is_pressed(d->shard->options.disk, env_now_ns(d->env) + DISK_RECOVERY_NS - FULL_LATELY_NS);
+    if ((is_any_full || (data_restricted(d) & RESTRICTED_WRITES)) &&
+        hlc_ms(keys->since) + PIN_SPARED_MS < data_wall_ms(d))
+        pin_floor_raise(d, keys->table, keys->since);
+}
+
 /* A partition begins to raise its watermark when it is first asked, so one that is not ready does not keep the others unasked. */
 static enum status erase_by_range(struct data_session *s, const struct table_ref *table,
                                   const struct retired_keys *keys, struct error *err)
@@ -98,6 +113,7 @@ static enum status erase_by_range(struct data_session *s, const struct table_ref
         st = ST_OK;
     } while (st == ST_OK && from.n != 0);
     buf_deinit(&from);
+    if (st == ST_OK && waits) free_from_pins(s->data, keys);
     return st == ST_OK && waits ? ST_NOT_READY : st;
 }
 
@@ -138,4 +154,29 @@ enum status data_check_past_is_gone(struct data_session *s, uint32_t table, stru
     if (st == ST_OK) st = session_permit(s, table, TABLE_WRITE, err);
     if (st != ST_OK) return st;
     return erase_by_range(s, &found, &(struct retired_keys){table, range, bytes_of(suffix, sizeof suffix), since}, err);
+}
+
+/* The range of each ERASE is too short for any key but the partition's first point, and that lacks the suffix. */
+enum status data_check_unpinned(struct data_session *s, uint32_t table_id, hlc_t since, struct error *err)
+{
+    struct table_ref table;
+    struct point at, end;
+    struct buf lo = {0}, hi = {0};
+    bool waits = false;
+    enum status st = table_ref_of(s->data, table_id, &table, err);
+    if (st != ST_OK) return st;
+    for (place_all(table.by, &at, &end); st == ST_OK && point_compare(&at, &end) < 0;
+         at = table_partition(s->data, &table, &at).hi) {
+        buf_clear(&lo);
+        buf_clear(&hi);
+        buf_put_bytes(&lo, point_unit(&at));
+        buf_put_bytes(&hi, point_unit(&at));
+        buf_put_u8(&hi, 0);
+        st = data_check_past_is_gone(s, table_id, (struct data_range){buf_view(&lo), buf_view(&hi)}, since, err);
+        waits |= st == ST_NOT_READY;
+        if (st == ST_NOT_READY) st = ST_OK;
+    }
+    buf_deinit(&lo);
+    buf_deinit(&hi);
+    return st == ST_OK && waits ? error_set(err, ST_NOT_READY, "a snapshot may still need the table") : st;
 }

@@ -26,5 +26,7 @@ enum status data_erase(struct data_session *s, const struct retired_keys *keys, 
  * few keys, and none of them may end with 32 bytes of 0xff. */
 enum status data_check_past_is_gone(struct data_session *s, uint32_t table, struct data_range range, hlc_t since,
                                     struct error *err);
+/* The same for all of a table, whatever its size. */
+enum status data_check_unpinned(struct data_session *s, uint32_t table, hlc_t since, struct error *err);
 
 #endif

@@ -553,6 +553,22 @@ static enum status look_after(struct data_session *s, struct hold_watch *watch, 
     return st;
 }
 
+void data_advance_windows(struct data *d, uint32_t table_id)
+{
+    struct data_session *s = data_session_open(d->shard->of_default, PRINCIPAL_NODE);
+    struct catalog_hold hold;
+    struct error ignored;
+    for (size_t at = 0; catalog_next_hold(data_holds(d), &at, &hold);) {
+        const struct catalog_table *table = gate_table(d->gate, table_id);
+        const struct clock_guard *clock = gate_clock(d->gate);
+        uint64_t now_ms = data_wall_ms(d);
+        if (table != NULL && !clock->starting && !clock->fenced && hold.state == HOLD_ACTIVE && hold.window_ms != 0 &&
+            catalog_hold_covers(data_holds(d), &hold, table))
+            (void)!data_hold_advance(s, hold.name, hlc_from_ms(now_ms - MIN(now_ms, hold.window_ms)), &ignored);
+    }
+    data_session_close(s);
+}
+
 /* ---- giving way to a disk ---- */
 
 static uint64_t age_of(struct data *d, hlc_t time)
@@ -654,6 +670,7 @@ void data_spare_neighbours(struct data *d, bool when_short, bool when_full)
 {
     d->shard->giving_way.spares_when_short = when_short;
     d->shard->giving_way.spares_when_full = when_full;
+    data_disk_full_for_ns(d); /* they may be spared again before the next look */
 }
 
 void data_note_given_way(struct data *d) { d->shard->giving_way.count++; }
@@ -669,10 +686,13 @@ uint64_t data_disk_full_for_ns(struct data *d)
 {
     uint64_t now_ns = env_now_ns(d->env);
     const struct disk_space *disk = d->shard->options.disk;
-    bool is_full = disk->full_stores != 0 && disk->engine_bytes > disk->reserve_bytes / COSTLY_SHARE &&
-                   !d->shard->giving_way.spares_when_full;
-    if (is_full && d->shard->giving_way.full_since_ns == 0) d->shard->giving_way.full_since_ns = now_ns;
-    if (is_full) d->shard->giving_way.full_ns = now_ns;
+    uint64_t full_ns = disk->full_stores != 0 ? now_ns : MIN(disk->full_ns, now_ns);
+    bool is_news = full_ns > d->shard->giving_way.seen_ns;
+    d->shard->giving_way.seen_ns = MAX(d->shard->giving_way.seen_ns, full_ns);
+    if (is_news && disk->engine_bytes > disk->reserve_bytes / COSTLY_SHARE && !d->shard->giving_way.spares_when_full) {
+        if (d->shard->giving_way.full_since_ns == 0) d->shard->giving_way.full_since_ns = full_ns;
+        d->shard->giving_way.full_ns = full_ns;
+    }
     if (now_ns > d->shard->giving_way.full_ns + DISK_RECOVERY_NS) d->shard->giving_way.full_since_ns = 0;
     return d->shard->giving_way.full_since_ns != 0 ? now_ns - d->shard->giving_way.full_since_ns + 1 : 0;
 }
@@ -686,7 +706,7 @@ static void give_way(struct data_session *s, struct windows_of_kind *retentions,
     if (full_ns != 0) {
         shorten_windows(s, retentions, 0, true);
         if (full_ns > WINDOWS_GO_NS) shorten_windows(s, streams, UNMEASURED_MS, true);
-        if (full_ns > READERS_GO_NS && disk->full_stores != 0) lose_costly_readers(s);
+        if (full_ns > READERS_GO_NS && disk_was_full_since(disk, now_ns - LOOK_EVERY_NS)) lose_costly_readers(s);
     } else if (disk_is_short(disk) && !d->shard->giving_way.spares_when_short &&
                now_ns >= d->shard->giving_way.shorten_ns) {
         if (shorten_windows(s, retentions, SHORTEST_MS, false) ||
@@ -760,6 +780,7 @@ static void keep_holds(void *ctx)
     for (bool any = true; any && data_sleep(s, LOOK_EVERY_NS, &err) == ST_OK;) {
         const struct clock_guard *clock = gate_clock(d->gate);
         if (clock->starting || clock->fenced) continue;
+        give_way(s, &retentions, &streams);
         if (data_leads_first_partition(d, TABLE_DEFAULT)) (void)!keep_default_retention(s, &err);
         for (size_t at = 0; !clock->fenced && catalog_next_hold(data_holds(d), &at, &hold);) {
             uint32_t table = hold_names_table(&hold) ? hold.table : TABLE_DEFAULT;
@@ -768,7 +789,6 @@ static void keep_holds(void *ctx)
                 (void)!look_after(s, use_watch(d, &watches, &hold), &hold, &err);
         }
         prune_watches(&watches);
-        if (!clock->fenced) give_way(s, &retentions, &streams);
         any = has_holds_to_keep(d, data_holds(d));
     }
     prune_watches(&watches);

@@ -11,6 +11,8 @@
 
 bool data_next_hold(struct data *d, size_t *at, struct catalog_hold *out); /* *at starts at 0 */
 bool data_find_hold(struct data *d, const char *name, struct catalog_hold *out);
+/* Blocks. A window follows the clock in steps; this brings those on a table up to date, whichever project they belong to. */
+void data_advance_windows(struct data *d, uint32_t table);
 
 /* ---- for the node, when one project fills its disk: with the default project's data and sessions, on the shard that keeps holds ---- */
 

@@ -4,13 +4,16 @@
  * Once a leader has not heard of a transaction for two seconds, it lets rivals take its locks, and aborts its prepared records.
  *
  * A shard sends the pins of all its readers to each store in one message. They name ranges: the tables and indexes of a
- * READ COMMITTED statement, and at higher levels the whole database, as a later statement may read any of it. */
+ * READ COMMITTED statement, and at higher levels the whole database, as a later statement may read any of it. A pin lasts as
+ * long as its snapshot may be read, unless it falls below its table's floor (pin_floor.h). */
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/data_internal.h"
 #include "data/txn/advisory.h"
 #include "data/txn/fences.h"
 #include "data/txn/long_lease.h"
+#include "data/txn/open_snapshots.h"
+#include "data/txn/pin_floor.h"
 #include "data/txn/rounds.h"
 #include "data/txn/snapshot.h"
 #include "replica/txn/pins.h"
@@ -23,7 +26,6 @@
 #define LONG_RENEW_NS    (2500 * NS_PER_MS) /* the next heartbeat after this renews a long lease */
 #define RETAKE_AFTER_NS  NS_PER_S           /* an election takes longer */
 #define PIN_AFTER_NS     (2 * NS_PER_S)     /* a younger snapshot is covered by the table's retention */
-#define PIN_MAX_MS       (3600ull * 1000)   /* an older one is not pinned any more, and soon too old */
 #define PINS_MAX         256u               /* ranges in a shard's message */
 #define PINNED_BYTES_MAX 1024u              /* of a transaction's ranges; beyond, it pins whole tables */
 
@@ -41,27 +43,34 @@ static struct txn_address site_start(const struct site *site)
     return (struct txn_address){site->address.table, site->address.rows, site->lo};
 }
 
-/* The oldest timestamp whose history the transaction needs; 0: none that it may pin. */
-static hlc_t oldest_needed(const struct txn *t)
+static hlc_t older_from(hlc_t floor, hlc_t oldest, hlc_t ts)
 {
-    hlc_t oldest = MIN(cursors_oldest_snapshot(t), t->reads.snapshot != 0 ? t->reads.snapshot : UINT64_MAX);
-    if (t->reads.suspended_snapshot != 0) oldest = MIN(oldest, t->reads.suspended_snapshot);
-    for (size_t i = 0; i < BUF_COUNT(t->checks.ranges, struct range_check); i++) {
-        hlc_t since = BUF_ITEMS(t->checks.ranges, struct range_check)[i].since;
-        if (since != 0) oldest = MIN(oldest, since);
-    }
-    uint64_t open_ms = (env_now_ns(t->data->env) - t->began_ns) / NS_PER_MS;
-    bool expired = open_ms > PIN_MAX_MS && hlc_ms(oldest) + PIN_MAX_MS < env_wall_ms(t->data->env);
-    return oldest == UINT64_MAX || expired ? 0 : oldest;
+    return ts != 0 && ts >= floor ? MIN(oldest, ts) : oldest;
+}
+
+hlc_t heartbeat_oldest_needed(const struct txn *t, hlc_t floor)
+{
+    hlc_t oldest = older_from(floor, cursors_oldest_snapshot(t, floor), t->reads.suspended_snapshot);
+    if (!t->reads.has_ended) oldest = older_from(floor, oldest, t->reads.snapshot);
+    for (size_t i = 0; i < BUF_COUNT(t->checks.ranges, struct range_check); i++)
+        oldest = older_from(floor, oldest, BUF_ITEMS(t->checks.ranges, struct range_check)[i].since);
+    return oldest != UINT64_MAX ? oldest : 0;
+}
+
+/* What the transaction pins in a table, if it needs the history from `oldest` on; 0: nothing. */
+static hlc_t pin_for(const struct txn *t, uint32_t table, hlc_t oldest)
+{
+    hlc_t floor = oldest != 0 ? pin_floor_of(t->data, table).ts : 0;
+    return oldest >= floor ? oldest : heartbeat_oldest_needed(t, floor);
 }
 
 void heartbeat_send(struct txn *t)
 {
-    hlc_t pin = oldest_needed(t);
+    hlc_t oldest = heartbeat_oldest_needed(t, 0);
     for (size_t i = 0; i < BUF_COUNT(t->beat.sites, struct site); i++) {
         const struct site *site = &BUF_ITEMS(t->beat.sites, struct site)[i];
         struct txn_address to = site_start(site);
-        send_alive(t, &to, &site->hi, pin);
+        send_alive(t, &to, &site->hi, pin_for(t, site->address.table, oldest));
     }
 }
 
@@ -76,43 +85,91 @@ static bool next_pinned_range(struct reader *in, uint32_t *out_table, struct dat
     return true;
 }
 
+static void add_pin(struct buf *pins, struct pin pin)
+{
+    if (pin.ts == 0) return;
+    for (size_t i = 0; i < BUF_COUNT(*pins, struct pin); i++) {
+        struct pin *known = &BUF_ITEMS(*pins, struct pin)[i];
+        if (known->rows != pin.rows || !point_equal(&known->lo, &pin.lo) || !point_equal(&known->hi, &pin.hi)) continue;
+        known->ts = MIN(known->ts, pin.ts);
+        return;
+    }
+    buf_put(pins, &pin, sizeof pin);
+}
+
 /* An empty range stands for the whole table. So do all ranges, once there are too many. */
-static void gather_pin(struct txn *t, uint32_t table_id, struct data_range range, hlc_t ts, struct buf *pins)
+static void gather_pin(struct txn *t, uint32_t table_id, struct data_range range, hlc_t oldest, struct buf *pins)
 {
     struct table_ref table;
     if (txn_table(t, table_id, &table, NULL) != ST_OK) return;
-    struct pin pin = {.rows = table.rows, .ts = ts};
+    struct pin pin = {.rows = table.rows, .ts = pin_for(t, table_id, oldest)};
     place_all(table.by, &pin.lo, &pin.hi);
     if (place_ordered(table.by) && BUF_COUNT(*pins, struct pin) < PINS_MAX) {
         pin.lo = table_point(&table, range.lo);
         /* A point holds only the beginning of a long key. */
         if (range.hi.n != 0 && range.hi.n <= POINT_UNIT_MAX) pin.hi = table_point(&table, range.hi);
     }
-    for (size_t i = 0; i < BUF_COUNT(*pins, struct pin); i++) {
-        struct pin *known = &BUF_ITEMS(*pins, struct pin)[i];
-        if (known->rows != pin.rows || !point_equal(&known->lo, &pin.lo) || !point_equal(&known->hi, &pin.hi)) continue;
-        known->ts = MIN(known->ts, ts);
-        return;
+    add_pin(pins, pin);
+}
+
+/* A site's leader has its pin from the heartbeat. The other replicas need it once it is old enough to give way to their disks. */
+static void gather_pins_of_sites(struct txn *t, hlc_t oldest, struct buf *pins)
+{
+    if (env_now_ns(t->data->env) - t->began_ns < PIN_SPARED_MS * NS_PER_MS) return;
+    for (size_t i = 0; i < BUF_COUNT(t->beat.sites, struct site); i++) {
+        const struct site *site = &BUF_ITEMS(t->beat.sites, struct site)[i];
+        if (BUF_COUNT(*pins, struct pin) >= PINS_MAX)
+            gather_pin(t, site->address.table, (struct data_range){0}, oldest, pins);
+        else
+            add_pin(pins,
+                    (struct pin){site->address.rows, site->lo, site->hi, pin_for(t, site->address.table, oldest)});
     }
-    buf_put(pins, &pin, sizeof pin);
 }
 
 static void gather_pins(struct txn *t, struct buf *pins)
 {
-    hlc_t ts = oldest_needed(t);
+    hlc_t oldest = heartbeat_oldest_needed(t, 0);
     struct data_range range;
     uint32_t table;
-    if (ts == 0) return;
+    if (oldest == 0) return;
     for (size_t i = 0; i < BUF_COUNT(t->reads.pinning, uint32_t); i++)
-        gather_pin(t, BUF_ITEMS(t->reads.pinning, uint32_t)[i], (struct data_range){0}, ts, pins);
+        gather_pin(t, BUF_ITEMS(t->reads.pinning, uint32_t)[i], (struct data_range){0}, oldest, pins);
     for (struct reader in = reader_of(buf_view(&t->reads.pinned_ranges)); next_pinned_range(&in, &table, &range);)
-        gather_pin(t, table, range, ts, pins);
+        gather_pin(t, table, range, oldest, pins);
+    gather_pins_of_sites(t, oldest, pins);
 }
 
 static void send_gathered_pins(struct data *d, struct buf *pins)
 {
     if (!d->stopping) rounds_send_pins(d, BUF_ITEMS(*pins, struct pin), BUF_COUNT(*pins, struct pin));
     buf_deinit(pins);
+}
+
+void txn_end_reading(struct data_session *s)
+{
+    struct txn *t = s->txn;
+    if (t != NULL && t->options.isolation == TXN_READ_COMMITTED && t->options.as_of == 0 && t->writes == NULL &&
+        !t->written.has_any)
+        t->reads.has_ended = true;
+}
+
+void data_set_process_id(struct data_session *s, uint32_t process_id) { s->process_id = process_id; }
+
+void open_snapshots_each(struct data *d, void (*each)(void *ctx, const struct open_snapshot *snapshot), void *ctx)
+{
+    for (struct link *k = list_first(&d->shard->beating); k != NULL; k = list_next(&d->shard->beating, k)) {
+        const struct txn *t = CONTAINER_OF(k, struct txn, beat.link);
+        hlc_t oldest = t->data == d ? heartbeat_oldest_needed(t, 0) : 0;
+        struct open_snapshot snapshot = {.process_id = t->process_id, .ts = UINT64_MAX};
+        for (size_t i = 0; oldest != 0 && i < BUF_COUNT(t->tables, struct table_ref); i++) {
+            uint32_t table = BUF_ITEMS(t->tables, struct table_ref)[i].id;
+            hlc_t ts = pin_for(t, table, oldest);
+            if (ts == 0 || ts >= snapshot.ts) continue;
+            snapshot.table = table;
+            snapshot.ts = ts;
+        }
+        if (snapshot.ts != UINT64_MAX) each(ctx, &snapshot);
+    }
 }
 
 static void move_to_front(struct buf *list, struct bytes item)

@@ -32,12 +32,12 @@ void parked_statement_deinit(struct parked_statement *parked)
     if (link_linked(&parked->in_txn)) link_remove(&parked->in_txn);
 }
 
-hlc_t parked_oldest_snapshot(const struct txn *t)
+hlc_t parked_oldest_snapshot(const struct txn *t, hlc_t floor)
 {
     hlc_t oldest = UINT64_MAX;
     for (struct link *k = list_first(&t->reads.parked); k != NULL; k = list_next(&t->reads.parked, k)) {
         const struct parked_statement *parked = CONTAINER_OF(k, struct parked_statement, in_txn);
-        if (parked->snapshot != 0) oldest = MIN(oldest, parked->snapshot);
+        if (parked->snapshot != 0 && parked->snapshot >= floor) oldest = MIN(oldest, parked->snapshot);
     }
     return oldest;
 }

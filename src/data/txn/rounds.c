@@ -55,6 +55,7 @@ struct rounds {
     struct list waiters;
     struct env_task send;
     struct buf message;
+    struct map pinned_stores; /* that got pins last time */
     struct {
         uint64_t epoch, until_ns;
         struct buf missed;
@@ -134,6 +135,12 @@ static void list_stores(const struct catalog *catalog, uint32_t rows, struct map
             map_set(stores, r->store, stores);
 }
 
+static void send_pins_to(struct data *d, store_addr_t store, struct bytes message)
+{
+    d->shard->stats.pin_messages += mesh_send(d->shard->options.mesh, store_addr_node(store), store_addr_store(store),
+                                              MESH_URGENT, MESH_PINS, message) == ST_OK;
+}
+
 /* A store that gets a replica of the table is in the catalog long before it leads, and before the history that it is given has expired. */
 void rounds_send_pins(struct data *d, const struct pin *pins, size_t count)
 {
@@ -146,11 +153,13 @@ void rounds_send_pins(struct data *d, const struct pin *pins, size_t count)
         if (map_set(&tables, (uint64_t)pin->rows + 1, &tables) == NULL)
             list_stores(gate_catalog(d->gate), pin->rows, &stores);
     }
-    for (size_t at = 0; map_each(&stores, &at, &store, &unused);)
-        d->shard->stats.pin_messages += mesh_send(d->shard->options.mesh, store_addr_node(store),
-                                                  store_addr_store(store), MESH_URGENT, MESH_PINS,
-                                                  buf_view(&message)) == ST_OK;
-    map_deinit(&stores);
+    /* A store that has none of them any more gets them once more, in place of those that would still count for minutes. */
+    struct map *before = &d->shard->rounds->pinned_stores;
+    for (size_t at = 0; map_each(before, &at, &store, &unused);)
+        if (map_get(&stores, store) == NULL) send_pins_to(d, store, buf_view(&message));
+    for (size_t at = 0; map_each(&stores, &at, &store, &unused);) send_pins_to(d, store, buf_view(&message));
+    map_deinit(before);
+    *before = stores;
     map_deinit(&tables);
     buf_deinit(&message);
 }
@@ -442,6 +451,7 @@ void rounds_free(struct rounds *rounds)
     void *peer;
     for (size_t at = 0; map_each(&rounds->peers, &at, &id, &peer);) mem_free(peer);
     map_deinit(&rounds->peers);
+    map_deinit(&rounds->pinned_stores);
     buf_deinit(&rounds->message);
     buf_deinit(&rounds->coverage.missed);
     mem_free(rounds);

@@ -157,12 +157,12 @@ void cursors_move_snapshot(struct txn *t, hlc_t from)
     }
 }
 
-hlc_t cursors_oldest_snapshot(const struct txn *t)
+hlc_t cursors_oldest_snapshot(const struct txn *t, hlc_t floor)
 {
-    hlc_t oldest = parked_oldest_snapshot(t);
+    hlc_t oldest = parked_oldest_snapshot(t, floor);
     for (struct link *k = list_first(&t->reads.cursors); k != NULL; k = list_next(&t->reads.cursors, k)) {
         const struct data_cursor *c = CONTAINER_OF(k, struct data_cursor, in_txn);
-        if (c->snapshot != 0 && !c->exhausted) oldest = MIN(oldest, c->snapshot);
+        if (c->snapshot != 0 && c->snapshot >= floor && !c->exhausted) oldest = MIN(oldest, c->snapshot);
     }
     return oldest;
 }

@@ -80,7 +80,7 @@ void snapshot_forget_doubts(struct txn *t, hlc_t below)
 void snapshot_forget_unused_doubts(struct txn *t)
 {
     hlc_t suspended = t->reads.suspended_snapshot != 0 ? t->reads.suspended_snapshot : UINT64_MAX;
-    if (t->reads.doubts != NULL) snapshot_forget_doubts(t, MIN(cursors_oldest_snapshot(t), suspended));
+    if (t->reads.doubts != NULL) snapshot_forget_doubts(t, MIN(cursors_oldest_snapshot(t, 0), suspended));
 }
 
 /* Of the transaction's present snapshot; or NULL. */

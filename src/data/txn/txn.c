@@ -11,6 +11,7 @@
 #include "data/txn/late_options.h"
 #include "data/txn/new_keys.h"
 #include "data/txn/patch_bases.h"
+#include "data/txn/pin_floor.h"
 #include "data/txn/read_guards.h"
 #include "data/txn/reclaim.h"
 #include "data/txn/release.h"
@@ -42,6 +43,7 @@ void txn_begin(struct data_session *s, struct txn_options options)
     t->reads.snapshot = options.as_of;
     t->beat.waiter.node_id = gate_self(d->gate);
     t->client = s->client;
+    t->process_id = s->process_id;
     list_init(&t->reads.cursors);
     list_init(&t->reads.parked);
     d->shard->stats.open++;
@@ -74,6 +76,7 @@ bool txn_begin_implicit(struct data_session *s)
 enum status txn_end_call(struct data_session *s, bool implicit, enum status st, struct error *err)
 {
     if (st != ST_OK) s->txn->failure = st;
+    if (st == ST_TOO_OLD) pin_floor_explain(s, err);
     if (implicit && st == ST_OK) return txn_commit(s, err);
     if (implicit) txn_abort(s);
     return st;
@@ -96,7 +99,7 @@ void txn_statement(struct data_session *s)
 {
     struct txn *t = s->txn;
     if (t == NULL) return;
-    t->reads.expects_write = false;
+    t->reads.expects_write = t->reads.has_ended = false;
     if (!MUTATION("proof_outlives_statement")) buf_clear(&t->reads.proofs);
     if (t->options.isolation != TXN_READ_COMMITTED) return;
     for (size_t i = 0; i < BUF_COUNT(t->checks.guards, struct guard); i++)
@@ -714,6 +717,7 @@ enum status txn_commit(struct data_session *s, struct error *err)
     enum status st = deferred_weight(s->txn) != 0 ? commit_in_group(s, commit_with_deferred, err)
                                                   : commit_with_deferred(s, err);
     s->is_committing = false;
+    if (st == ST_TOO_OLD) pin_floor_explain(s, err);
     fiber_hurry_end(computed_ns);
     if (st == ST_OK && s->txn->written.has_any) snapshot_share_time(s);
     if (st == ST_OK && s->txn->commit.awaited.n != 0) st = all_replicas_await(s, err);

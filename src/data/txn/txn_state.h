@@ -91,6 +91,7 @@ struct txn_reads {
     hlc_t suspended_snapshot;       /* the oldest of the statements that are suspended; or 0 */
     struct buf pinning;             /* uint32_t: the tables whose history it needs */
     struct buf pinned_ranges;       /* and ranges of other tables: table u32, lo lp, hi lp */
+    bool has_ended;                 /* txn_end_reading, until the next statement */
     bool names_its_reads;           /* the statement has called txn_will_read */
     struct snapshot_doubts *doubts; /* NULL: its snapshots vouch for everything */
     struct buf expected;            /* txn_expect_read: table u32, lo lp, hi lp */
@@ -217,6 +218,7 @@ struct txn {
     struct write_set *key_writes;                  /* what DEFERRED_KEYS has made; or NULL */
     struct txn_appends appends;
     const struct data_session *client; /* its session's; only compared */
+    uint32_t process_id;               /* its session's, when it began */
     enum status failure;               /* the last error of a call, for the metrics */
 
     struct txn_reads reads;

@@ -46,7 +46,7 @@ const struct alert_rule alert_rules[ALERT_KINDS] = {
     [ALERT_LONG_TRANSACTION] =
         {"LongTransaction", "warning", 0,
          "A transaction of one of the node's clients has held locks or a snapshot for a long time.",
-         "Look for it in the SQL relation cairn.locks, or for all projects with 'cairn top', and end its client."},
+         "Look for it in the SQL relations cairn.holds and cairn.locks, or for all projects with 'cairn top', and end its client."},
     [ALERT_CERTIFICATE_EXPIRING] = {"CertificateExpiring", "warning", 0,
                                     "The node's certificate, or its authority, is near the end of its life.",
                                     "Renew it with 'cairn cert'. The node needs no restart."},

@@ -50,7 +50,7 @@ struct alerts {
     /* What this node sees of itself, and of the followers of the partitions that it leads. */
     uint64_t faults;
     uint64_t laggard;
-    uint32_t long_transaction_project; /* of the oldest, while that is a fault */
+    uint32_t long_transaction_project, long_transaction_process_id; /* of the oldest, while that is a fault */
     struct disk_reading {
         uint64_t free_bytes, size_bytes; /* UINT64_MAX and 0: unknown */
     } disk, measured_disk;               /* a worker writes the second */
@@ -171,6 +171,7 @@ static void inspect_counters(struct alerts *alerts)
     uint64_t long_ms = setting_number(s->catalog, ALERT_LONG_TRANSACTION_SETTING);
     uint64_t longest_ms = long_ms != 0 ? long_ms : LONG_TRANSACTION_MS;
     alerts->long_transaction_project = PROJECT_DEFAULT;
+    alerts->long_transaction_process_id = 0;
     for (uint16_t i = 0; i < s->node->shard_count; i++) {
         const struct shard_stats *stats = &s->stats->shards[i];
         damages += stats->hosts.log.records_damaged + stats->hosts.engines_set_aside;
@@ -185,6 +186,7 @@ static void inspect_counters(struct alerts *alerts)
         longest_ms = stats->oldest_transaction_ns / NS_PER_MS;
         alerts->faults |= ALERT_BIT(ALERT_LONG_TRANSACTION);
         alerts->long_transaction_project = stats->oldest_transaction_project;
+        alerts->long_transaction_process_id = stats->oldest_transaction_process_id;
     }
     remember(alerts, ALERT_DISK_SLOW, stalls);
     remember(alerts, ALERT_REPLICA_DIVERGED, mismatches);
@@ -219,7 +221,7 @@ static bool inspect_node(struct alerts *alerts)
     return !alerts->shard->node->stopping;
 }
 
-/* The setting "alerts-NODE" holds "FAULTS LAGGARD" in decimal, and then the id of the project with a long transaction, if any. */
+/* The setting "alerts-NODE" holds "FAULTS LAGGARD" in decimal, and then the project and the process id of a long transaction, if any. */
 static const char *published(const struct catalog *catalog, uint64_t node, char out_name[ALERT_SETTING_NAME_BYTES])
 {
     snprintf(out_name, ALERT_SETTING_NAME_BYTES, "alerts-%" PRIu64, node);
@@ -230,10 +232,11 @@ static const char *published(const struct catalog *catalog, uint64_t node, char 
 static void publish(struct alerts *alerts)
 {
     struct shard *s = alerts->shard;
-    char name[ALERT_SETTING_NAME_BYTES], value[64];
+    char name[ALERT_SETTING_NAME_BYTES], value[80];
     int length = snprintf(value, sizeof value, "%" PRIu64 " %" PRIu64, alerts->faults, alerts->laggard);
-    if (alerts->long_transaction_project != PROJECT_DEFAULT)
-        snprintf(value + length, sizeof value - (size_t)length, " %u", alerts->long_transaction_project);
+    if (alerts->faults & ALERT_BIT(ALERT_LONG_TRANSACTION))
+        snprintf(value + length, sizeof value - (size_t)length, " %u %u", alerts->long_transaction_project,
+                 alerts->long_transaction_process_id);
     if (strcmp(value, published(s->catalog, s->node_id, name)) == 0) return;
     struct buf op = {0};
     catalog_op_setting(&op, name, value);
@@ -343,11 +346,15 @@ static void describe_long_transaction(const struct shard *s, uint64_t node, char
     char name[ALERT_SETTING_NAME_BYTES];
     const char *laggard = strchr(published(s->catalog, node, name), ' ');
     const char *id = laggard != NULL ? strchr(laggard + 1, ' ') : NULL;
-    const struct project *project = id != NULL
-                                        ? policy_project(access_policy(s->access), (uint32_t)strtoul(id, NULL, 10))
-                                        : NULL;
-    if (project != NULL) snprintf(out, size, "The oldest is in project %s.", project->name);
-    else out[0] = 0;
+    char *rest, process[32] = "";
+    out[0] = 0;
+    if (id == NULL) return;
+    uint32_t project_id = (uint32_t)strtoul(id, &rest, 10), process_id = (uint32_t)strtoul(rest, NULL, 10);
+    const struct project *project = project_id != PROJECT_DEFAULT ? policy_project(access_policy(s->access), project_id)
+                                                                  : NULL;
+    if (process_id != 0) snprintf(process, sizeof process, " that of process %" PRIu32, process_id);
+    if (project != NULL) snprintf(out, size, "The oldest is%s in project %s.", process, project->name);
+    else if (process_id != 0) snprintf(out, size, "The oldest is%s.", process);
 }
 
 /* Returns whether a job fails in some project other than the default one. */

@@ -117,7 +117,6 @@ static void set_room(struct host *h, enum store_room room)
     h->options.disk->full_stores++;
     h->space.full_since_ns = h->ticks.last_ns;
     h->space.notes_bytes = 0;
-    host_flush_soon(h); /* which lets the log shrink */
     reclaim_note_full(h);
 }
 
@@ -134,11 +133,13 @@ void space_tick(struct host *h, uint64_t now_ns)
     resize(h);
     publish(&h->options.disk->owed_bytes, &space->owed_bytes, owed_bytes(h, &log));
     set_room(h, judge(h));
+    if (space->room != STORE_HAS_ROOM) h->options.disk->full_ns = now_ns;
     bool awaits_project = disk_is_short(h->options.disk) && (space_restricted(h, ANY_PROJECT) & RESTRICTED_HISTORY);
     if (space_is_full(h) || awaits_project) space->recovers_until_ns = now_ns + DISK_RECOVERY_NS;
     if (space_is_full(h) || now_ns < space->full_peer_until_ns)
         h->options.disk->pressed_until_ns = now_ns + DISK_RECOVERY_NS;
-    if (!h->failed) reclaim_tick(h, now_ns);
+    if (h->failed) return;
+    reclaim_tick(h, now_ns);
 }
 
 void space_deinit(struct host *h)

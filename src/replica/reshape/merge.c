@@ -32,8 +32,9 @@
 #include "replica/txn/txn_leader.h"
 #include "table/place.h"
 
-#define SAY_NS       (50 * NS_PER_MS)  /* between words to the other leader */
-#define READY_FOR_NS (300 * NS_PER_MS) /* so long such a word counts */
+#define SAY_NS        (50 * NS_PER_MS)  /* between words to the other leader */
+#define READY_FOR_NS  (300 * NS_PER_MS) /* so long such a word counts */
+#define PIN_MARGIN_MS 10000u            /* by which a watermark may rise until the merge */
 #define REHEARSAL_NS \
     (2 * NS_PER_S) /* from MARK to CLOSE, at most: well within the time after which a merge is withdrawn */
 
@@ -202,6 +203,15 @@ static bool all_have_flushed(const struct replica *r, const struct raft_view *vi
            host_now(r->host) < m->marked_ns + REHEARSAL_NS;
 }
 
+/* The merged partition gets the later of the two watermarks. That must not have passed a snapshot which only the other half keeps,
+ * nor be about to. */
+static bool would_lose_a_pin(const struct replica *pinned, const struct replica *other)
+{
+    hlc_t pin = txn_leader_pinned(pinned);
+    return pin < txn_leader_pinned(other) && pin >= pinned->counters.watermark &&
+           hlc_ms(pin) < hlc_ms(other->counters.watermark) + PIN_MARGIN_MS && !MUTATION("merge_passes_a_pin");
+}
+
 bool replica_want_closed(struct replica *r, uint64_t epoch, uint64_t left_id)
 {
     struct raft_view view;
@@ -209,6 +219,8 @@ bool replica_want_closed(struct replica *r, uint64_t epoch, uint64_t left_id)
     raft_view(r->raft, &view);
     if (view.role != RAFT_LEADER || r->stopped || r->shape.into != 0 || epoch < r->shape.plan_epoch) return false;
     if (r->counters.handover.state != HANDOVER_NONE) return true; /* one that was given up is being cleared away */
+    const struct replica *left = host_replica(r->host, left_id);
+    if (left != NULL && (would_lose_a_pin(left, r) || would_lose_a_pin(r, left))) return true;
     if (r->shape.plan_epoch < epoch) return begin_rehearsal(r, epoch);
     bool flushed = all_have_flushed(r, &view, epoch),
          ready = r->merging.ready_epoch == epoch && host_now(r->host) < r->merging.ready_ns + READY_FOR_NS;

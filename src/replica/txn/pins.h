@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    a coordinator's shard sends all its pins to every store in one message (MESH_PINS), which replaces its last one
- *             and counts for two seconds. Followers' stores have them too, so pins outlast a failover, a split and a move.
+ *             and counts for two seconds. Old pins have more work to lose by a silence of their node, so their message counts for
+ *             up to five minutes. Followers' stores have them too, so pins outlast a failover, a split and a move.
  * Ownership:  the shard's; zeroed, it is empty.
  * Threading:  the shard's loop. */
 #ifndef CAIRN_REPLICA_TXN_PINS_H
@@ -28,6 +29,7 @@ void pins_take(struct pins *pins, uint64_t node_id, uint16_t shard, struct bytes
 /* The oldest pin that overlaps the points from lo up to hi; UINT64_MAX: none. */
 hlc_t pins_oldest(const struct pins *pins, uint32_t rows, const struct point *lo, const struct point *hi,
                   uint64_t now_ns);
+void pins_each(const struct pins *pins, uint64_t now_ns, void (*each)(void *ctx, const struct pin *pin), void *ctx);
 void pins_deinit(struct pins *pins);
 
 #endif

@@ -348,7 +348,8 @@ static bool prepare_storage(struct sql_session *session, struct planned_run run,
                           : description->writes ? table_attach_to_lock
                                                 : table_attach)(session->txn, dependency->relation, &table, err))
             return false;
-        if (is_table && dependency->scanned && !description->point)
+        /* A routine may read any table at the statement's snapshot, and for the first time after hours. */
+        if (is_table && dependency->scanned && !description->point && !description->calls_routines)
             name_ranges_read(session->txn, dependency->relation, table);
         if (dependency->relation->continuous.state_id != 0 && !session->txn->historic &&
             !stopped_view_check(session->txn, dependency->relation, err))

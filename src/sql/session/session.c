@@ -8,6 +8,7 @@
 #include "data/read_only.h"
 #include "data/shares.h"
 #include "data/spill_file.h"
+#include "data/txn/open_snapshots.h"
 #include "data/txn/table_locks.h"
 #include "scalar/expr/heavy.h"
 #include "sql/catalog/indexes/editions.h"
@@ -247,6 +248,7 @@ struct sql_session *sql_session_new(struct sql_engine *engine, const struct sql_
     session->txn = sql_txn_new(engine, &session->settings, &session_hooks);
     session->txn->session = session;
     session->txn->process_id = session->key.process_id;
+    data_set_process_id(session->txn->data, session->key.process_id);
     session->txn->notice = pass_notice;
     statement_log_observe_waits(session, session->txn->data);
     session->started_us = session->settings_read_us = session->state_changed_us = sql_txn_clock_us(session->txn);
@@ -351,6 +353,15 @@ void session_begin_message(struct sql_session *session, struct sql_error *err)
 
 void sql_session_begin_wait(struct sql_session *session, struct sql_error *err) { session_begin_message(session, err); }
 
+static bool has_running_portal(const struct sql_session *session)
+{
+    for (struct link *link = list_first(&session->portals); link != NULL; link = list_next(&session->portals, link)) {
+        const struct portal *portal = CONTAINER_OF(link, struct portal, link);
+        if (portal->state == PORTAL_RUNNING) return true;
+    }
+    return false;
+}
+
 char sql_session_ready(struct sql_session *session)
 {
     enum block_state block = session->transaction.block;
@@ -364,6 +375,7 @@ char sql_session_ready(struct sql_session *session)
     catalog_end_statement(session->txn);
     if (serves_client(session)) arena_reset(&session->txn->arena);
     kept_settle(session);
+    if (block != BLOCK_NONE && !has_running_portal(session)) txn_end_reading(session->txn->data);
     if (block == BLOCK_NONE) session->transaction.timed = false;
     limit_transaction(session);
     if (timeout_ns != 0) env_timer_start(&session->idle_timer, timeout_ns);

@@ -306,6 +306,20 @@ static enum status empty_if_never_published(struct data_session *data, const str
     return error_set(err, ST_NOT_READY, "a hold may still need the table");
 }
 
+/* A table that has outlasted a hold also outlasts the statements that are still reading it. Without a hold it goes with its DROP. */
+static bool is_still_read(struct data_session *data, const struct sql_database *database, uint32_t home_oid,
+                          hlc_t retired, struct error *err)
+{
+    enum { HELD_MS_MIN = 60000 };
+    struct table_name name;
+    struct data *d = data_of(data);
+    uint32_t table;
+    return retired != NEVER_PUBLISHED && data_wall_ms(d) >= hlc_ms(retired) + HELD_MS_MIN &&
+           data_internal_table_find(d, table_name(&name, database, home_oid), &table) == ST_OK &&
+           !data_table_is_down(d, table) && !data_is_held_before(d, table, retired) &&
+           data_check_unpinned(data, table, retired, err) == ST_NOT_READY;
+}
+
 /* Each collector deletes its marker before it looks for others, so the last one finds none. */
 static enum status collect_member(struct data_session *data, const struct sql_database *database, uint32_t home_oid,
                                   const struct data_row *garbage, struct error *err)
@@ -351,6 +365,7 @@ enum status placement_collect(struct data_session *data, const struct sql_databa
     if (whole_table) data_free_from_holds(data, database->table, retired);
     if (whole_table && data_is_held_before(data_of(data), database->table, retired))
         return empty_if_never_published(data, database, home_oid, retired, err);
+    if (whole_table && is_still_read(data, database, home_oid, retired, err)) return ST_NOT_READY;
     if (whole_table) st = data_internal_table_drop(data, table_name(&name, database, home_oid), err);
     if (whole_table && st != ST_DENIED) return st == ST_NOT_FOUND ? ST_OK : st;
     /* A table that others are colocated with stays, empty, until they are gone. */

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/catalog/txn/txn.h"
 
+#include "base/mutation.h"
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -229,6 +230,14 @@ bool sql_data_ok(struct data_session *session, enum status st, const struct erro
     }
 }
 
+/* A statement that has lost its snapshot starts again only if little work is lost. Otherwise it would likely lose the next one too. */
+static bool may_take_new_snapshot(const struct sql_txn *txn)
+{
+    enum { REPEATED_US_MAX = 10 * 1000 * 1000 };
+    return !txn->historic && (sql_txn_clock_us(txn) - txn->context.statement_time_us < REPEATED_US_MAX ||
+                              MUTATION("long_statement_starts_again"));
+}
+
 bool sql_txn_ok(struct sql_txn *txn, enum status st, struct sql_error *err)
 {
     switch (st) {
@@ -241,7 +250,7 @@ bool sql_txn_ok(struct sql_txn *txn, enum status st, struct sql_error *err)
             return fail_dropped_storage(txn, err);
         return sql_fail(err, "3D000", "database \"%s\" does not exist", txn->names.database_name);
     case ST_DEADLOCK: usage_add_to_database(txn, USAGE_DEADLOCKS); break;
-    case ST_TOO_OLD: txn->run->conflicted |= !txn->historic; break; /* a new snapshot helps */
+    case ST_TOO_OLD: txn->run->conflicted |= may_take_new_snapshot(txn); break;
     case ST_CONFLICT: txn->run->conflicted = true; break;
     default: break;
     }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "data/account.h"
 #include "data/disk_use.h"
 #include "data/txn/waits.h"
 #include "scalar/func/support.h"
@@ -25,6 +26,7 @@
 #include "sql/session/roles/connection_limits.h"
 #include "sql/session/session_internal.h"
 #include "sql/session/snapshots.h"
+#include "sql/system/cairn/cluster_holds.h"
 
 enum { SESSION_PID = 2, SESSION_USER, SESSION_FIRST_PRIVATE = 5, SESSION_QUERY = 14, SESSION_STATE_CHANGE = 16 };
 const struct function_column activity_session_columns[] = {{"datid", TYPE_OID},
@@ -243,6 +245,7 @@ void activity_respond(struct sql_engine *engine, struct bytes question, struct b
     if (kind == ASK_USAGE) usage_respond(engine, question, answer);
     if (kind == ASK_IDLE) idle_segments_respond(engine, question, answer);
     if (kind == ASK_DISK_USE) disk_use_respond(engine->options.data, id != 0, answer);
+    if ((int)kind == ASK_FOR_SNAPSHOTS) cluster_holds_respond(engine->options.data, answer);
     if (kind == ASK_SHARES) share_view_put(engine, answer);
     if (kind == ASK_STATEMENTS) statement_stats_put(engine, answer);
     if (kind == ASK_TO_RESET_STATEMENTS) statement_stats_clear(engine);

@@ -1,11 +1,19 @@
 /* cluster_holds.c - the view cairn.holds.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/system/cairn/cluster_holds.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "data/bulk/transfer.h"
 #include "data/changes/project_holds.h"
 #include "data/clock.h"
+#include "data/txn/open_snapshots.h"
+#include "data/txn/pin_floor.h"
 #include "model/catalog/catalog_dropped.h"
 #include "scalar/value/datetime.h"
 #include "sql/catalog/txn/txn.h"
+#include "sql/distribute/survey.h"
 #include "sql/system/system_internal.h"
 
 /* `table_name` may be NULL. */
@@ -43,6 +51,31 @@ static void add_dropped_tables(struct system_scan *scan)
     catalog_unref(catalog);
 }
 
+static void put_snapshot(void *answer, const struct open_snapshot *snapshot)
+{
+    buf_put_u32(answer, snapshot->table);
+    buf_put_u32(answer, snapshot->process_id);
+    buf_put_u64(answer, snapshot->ts);
+}
+
+void cluster_holds_respond(struct data *data, struct buf *answer) { open_snapshots_each(data, put_snapshot, answer); }
+
+/* A node that does not answer is left out, as its pins lapse too. */
+static void add_snapshots(struct system_scan *scan)
+{
+    const uint8_t question[5] = {ASK_FOR_SNAPSHOTS};
+    struct buf answers = {0};
+    survey_glance(scan->txn->engine, bytes_of(question, sizeof question), &answers);
+    for (struct reader in = reader_of(buf_view(&answers)); !in.failed && reader_left(&in) != 0;) {
+        uint32_t table = reader_u32(&in), process_id = reader_u32(&in);
+        struct catalog_hold hold = {"snapshot", .state = HOLD_ACTIVE, .position = reader_u64(&in)};
+        if (process_id != 0) snprintf(hold.name, sizeof hold.name, "snapshot of process %" PRIu32, process_id);
+        if (!in.failed && hlc_ms(hold.position) + PIN_SPARED_MS <= data_wall_ms(data_of(scan->txn->side)))
+            add_hold(scan, &hold, cluster_table_name(scan, table));
+    }
+    buf_deinit(&answers);
+}
+
 /* The cluster's operators see the holds of projects too, under their stored names, as any of them can raise an alert. */
 static bool next_hold(struct data *data, size_t *at, struct catalog_hold *out)
 {
@@ -64,5 +97,6 @@ bool cluster_holds_rows(struct system_scan *scan)
     }
     buf_deinit(&holds);
     if (st == ST_OK) add_dropped_tables(scan);
+    if (st == ST_OK) add_snapshots(scan);
     return sql_txn_ok(txn, st, scan->context.error);
 }
