@@ -9,7 +9,7 @@
 #include "wire/http/http_text.h"
 #include "wire/s3/s3_xml.h"
 
-#define TIMEOUT_NS (600 * NS_PER_S) /* a large copy or removal says nothing until it is done */
+#define TIMEOUT_NS (NS_PER_S * 24 * 3600) /* a large copy or removal says nothing until it is done */
 
 struct run {
     struct remote remote;

@@ -11,7 +11,7 @@
 #include "env/real.h"
 #include "node/recover/checkpoint.h"
 
-#define MAKE_NS (600 * NS_PER_S) /* it flushes first */
+#define MAKE_NS (NS_PER_S * 24 * 3600) /* it first verifies all files */
 
 static struct {
     const char *address, *from, *data, *key_file;
