@@ -30,6 +30,8 @@ struct account_host {
     /* sizes_list */
     enum status (*list_sizes)(struct data *d, struct data_session *asker, struct stored_objects *out,
                               struct error *err);
+    /* Answers a question of sql/session/commands/compaction.h for this shard's stores. */
+    void (*compact)(void *ctx, struct bytes question, struct buf *answer);
     void *ctx;
 };
 

@@ -123,6 +123,7 @@ void collection_check(struct collection *collection, struct findings *out);
 struct range_size collection_measure(struct collection *collection, size_t position, uint64_t bytes_max);
 /* The same for all entries: from a sample, unless they are few. */
 struct range_size collection_estimate(struct collection *collection, size_t position);
+struct data_range index_range(struct doc_context *context, const struct collection_index *index); /* all its spaces */
 
 /* ---- collection_plan.c ---- */
 

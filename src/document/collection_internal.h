@@ -22,7 +22,6 @@ struct bytes stored_key(struct doc_context *context, const struct collection_ind
                         struct bytes suffix);
 /* The keys that continue the prefix with a value's key or with text; neither begins with the byte ff. */
 struct data_range stored_range(struct doc_context *context, struct bytes prefix);
-struct data_range index_range(struct doc_context *context, const struct collection_index *index); /* all its spaces */
 /* Returns false if `visit` did, or after an error. */
 bool stored_each(struct doc_context *context, uint32_t table, struct data_range range, unsigned flags,
                  bool (*visit)(void *ctx, const struct data_row *row), void *ctx);

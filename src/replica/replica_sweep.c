@@ -36,6 +36,8 @@
 #define HISTORY_REST_MAX_NS      (10 * NS_PER_S)
 #define HISTORY_A_REST           256 /* times as long as the rest after a batch that has found nothing */
 #define VAIN_ROUNDS_APART_NS     (60 * NS_PER_S)
+#define HURRY_NS                 (2 * NS_PER_S)
+#define AWAITED_RETENTION_MS_MAX 60000u /* replica_has_swept waits for a shorter one to pass */
 #define PIN_AGAIN_NS             (3 * NS_PER_S)
 #define PRESSED_RETENTION_MS     5000u /* the least snapshot-history: readers have pinned their snapshots by then */
 
@@ -223,6 +225,11 @@ static bool is_pressed(const struct replica *r)
     return table != NULL && (space_restricted(h, definition_project(&table->is)) & RESTRICTED_HISTORY);
 }
 
+static bool is_hurried(const struct replica *r)
+{
+    return r->sweep.at != NULL && host_now(r->host) < r->sweep.at->hurried_until_ns;
+}
+
 /* Users have chosen the history of their own tables. That of an internal table gives way to a full disk. */
 static uint64_t kept_ms(const struct replica *r)
 {
@@ -323,7 +330,9 @@ static bool raise_watermark(struct replica *r)
     if (!MUTATION("hold_ignored_by_sweep")) target_ms = MIN(target_ms, hlc_ms(held.position));
     target_ms = watermark_allowed_ms(r, target_ms);
     bool changed = retention_wanted_ms(r) != c->retention_ms;
-    bool due = c->retention_ms != 0 && hlc_from_ms(target_ms) >= c->watermark + hlc_from_ms(step_ms(kept_ms(r)));
+    hlc_t next = c->watermark + hlc_from_ms(step_ms(kept_ms(r)));
+    if (is_hurried(r) && r->sweep.at->hurried_to > c->watermark) next = MIN(next, r->sweep.at->hurried_to);
+    bool due = c->retention_ms != 0 && hlc_from_ms(target_ms) >= next;
     if (changed || due) {
         kv_build_retention(&body, retention_wanted_ms(r), due ? hlc_from_ms(target_ms) : 0);
         propose(r, KV_RETENTION, buf_view(&body));
@@ -365,7 +374,7 @@ static uint64_t rest_after_batch_ns(struct replica *r)
     struct queues *qs = queues(r);
     bool has_writers = r->load.counts.write_bytes >= qs->history_write_bytes + WRITERS_BYTES_MIN;
     qs->history_write_bytes = r->load.counts.write_bytes;
-    if (has_writers || is_pressed(r) || !r->host->background.budget.has_clients) return 0;
+    if (has_writers || is_pressed(r) || is_hurried(r) || !r->host->background.budget.has_clients) return 0;
     return MIN(ENV_REST * (host_now(r->host) - qs->history_asked_ns), r->host->limits.sweep_ns / 4);
 }
 
@@ -449,6 +458,7 @@ static void history_found_on_disk(struct replica_request *q, enum status st, boo
     if (st == ST_OK && qs->history_at.n == 0)
         qs->history_rest_until_ns = MAX(qs->history_rest_until_ns,
                                         now + MIN(HISTORY_REST * qs->history_spent_ns, HISTORY_REST_MAX_NS));
+    if (st == ST_OK && is_hurried(r)) sweep_again_after(r, 0);
     r->jobs--;
     proposed(q, st, maybe, result);
 }
@@ -460,8 +470,9 @@ static bool sweep_history(struct replica *r)
     struct sweep_places *places = r->sweep.at;
     struct buf body = {0};
     qs->history_asked_ns = host_now(r->host);
-    if (qs->history_asked_ns < qs->history_rest_until_ns && !is_pressed(r)) return false;
     bool begins_round = qs->history_at.n == 0;
+    if (begins_round) places->swept_watermark = places->round_watermark;
+    if (qs->history_asked_ns < qs->history_rest_until_ns && !is_pressed(r) && !is_hurried(r)) return false;
     if (begins_round) {
         if (places->round_watermark == r->counters.watermark && qs->history_asked_ns < places->vain_until_ns)
             return false;
@@ -488,6 +499,24 @@ static bool has_history(const struct replica *r)
     if (!changed && c->retention_ms == 0 && c->watermark == 0) return false; /* never had any */
     /* Otherwise nothing is left, and nothing came since. */
     return changed || r->sweep.history_none_applied != r->applied || erase_waits(r);
+}
+
+bool replica_has_swept(struct replica *r, hlc_t time, bool *is_kept)
+{
+    struct held held;
+    if (r->stopped || r->counters.retention_ms == 0 || r->host->limits.sweep_ns == 0 || !has_history(r)) return true;
+    if (!find_held(r, &held)) return false;
+    uint64_t time_ms = hlc_ms(time),
+             allowed_ms = hlc_ms(MIN(held.position, MIN(txn_leader_pinned(r), awaits_pinned(r))));
+    if (kept_ms(r) > AWAITED_RETENTION_MS_MAX) allowed_ms = MIN(allowed_ms, time_ms - MIN(time_ms, kept_ms(r)));
+    *is_kept |= allowed_ms < time_ms;
+    if (r->sweep.at == NULL) r->sweep.at = mem_zalloc(sizeof *r->sweep.at);
+    hlc_t wanted = hlc_from_ms(MIN(time_ms, allowed_ms));
+    if (r->sweep.at->swept_watermark >= wanted) return true;
+    r->sweep.at->hurried_to = wanted;
+    r->sweep.at->hurried_until_ns = host_now(r->host) + HURRY_NS;
+    sweep_again_after(r, 0);
+    return false;
 }
 
 bool replica_sweeps(const struct replica *r)
@@ -558,7 +587,8 @@ void replica_sweep(struct replica *r, uint64_t now)
 {
     r->sweep.due_ns = now + r->host->limits.sweep_ns;
     /* A round that takes long must not cost a whole interval, or garbage could come faster than it goes. */
-    if (r->sweep.proposals != 0 && has_much_garbage(r)) r->sweep.due_ns = now + r->host->limits.sweep_ns / 20;
+    if (r->sweep.proposals != 0 && (has_much_garbage(r) || is_hurried(r)))
+        r->sweep.due_ns = now + r->host->limits.sweep_ns / 20;
     if (r->sweep.proposals != 0) keep_pace(r);
     if (r->sweep.proposals != 0 || r->table == TABLE_CATALOG || r->stopped) return;
     if (r->sweep.at == NULL && (r->counters.garbage > 0 || r->counters.expires > 0 || has_history(r)))

@@ -13,6 +13,9 @@ struct sweep_places {
     uint64_t watermark_leaps_ns; /* when a watermark that has fallen behind may catch up; 0: it is not waiting to */
     hlc_t watermark_wanted;      /* a range deletion waits for the watermark to reach this */
     hlc_t round_watermark;       /* at the beginning of the history sweep's last round */
+    hlc_t swept_watermark;       /* at the beginning of the last round that has ended */
+    hlc_t hurried_to;            /* somebody waits until swept_watermark has reached this … */
+    uint64_t hurried_until_ns;   /* … and will have asked again by then */
     uint64_t vain_until_ns; /* that round has found nothing so far, so the next waits until then for a new watermark */
 };
 
@@ -35,6 +38,9 @@ const char *sweep_check(const struct replica *r);
 void replica_sweep_first(struct replica *r);
 void replica_sweep(struct replica *r, uint64_t now);
 bool replica_may_erase(struct replica *r, hlc_t retired); /* if not, the sweep raises the watermark when it may */
-bool replica_sweeps(const struct replica *r);             /* is there anything to sweep? */
+/* Whether a leader has dropped the history from before a time, as far as it may. If not, its sweep does not rest for a while.
+ * Sets *is_kept if a hold, a pin or a long retention keeps some. */
+bool replica_has_swept(struct replica *r, hlc_t time, bool *is_kept);
+bool replica_sweeps(const struct replica *r); /* is there anything to sweep? */
 
 #endif

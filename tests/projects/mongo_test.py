@@ -34,6 +34,7 @@ PLAIN = """dbStats dbstats getCmdLineOpts startSession fsync connectionStatus wh
 CHANGES = [
     {"getLog": "startupWarnings"}, {"getParameter": "*"}, {"refreshSessions": SESSIONS}, {"endSessions": SESSIONS},
     {"killSessions": SESSIONS}, {"killAllSessions": []}, {"validate": "items"}, {"reIndex": "items"},
+    {"compact": "items"},
     {"update": "items", "updates": [{"q": {}, "u": {"$inc": {"n": 1}}, "multi": True}]},
     {"findAndModify": "items", "update": {"$inc": {"n": 1}}}, {"findandmodify": "items", "remove": True},
     {"delete": "items", "deletes": [{"q": {}, "limit": 0}]}, {"create": "new"},

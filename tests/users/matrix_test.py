@@ -80,7 +80,7 @@ COMMANDS = {name: users for users, names in [
         script|exists"""),
     (WRITE, "publish spublish"),
     (OWN, """table|create table|alter table|drop table|repartition table|cancel-repartition table|assign
-        table|unassign table|salt table|unsalt"""),
+        table|unassign table|salt table|unsalt table|compact"""),
     (MONITOR, "client|list config|get slowlog|len"),
     (CLUSTER_READ, "slowlog|get replconf sync function|list function|dump function|stats"),
     (CLUSTER_WRITE, "flushall"),
@@ -171,7 +171,7 @@ MONGO = {name: users for users, names in [
     (ANYBODY, "connectionStatus whatsmyuri authenticate logout"),
     (LOGIN, "getParameter killOp killSessions killAllSessions startSession refreshSessions fsync"),
     (READ, "collStats collstats dbStats dbstats"),
-    (OWN, "validate _mergeAuthzCollections"),
+    (OWN, "validate compact _mergeAuthzCollections"),
     (ADMIN, "currentOp"),  # without $ownOps, it shows other users' commands
     (MONITOR, "serverStatus hostInfo getCmdLineOpts getLog replSetGetStatus replSetGetConfig"),
     (ADMIN, """usersInfo createUser updateUser grantRolesToUser revokeRolesFromUser dropUser dropAllUsersFromDatabase

@@ -30,7 +30,7 @@ static const struct {
     {LACKS "changing the server's settings through MongoDB's protocol",
      "setParameter setClusterParameter setDefaultRWConcern setFeatureCompatibilityVersion setUserWriteBlockMode"},
     {LACKS "managing the server through MongoDB's protocol",
-     "compact autoCompact fsyncUnlock shutdown logRotate logApplicationMessage rotateCertificates dropConnections "
+     "autoCompact fsyncUnlock shutdown logRotate logApplicationMessage rotateCertificates dropConnections "
      "killAllSessionsByPattern invalidateUserCache configureFailPoint"},
     {LACKS "making a collection capped", "convertToCapped cloneCollectionAsCapped"},
     {LACKS "this kind of diagnostics",

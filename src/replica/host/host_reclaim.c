@@ -11,6 +11,7 @@
 #include "base/mutation.h"
 #include "model/catalog/catalog_space.h"
 #include "replica/host/host_internal.h"
+#include "replica/host/host_shrink.h"
 #include "table/place.h"
 
 #define COMPACTION_BYTES_MAX (UINT64_C(2) << 30) /* that the engine's own take, and that one run goes through */
@@ -324,6 +325,7 @@ void reclaim_stop(struct host *h)
     h->space.reclaim.stopping = true;
     env_worker_free(h->space.reclaim.worker);
     h->space.reclaim.worker = NULL;
+    shrink_stop(h);
 }
 
 void reclaim_deinit(struct host *h)

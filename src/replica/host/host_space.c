@@ -10,6 +10,7 @@
 #include "base/diag.h"
 #include "model/catalog/catalog_space.h"
 #include "replica/host/host_internal.h"
+#include "replica/host/host_shrink.h"
 
 #define MEASURE_NS        (250 * NS_PER_MS)
 #define MEASURE_RARELY_NS NS_PER_S
@@ -117,6 +118,7 @@ static void set_room(struct host *h, enum store_room room)
     h->options.disk->full_stores++;
     h->space.full_since_ns = h->ticks.last_ns;
     h->space.notes_bytes = 0;
+    host_flush_soon(h); /* which lets the log shrink */
     reclaim_note_full(h);
 }
 
@@ -140,6 +142,7 @@ void space_tick(struct host *h, uint64_t now_ns)
         h->options.disk->pressed_until_ns = now_ns + DISK_RECOVERY_NS;
     if (h->failed) return;
     reclaim_tick(h, now_ns);
+    shrink_tick(h, now_ns);
 }
 
 void space_deinit(struct host *h)
@@ -148,4 +151,5 @@ void space_deinit(struct host *h)
     publish(&h->options.disk->engine_bytes, &h->space.engine_bytes, 0);
     if (h->space.room != STORE_HAS_ROOM) h->options.disk->full_stores--;
     reclaim_deinit(h);
+    shrink_deinit(h);
 }

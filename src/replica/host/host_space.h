@@ -59,6 +59,7 @@ struct host_space {
     uint64_t flush_ns;           /* a flush has found no space: the next is not tried before */
     uint64_t drop_ns;            /* likewise for dropping the rows of replicas */
     struct host_reclaim reclaim;
+    struct host_shrinker *shrinker; /* host_shrink.c's; NULL before the first tick */
 };
 
 /* ---- host_space.c ---- */

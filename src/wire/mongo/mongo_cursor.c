@@ -3,6 +3,7 @@
  *
  * A find without a sort order or a small limit holds only its place, and reads on from there for each batch. Other cursors hold their
  * remaining documents in a spool, which is a temporary file if they are many. */
+#include "base/hash.h"
 #include "base/mem.h"
 #include "data/projects.h"
 #include "document/collection_capped.h"
@@ -21,6 +22,7 @@ enum { STREAM_COST_BYTES = 256 << 10, CURSOR_COST_BYTES = 1 << 10 };
 
 struct cursor {
     uint64_t id, role_id, used_ns, idle_ns_max;
+    uint64_t session;   /* a hash of its session's id */
     uint64_t pinned_to; /* see struct mongo_command */
     struct mongo_kept kept;
     char *database, *collection;
@@ -92,6 +94,7 @@ static struct cursor *cursor_new(struct mongo_command *command)
     const char *collection = bson_text(bson_first(command->message.body).value);
     cursor->id = ((env_random_u64(command->server->env) >> 18) + 1) * options->shard_count + options->shard;
     cursor->role_id = command->principal.role_id;
+    cursor->session = hash64(command_field(command, "lsid").data, 0);
     cursor->pinned_to = command->pinned_to;
     cursor->idle_ns_max = bson_is_true(command_field(command, "noCursorTimeout")) ? SESSION_IDLE_NS : IDLE_NS;
     cursor->database = mem_strdup(command->message.database);
@@ -170,6 +173,21 @@ void mongo_cursors_expire(struct mongo_server *server, uint64_t now_ns)
         cursor_free(map_remove(&server->cursors, id));
     }
     map_deinit(&all);
+}
+
+void mongo_cursors_refresh(struct mongo_command *command, struct bson sessions)
+{
+    struct map named = {0};
+    uint64_t id;
+    void *value;
+    for (struct bson_field session = bson_fields(sessions); bson_next(&session);)
+        map_set(&named, hash64(session.value.data, 0) | 1, command);
+    for (size_t at = 0; map_each(&command->server->cursors, &at, &id, &value);) {
+        struct cursor *cursor = value;
+        if (cursor->role_id == command->principal.role_id && map_get(&named, cursor->session | 1) != NULL)
+            cursor->used_ns = env_now_ns(command->server->env);
+    }
+    map_deinit(&named);
 }
 
 void mongo_cursors_release(struct mongo_server *server, uint64_t pinned_to)

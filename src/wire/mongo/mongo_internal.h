@@ -182,6 +182,7 @@ void mongo_reply_spool(struct mongo_command *command, struct spool *results,
 void mongo_reply_read(struct mongo_command *command, void (*read)(struct mongo_command *command, struct spool *results),
                       struct bson batch_size);
 void mongo_cursors_release(struct mongo_server *server, uint64_t pinned_to);
+void mongo_cursors_refresh(struct mongo_command *command, struct bson sessions); /* the user's, on this shard */
 void mongo_cursors_expire(struct mongo_server *server, uint64_t now_ns);
 struct selection mongo_selection_of(struct collection *collection, struct bson find); /* from a find command */
 void mongo_find(struct mongo_command *command);
@@ -198,6 +199,7 @@ struct doc_list mongo_operations(struct mongo_command *command, bool of_all_user
 void mongo_current_operations(struct mongo_command *command);
 void mongo_kill_operation(struct mongo_command *command);
 void mongo_kill_sessions(struct mongo_command *command);
+void mongo_refresh_sessions(struct mongo_command *command);
 
 /* ---- mongo_status.c, mongo_stats.c, mongo_users.c ---- */
 
@@ -215,6 +217,7 @@ bool mongo_database_bytes(struct mongo_command *command, const char *database, u
 void mongo_collection_stats(struct mongo_command *command);
 void mongo_database_stats(struct mongo_command *command);
 void mongo_validate(struct mongo_command *command);
+void mongo_compact(struct mongo_command *command);
 
 void mongo_connection_status(struct mongo_command *command);
 void mongo_users_info(struct mongo_command *command);

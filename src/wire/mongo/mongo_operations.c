@@ -176,7 +176,22 @@ void mongo_kill_operation(struct mongo_command *command)
     doc_put_text(&command->reply, "info", "attempting to kill op");
 }
 
-/* ---- killSessions ---- */
+/* ---- refreshSessions and killSessions ---- */
+
+static struct bson refresh_cursors(struct mongo_command *errand)
+{
+    mongo_cursors_refresh(errand, command_field(errand, "sessions"));
+    return BSON_EMPTY;
+}
+
+void mongo_refresh_sessions(struct mongo_command *command)
+{
+    struct bson sessions = bson_first(command->message.body).value;
+    if (sessions.type != BSON_ARRAY) return;
+    struct doc_builder order = doc_begin(&command->context, BSON_DOCUMENT);
+    doc_put(&order, "sessions", sessions);
+    mongo_ask_shards(command, refresh_cursors, doc_end(&order));
+}
 
 static struct bson abort_transactions(struct mongo_command *errand)
 {

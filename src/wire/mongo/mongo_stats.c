@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * No write keeps a count, which all writers of a collection would have to lock. So these commands read what they measure. */
+#include "sql/session/commands/compaction.h"
 #include "wire/mongo/mongo_internal.h"
 
 struct sizes {
@@ -165,4 +166,32 @@ void mongo_validate(struct mongo_command *command)
         doc_fail(&command->context, DOC_INVALID_OPTIONS, "validate takes only one of full and background");
     put_namespace(command);
     reply_fields(command, read_findings);
+}
+
+struct stored_ranges {
+    struct data_range at[COLLECTION_INDEXES_MAX];
+    size_t count;
+};
+
+static void read_ranges(struct mongo_command *command, void *out)
+{
+    struct stored_ranges *ranges = out;
+    struct collection *collection = mongo_open_target(command, false);
+    if (!mongo_require_existing(collection) || !collection_require_stored(collection)) return;
+    for (ranges->count = 0; ranges->count < collection->index_count; ranges->count++)
+        ranges->at[ranges->count] = index_range(&command->context, &collection->indexes[ranges->count]);
+}
+
+/* It blocks nobody, so `force` has nothing to allow. */
+void mongo_compact(struct mongo_command *command)
+{
+    struct doc_context *context = &command->context;
+    struct stored_ranges ranges = {0};
+    struct compaction compaction = {0};
+    struct error err;
+    if (mongo_atomically(command, read_ranges, &ranges) &&
+        doc_check_status(context,
+                         compaction_run(context->session, command->table, ranges.at, ranges.count, &compaction, &err),
+                         &err))
+        doc_put_integer(&command->reply, "bytesFreed", (int64_t)compaction.freed_bytes);
 }

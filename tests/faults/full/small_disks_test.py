@@ -190,6 +190,7 @@ def one_of_two_tables():
         fill(cluster, disks, write)
         digest = "SELECT count(*), sum(hashtext(md5(data))::bigint) FROM kept"
         before = sql(node, digest)
+        sql(node, "VACUUM FULL kept")
         sql(node, "DROP TABLE dropped")
         wait_until(lambda: min(disks.free_mib()) > 300, "half of the space is back")
         assert sql(node, digest) == before

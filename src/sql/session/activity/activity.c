@@ -245,6 +245,10 @@ void activity_respond(struct sql_engine *engine, struct bytes question, struct b
     if (kind == ASK_USAGE) usage_respond(engine, question, answer);
     if (kind == ASK_IDLE) idle_segments_respond(engine, question, answer);
     if (kind == ASK_DISK_USE) disk_use_respond(engine->options.data, id != 0, answer);
+    if (kind == ASK_TO_COMPACT) {
+        const struct account_host *host = accounts_host(engine->options.data);
+        host->compact(host->ctx, question, answer);
+    }
     if ((int)kind == ASK_FOR_SNAPSHOTS) cluster_holds_respond(engine->options.data, answer);
     if (kind == ASK_SHARES) share_view_put(engine, answer);
     if (kind == ASK_STATEMENTS) statement_stats_put(engine, answer);

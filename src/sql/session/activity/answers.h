@@ -31,6 +31,8 @@ enum question {
     ASK_DISK_USE,         /* with forms of its own: see data/disk_use.h */
     ASK_ALL_PROJECTS,     /* with forms of its own: see oversight.c */
     ASK_TO_LEAVE_NAME,    /* with a question of its own form: see database_rename.c */
+    ASK_TO_COMPACT,       /* with forms of its own: see commands/compaction.h */
+    /* 64 is taken by system/cairn/cluster_holds.h. */
 };
 enum { ANSWER_BYTES_MAX = 8 << 20 }; /* of one shard; further rows are left out */
 

@@ -81,6 +81,7 @@ DOOR_HANDLER(cmd_table_salt);
 DOOR_HANDLER(cmd_table_unsalt);
 DOOR_HANDLER(cmd_table_use);
 DOOR_HANDLER(cmd_table_show);
+DOOR_HANDLER(cmd_table_compact);
 DOOR_HANDLER(cmd_table_list);
 /* cmd_range.c */
 DOOR_HANDLER(cmd_range);

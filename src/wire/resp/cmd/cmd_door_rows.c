@@ -138,6 +138,8 @@ const struct command commands_door[] = {
              NO_SCRIPT, cmd_table_salt),
     DOOR_ROW("table|unsalt", -4, CONNECTION, TABLE_CHANGE | BARRIER, NO_KEYS, GRANT(NAMED_TABLE, MAY_ADMINISTER),
              NO_SCRIPT, cmd_table_unsalt),
+    DOOR_ROW("table|compact", 3, CONNECTION, TABLE_CHANGE | BARRIER, NO_KEYS, GRANT(NAMED_TABLE, MAY_ADMINISTER),
+             NO_SCRIPT, cmd_table_compact),
     DOOR_ROW("table|tenants", 3, CONNECTION, COMMAND_NO_MULTI | BARRIER, NO_KEYS, GRANT(NAMED_TABLE, MAY_READ),
              NO_SCRIPT, cmd_table_tenants),
     DOOR_ROW("table|use", 3, CONNECTION, COMMAND_NO_MULTI | BARRIER, NO_KEYS, ANY_USER, NO_SCRIPT, cmd_table_use),

@@ -211,6 +211,8 @@ static const char *const table_help[] = {
     "    Spread the writes of one key over parts, while it is used. SHOW says when that is done.",
     "UNSALT <name> <key> [IF-EPOCH <epoch>]",
     "    Make it whole again.",
+    "COMPACT <name>",
+    "    Give the space of deleted keys back now, on all replicas. Return the bytes that one has gained.",
     "DROP <name> [FORCE]",
     "    Drop a table and all that is in it.",
     "USE <name>",

@@ -12,6 +12,7 @@
 #include "data/project_tables.h"
 #include "model/catalog/catalog_home.h"
 #include "router/admin/table_change.h"
+#include "sql/session/commands/compaction.h"
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/resp_branch.h"
 
@@ -22,7 +23,8 @@ struct table_job {
     void (*answered)(struct table_job *j,
                      struct buf *out); /* the connection is there; ends the job, unless it asks again */
     uint8_t database;                  /* SELECT */
-    bool again;                        /* it has asked again */
+    uint32_t compacted;                /* COMPACT: the table */
+    bool again;                        /* it has asked again, or goes on in a fiber */
 };
 
 /* After a failed SELECT or TABLE USE, a pipeline and some clients go on in database 0. If they meant a branch, that is its parent. */
@@ -482,6 +484,42 @@ void cmd_table_show(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     struct table_job j = {0};
     if (read_arguments(c, argv, argc, TABLE_LOOK, &j.change)) begin(c, &j, TABLE_LOOK, show);
+}
+
+static void compact_in_fiber(void *job)
+{
+    struct table_job *j = job;
+    struct resp_door *door = j->cmd->door;
+    struct data_session *s = data_session_open(door->config.data, PRINCIPAL_NODE);
+    struct compaction compaction = {0};
+    struct error err;
+    enum status st = compaction_run(s, j->compacted, NULL, 0, &compaction, &err);
+    data_session_close(s);
+    if (st == ST_OK) resp_put_int(&j->cmd->reply, (int64_t)compaction.freed_bytes);
+    else resp_put_errorf(&j->cmd->reply, "ERR %s", err.text);
+    job_end(j);
+}
+
+static void compact(struct table_job *j, struct buf *out)
+{
+    struct resp_door *door = j->cmd->door;
+    const struct catalog_table *t = gate_table_named(door->gate, door->project, bytes_str(j->change.definition.name));
+    if (!looked(&j->change, out)) return;
+    if (t == NULL || definition_is_internal(&t->is)) {
+        resp_put_errorf(out, "ERR key-value table '%s' does not exist", j->change.definition.name);
+    } else if (door->config.data == NULL || data_stopping(door->config.data)) {
+        resp_put_errorf(out, "UNAVAILABLE not executed: the node is stopping");
+    } else {
+        j->compacted = t->id;
+        j->again = true;
+        data_spawn(door->config.data, compact_in_fiber, j);
+    }
+}
+
+void cmd_table_compact(struct resp_conn *c, const struct bytes *argv, size_t argc)
+{
+    struct table_job j = {0};
+    if (read_arguments(c, argv, argc, TABLE_LOOK, &j.change)) begin(c, &j, TABLE_LOOK, compact);
 }
 
 static void list(struct table_job *j, struct buf *out)
