@@ -6,6 +6,9 @@
  * moves if that, added up over the parts, stays positive when each d is reduced by a slack. So every move lowers the sum, and noise
  * in the reports moves nothing. No decision about nodes depends on stores, so the two balancers can't undo each other's moves.
  *
+ * A replica that comes to a node goes to the store where it adds least to that sum. Stores that are filled so differ by at most their
+ * largest replica, in whatever order the replicas come. So size is a reason to move only beyond that, and what was placed stays.
+ *
  * Two kinds of replica stay where they are. Neighbours that will be merged need the same stores, and the merge would bring them
  * back. A clone shares table files with its family on its store (table/clone_family.h), and a move would copy those. It leaves only
  * when its load saturates a thread. */
@@ -48,6 +51,7 @@ struct store_move {
 
 struct node_stores {
     struct weight *stores;
+    double *largest_bytes; /* of a replica, on each store */
     struct weight share;
     bool is_changing; /* a replica is moving between its stores, or to or from the node */
     struct store_move best;
@@ -77,6 +81,12 @@ static bool is_worth_moving(const struct plan_report *r) { return r->bytes >= WO
 static void add_weight(struct weight *sum, struct weight w)
 {
     for (unsigned i = 0; i < PARTS; i++) sum->of[i] += w.of[i];
+}
+
+static void add_replica(struct node_stores *node, uint16_t store, struct weight w)
+{
+    add_weight(&node->stores[store], w);
+    node->largest_bytes[store] = MAX(node->largest_bytes[store], w.of[PART_BYTES]);
 }
 
 /* NULL: the node was removed, or has one store. */
@@ -131,7 +141,7 @@ static void count_partition(const struct planning *p, struct store_plan *plan, c
         if (t != NULL && p->use.families.has_branches) note_family(plan, p->in->catalog, t, m->store);
         /* A paused move may rest for days, and a replica that nobody leads can't finish its own. */
         if (m->roles == 0) node->is_changing |= !q->held && use_is_led(p->in, r);
-        else if (r != NULL) add_weight(&node->stores[store_addr_store(m->store)], weight_of(r, plan_leads(q, m)));
+        else if (r != NULL) add_replica(node, store_addr_store(m->store), weight_of(r, plan_leads(q, m)));
         if (has_parent && m->roles != 0 && is_wanted_on_store(&parent, m->store))
             node->stores[store_addr_store(m->store)].of[PART_BYTES] -= (double)tie->shared_bytes;
     }
@@ -174,8 +184,10 @@ struct store_plan *store_plan_new(const struct planning *p)
     struct store_plan *plan = mem_zalloc(sizeof *plan);
     plan->node_count = p->use.count;
     plan->nodes = mem_zalloc(plan->node_count * sizeof *plan->nodes);
-    for (size_t i = 0; i < plan->node_count; i++)
+    for (size_t i = 0; i < plan->node_count; i++) {
         plan->nodes[i].stores = mem_zalloc(MAX(p->use.nodes[i].stores, 1u) * sizeof(struct weight));
+        plan->nodes[i].largest_bytes = mem_zalloc(MAX(p->use.nodes[i].stores, 1u) * sizeof(double));
+    }
     count_stores(p, plan);
     return plan;
 }
@@ -183,7 +195,10 @@ struct store_plan *store_plan_new(const struct planning *p)
 void store_plan_free(struct store_plan *plan)
 {
     if (plan == NULL) return;
-    for (size_t i = 0; i < plan->node_count; i++) mem_free(plan->nodes[i].stores);
+    for (size_t i = 0; i < plan->node_count; i++) {
+        mem_free(plan->nodes[i].stores);
+        mem_free(plan->nodes[i].largest_bytes);
+    }
     mem_free(plan->nodes);
     buf_deinit(&plan->candidates);
     map_deinit(&plan->families);
@@ -207,9 +222,12 @@ static struct store_move best_store(const struct node_stores *node, uint16_t sto
     struct store_move best = {.from = from, .to = from};
     struct weight without = node->stores[from];
     for (unsigned i = 0; i < PARTS; i++) without.of[i] -= w.of[i];
+    struct weight without_largest = {{[PART_BYTES] = node->stores[from].of[PART_BYTES] - node->largest_bytes[from]}};
     for (uint16_t to = 0; to < stores; to++) {
         const struct weight *has = &node->stores[to];
         double size_gain = gain_of(node, PART_BYTES, &without, has, w);
+        if (size_gain > 0 && !MUTATION("placed_replicas_move_on"))
+            size_gain = MAX(gain_of(node, PART_BYTES, &without_largest, has, w), 0);
         double load_gain = gain_of(node, PART_BUSY, &without, has, w) + gain_of(node, PART_LED, &without, has, w);
         double worth = (size_gain + load_gain) / (1 + w.of[PART_BYTES] / parts[PART_BYTES].least_share);
         if (to != from && worth > best.worth) best = (struct store_move){0, from, to, load_gain, size_gain, worth};
@@ -217,16 +235,27 @@ static struct store_move best_store(const struct node_stores *node, uint16_t sto
     return best;
 }
 
+/* Half of what a store's use adds to the rise of the sum of squares, when a follower comes to it. */
+static double cost_of(const struct node_stores *node, uint16_t store, struct weight w)
+{
+    double cost = 0;
+    for (unsigned i = 0; i < PARTS; i++)
+        cost += parts[i].factor * w.of[i] * node->stores[store].of[i] / (node->share.of[i] * node->share.of[i]);
+    return cost;
+}
+
+/* For a busy group only threads count, as in plan_spread.c. */
 uint16_t store_plan_place(struct step *s, const struct use_node *n, uint16_t usual)
 {
     struct node_stores *node = s->p->stores != NULL ? stores_of(s->p, s->p->stores, n->id) : NULL;
     if (node == NULL || s->r == NULL || s->to.id == PARTITION_META || !is_worth_moving(s->r)) return usual;
     struct weight w = weight_of(s->r, false);
-    add_weight(&node->stores[usual], w);
-    uint16_t store = best_store(node, n->stores, usual, w).to;
-    for (unsigned i = 0; i < PARTS; i++) node->stores[usual].of[i] -= w.of[i];
-    add_weight(&node->stores[store], w);
-    return store;
+    if (s->r->growth.is_spread) w.of[PART_BYTES] = 0;
+    uint16_t best = usual;
+    for (uint16_t store = 0; store < n->stores; store++)
+        if (cost_of(node, store, w) < cost_of(node, best, w)) best = store;
+    add_replica(node, best, weight_of(s->r, false));
+    return best;
 }
 
 /* ---- moves ---- */

@@ -191,6 +191,41 @@ static void test_data_spreads(void **state)
     bed_deinit(&b);
 }
 
+/* A node leaves, and its replicas come to a new one in the order of their keys, whatever their sizes. */
+static unsigned moves_after_a_replacement(uint64_t seed, unsigned partitions)
+{
+    struct bed b;
+    bed_init(&b, 4);
+    rng_init(&b.rng, seed);
+    b.catalog->node_count = 3;
+    add_table(&b, seed % 2 == 0 ? "_sql.7" : "keys", partitions, 0, 0);
+    for (size_t i = 0; i < b.count; i++) b.bytes[i] = rng_between(&b.rng, GIB, 4 * GIB) >> rng_below(&b.rng, 5);
+    come_to_rest(&b);
+    b.catalog->node_count = 4;
+    b.catalog->nodes[2].state = NODE_DRAINING;
+    unsigned moves = come_to_rest(&b);
+    for (size_t i = 0; i < b.count; i++) {
+        struct catalog_partition p = partition_of(b.catalog, FIRST_ID + i);
+        assert_non_null(catalog_replica_on_node(&p, 4));
+    }
+    bed_deinit(&b);
+    return moves;
+}
+
+static bool placed_replicas_stay(void)
+{
+    unsigned moves = 0;
+    for (uint64_t seed = 0; seed < 20; seed++)
+        moves += moves_after_a_replacement(seed, 6) + moves_after_a_replacement(seed, 60);
+    printf("%u moves between stores after 40 replacements\n", moves);
+    return moves == 0;
+}
+
+static void test_a_new_node_needs_no_moves(void **state)
+{
+    assert_caught("placed_replicas_move_on", placed_replicas_stay);
+}
+
 static void test_what_prevents_moves(void **state)
 {
     struct bed b;
@@ -309,6 +344,7 @@ int main(void)
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_busy_partitions_spread),
                                        cmocka_unit_test(test_noise),
                                        cmocka_unit_test(test_data_spreads),
+                                       cmocka_unit_test(test_a_new_node_needs_no_moves),
                                        cmocka_unit_test(test_what_prevents_moves),
                                        cmocka_unit_test(test_merges),
                                        cmocka_unit_test(test_clones),
