@@ -8,6 +8,7 @@
  * A replica that joins is walked against each peer in turn. If none of these walks fails, it has what they had. */
 #include "router/multi/multi_compare.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "model/catalog/catalog.h"
 #include "model/kv/kv_build.h"
@@ -106,6 +107,16 @@ static void end_walk(struct multi_compare *c)
     else next_replica(c);
 }
 
+/* Each replica has an order of its own. When a node returns, it and all its peers walk at once. In one order they would soon go side
+ * by side, as each skips what another has repaired, and from then on each would send every key. */
+static unsigned next_child(const struct multi_compare *c)
+{
+    unsigned differ = c->differ[c->level];
+    uint32_t place[] = {c->own.replica, (uint32_t)c->level, c->node[c->level], differ};
+    unsigned start = (unsigned)(hash64(bytes_of(place, sizeof place), 0) % CHILDREN);
+    return (start + (unsigned)__builtin_ctz((differ | differ << CHILDREN) >> start)) % CHILDREN;
+}
+
 /* To what is to be looked at next, if anything is. */
 static void go_on(struct multi_compare *c)
 {
@@ -122,9 +133,9 @@ static void go_on(struct multi_compare *c)
         if (c->repairing == 0) end_walk(c);
         return;
     }
-    unsigned child = (unsigned)__builtin_ctz(c->differ[c->level]);
+    unsigned child = next_child(c);
     uint32_t number = (uint32_t)c->node[c->level] * CHILDREN + child;
-    c->differ[c->level] &= (uint16_t)(c->differ[c->level] - 1);
+    c->differ[c->level] &= (uint16_t) ~(1u << child);
     if (++c->level < (int)KV_TREE_LEVELS) {
         c->node[c->level] = (uint16_t)number;
     } else {
