@@ -312,44 +312,6 @@ void replica_rest(struct replica *r)
     }
 }
 
-/* ---- entries for slow peers, from the log ---- */
-
-struct peer_fetch {
-    struct log_read read;
-    struct replica *replica;
-    uint64_t to;
-};
-
-static void peer_fetch_done(struct log_read *read)
-{
-    struct peer_fetch *f = CONTAINER_OF(read, struct peer_fetch, read);
-    struct replica *r = f->replica;
-    r->jobs--;
-    if (!r->dropped) {
-        if (read->status == ST_OK || read->status == ST_NOT_FOUND)
-            raft_fetched(r->raft, host_now(r->host), f->to, read->entries, read->status == ST_OK ? read->count : 0);
-        else host_fail(r->host, read->status, "reading the log for a follower failed");
-        host_wake(r);
-    }
-    log_read_release(read);
-    mem_free(f);
-}
-
-static void fetch_entries(struct replica *r, const struct raft_fetch *wanted)
-{
-    struct raft_view view;
-    raft_view(r->raft, &view);
-    struct peer_fetch *f = mem_zalloc(sizeof *f);
-    *f = (struct peer_fetch){.replica = r, .to = wanted->to};
-    f->read = (struct log_read){.replica_id = r->replica_id,
-                                .lo = wanted->index,
-                                .hi = view.last_index + 1,
-                                .bytes_max = wanted->bytes_max,
-                                .done = peer_fetch_done};
-    r->jobs++;
-    log_read(r->host->log, &f->read);
-}
-
 /* ---- a turn ---- */
 
 static void persist(struct replica *r, const struct raft_ready *ready)
@@ -439,9 +401,10 @@ static bool take_ready(struct replica *r)
     for (size_t i = 0; i < ready.before_count; i++) host_send_raft(h, r, &ready.before[i], false);
     for (uint64_t i = ready.persist_from; i <= ready.persist_to; i++) prefetch_entry(r, raft_entry_peek(r->raft, i));
     for (size_t i = 0; i < ready.after_count; i++)
-        host_send_raft(h, r, &ready.after[i], !MUTATION("reply_before_fsync"));
+        if (!catch_up_holds_reply(r, &ready.after[i]))
+            host_send_raft(h, r, &ready.after[i], !MUTATION("reply_before_fsync"));
     for (size_t i = 0; i < ready.fetch_count; i++) {
-        if (ready.fetches[i].kind == RAFT_FETCH_ENTRIES) fetch_entries(r, &ready.fetches[i]);
+        if (ready.fetches[i].kind == RAFT_FETCH_ENTRIES) catch_up_fetch(r, &ready.fetches[i]);
         else snapshot_start(r, ready.fetches[i].to);
     }
     replica_serve_reads(r, ready.reads, ready.read_count);
@@ -539,9 +502,12 @@ bool replica_has_voter_behind(const struct replica *r)
     struct raft_progress p;
     if (!replica_leads(r)) return false;
     raft_view(r->raft, &view);
+    /* One that needs the backlog may take as long as one that needs a snapshot. */
+    const struct log_replica *in_log = log_replica(r->host->log, r->replica_id);
+    uint64_t before_log = MAX(view.first_index - 1, in_log != NULL ? in_log->base_index : 0);
     for (const struct raft_member *m = view.config->members; m < view.config->members + view.config->count; m++)
         if ((m->roles & RAFT_VOTER) && m->replica_id != r->replica_id &&
-            raft_peer_progress(r->raft, m->replica_id, &p) && p.match + 1 < view.first_index)
+            raft_peer_progress(r->raft, m->replica_id, &p) && p.match < before_log)
             return true;
     return false;
 }

@@ -11,6 +11,7 @@
  * like them; if they were lost, it is refused. For that, appends must not overtake one another: see bulk_under_way. */
 #include "consensus/raft/raft_internal.h"
 #include "consensus/raft/raft_relax.h"
+#include "consensus/raft/raft_retention.h"
 
 /* ---- budgets: appends under way ---- */
 
@@ -80,7 +81,8 @@ bool raft_peer_settled(const struct raft *r, const struct raft_peer *p)
 {
     bool voter = (p->roles & (RAFT_VOTER | RAFT_VOTER_OUT)) != 0;
     return p->state == PEER_REPLICATE && p->match == r->log.last_index && p->known_commit >= r->commit && !p->suspect &&
-           (!voter || raft_peer_fortified(r, p)) && (!voter || r->read_count == 0 || p->read_seq >= r->read_seq);
+           (!p->keeps || r->keeps) && (!voter || raft_peer_fortified(r, p)) &&
+           (!voter || r->read_count == 0 || p->read_seq >= r->read_seq);
 }
 
 bool raft_stable(const struct raft *r)
@@ -128,7 +130,7 @@ static void send_append(struct raft *r, struct raft_peer *p, struct entry *const
     m.index = p->next - 1;
     m.log_term = raft_log_term(&r->log, m.index);
     m.commit = r->commit;
-    m.hint_term = raft_retention_first_needed(r);
+    raft_retention_advise(r, p, &m);
     m.entry_count = count;
     m.bulk = bulk || bulk_under_way(p);
     if (raft_peer_confirmable(r, p)) {
@@ -160,7 +162,7 @@ static void send_append(struct raft *r, struct raft_peer *p, struct entry *const
 static void fetch(struct raft *r, struct raft_peer *p, uint8_t kind)
 {
     struct outbox *b = raft_outbox(r);
-    p->fetching = true;
+    p->fetching = p->lags = true;
     for (uint32_t i = 0; i < b->fetch_count; i++)
         if (b->fetches[i].to == p->id) {
             b->fetches[i--] = b->fetches[--b->fetch_count];
@@ -297,8 +299,12 @@ void raft_append_flush(struct raft *r)
     /* A sole voter leads before its vote is durable; nobody may hear of the term before it is. */
     if (r->role != RAFT_LEADER || !r->term_durable) return;
     if (r->confirm_wanted && r->commit >= r->own_first) append_confirmation(r);
-    for (uint32_t i = 0; i < r->peer_count; i++)
-        if (r->peers[i].id != r->id) flush_peer(r, &r->peers[i]);
+    raft_retention_review(r);
+    for (struct raft_peer *p = r->peers; p < r->peers + r->peer_count; p++) {
+        if (p->id == r->id) continue;
+        flush_peer(r, p);
+        raft_retention_flush(r, p);
+    }
 }
 
 /* What is under way is given up, and no entries follow before it has answered a probe. */
@@ -314,6 +320,7 @@ static void peer_pause(struct raft_peer *p)
 
 static void timer_fired(struct raft *r, struct raft_peer *p)
 {
+    p->lags = true; /* raft_retention_review withdraws that if it lacks nothing */
     if (raft_peer_settled(r, p) || raft_peer_unreachable(r, p)) {
         if (p->inflight_count != 0) peer_pause(p);
         p->timer_ns = NEVER;
@@ -403,6 +410,7 @@ void raft_append_heard(struct raft *r, struct raft_peer *p, const struct raft_me
 {
     p->last_active_ns = r->now_ns;
     p->backoff_ns = r->limits->resend_ns;
+    if (m->type == RAFT_APPEND_REPLY || m->type == RAFT_BEAT_REPLY) p->keeps = (m->flags & RAFT_FLAG_KEEP) != 0;
     if (m->flags & RAFT_FLAG_SUSPECT) {
         mark_suspect(r, p, m->type == RAFT_BEAT_REPLY ? m->hint : m->read_seq);
     } else if (m->type != RAFT_VOTE_REPLY) {
@@ -523,7 +531,7 @@ void raft_become_leader(struct raft *r)
     r->term_durable = !raft_sole_voter(r); /* votes of others came after the disk had our own (see raft_vote.c) */
     r->own_first = r->log.last_index + 1;
     r->uncommitted_bytes = r->needless_through = 0;
-    r->lease_void = r->confirm_wanted = false;
+    r->lease_void = r->confirm_wanted = r->keeps = false;
     r->transfer_to = 0;
     r->release_term = 0;
     r->release_ns = NEVER;
@@ -534,6 +542,7 @@ void raft_become_leader(struct raft *r)
         struct raft_peer *p = &r->peers[i];
         p->state = PEER_PROBE;
         p->probe_sent = p->fetching = p->confirmed = p->spare = p->is_ready = false;
+        p->lags = p->was_told_to_keep = p->keeps = false;
         p->match = p->sent_commit = p->known_commit = p->snapshot_index = p->bulk_last = 0;
         p->next = r->log.last_index + 1;
         p->epoch = p->read_seq = 0;
@@ -652,6 +661,7 @@ static void take_entries(struct raft *r, const struct raft_message *m)
 static void answer(struct raft *r, const struct raft_message *m, struct raft_message *reply)
 {
     reply->commit = r->commit;
+    reply->flags |= m->flags & RAFT_FLAG_KEEP;
     if (r->suspect) {
         reply->flags |= RAFT_FLAG_SUSPECT | (r->damaged ? RAFT_FLAG_DAMAGED : 0);
         reply->read_seq = r->liveness->options.boot_count;

@@ -1,6 +1,7 @@
 /* raft_beat.c - leases and read-index rounds: how a leader knows that it still leads.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "consensus/raft/raft_internal.h"
+#include "consensus/raft/raft_retention.h"
 
 /* ---- leases ---- */
 
@@ -69,7 +70,7 @@ void raft_beat_send_asking(struct raft *r, struct raft_peer *p, uint64_t applied
 {
     struct raft_message m = raft_message_to(r, RAFT_BEAT, p->id, p->store);
     m.hint = applied;
-    m.hint_term = raft_retention_first_needed(r);
+    raft_retention_advise(r, p, &m);
     m.commit = MIN(r->commit, p->match);
     m.read_seq = r->read_seq;
     p->sent_commit = MAX(p->sent_commit, m.commit);
@@ -171,6 +172,7 @@ void raft_beat_on_request(struct raft *r, const struct raft_message *m)
     } else {
         reply.epoch = raft_promise_make(r);
     }
+    reply.flags |= m->flags & RAFT_FLAG_KEEP;
     /* It says "I am in this term": true after a crash only if the term is on disk. */
     if (r->term_durable) raft_send_before(r, &reply);
     else raft_send_after(r, &reply);

@@ -37,6 +37,7 @@ void raft_log_append(struct raft_log *l, struct entry *e); /* takes a reference 
 void raft_log_truncate(struct raft_log *l, uint64_t from); /* drops entries from `from` on */
 void raft_log_reset(struct raft_log *l, uint64_t index, uint64_t term, hlc_t last_ts);
 void raft_log_compact(struct raft_log *l, uint64_t index);
+void raft_log_prepend(struct raft_log *l, uint64_t first, uint64_t term_before_first); /* as raft_prepend */
 /* Oldest first, never above up_to. The oldest that is not applied stays while those behind it have room. */
 void raft_log_rest(struct raft_log *l); /* gives back what an empty tail does not need */
 void raft_log_evict(struct raft_log *l, uint64_t bytes_max, uint64_t up_to, uint64_t applied);
@@ -71,12 +72,14 @@ struct raft_peer {
     bool suspect;       /* its answers say so (README): it counts for nothing */
     bool confirmed;     /* told so: its next answer should be clean */
     /* replication: of a leader */
-    uint8_t state;   /* enum peer_state */
-    bool probe_sent; /* PROBE: an append is out; wait for its answer or the timer */
-    bool fetching;   /* the driver reads old entries for it */
-    bool spare;      /* a voter without which the last commit was made */
-    bool is_asked;   /* lately, in the present readiness_round */
-    bool is_ready;   /* it has applied the goal of that round in time */
+    uint8_t state;                /* enum peer_state */
+    bool probe_sent;              /* PROBE: an append is out; wait for its answer or the timer */
+    bool fetching;                /* the driver reads old entries for it */
+    bool spare;                   /* a voter without which the last commit was made */
+    bool is_asked;                /* lately, in the present readiness_round */
+    bool is_ready;                /* it has applied the goal of that round in time */
+    bool lags;                    /* it has lacked committed entries for longer than a write takes, and still does */
+    bool was_told_to_keep, keeps; /* RAFT_FLAG_KEEP: of the last message to it; of its last reply */
     uint32_t inflight_head, inflight_count, inflight_cap; /* a ring; cap is a power of two */
     struct inflight *inflights;
     uint64_t inflight_bytes;
@@ -170,7 +173,9 @@ struct raft {
     uint64_t commit, applied, persisted;
     uint64_t persist_next;     /* the first index not yet handed to the driver */
     uint64_t verified;         /* follower: up to here the log is known to match this term's leader's */
-    uint64_t needless_through; /* follower: all running voters had the log up to here, by a leader's last message */
+    uint64_t needless_through; /* follower: all members had the log up to here, by a leader's last message */
+    uint64_t heard_commit;     /* the highest commit index that a leader has named, which may lie beyond the log */
+    bool keeps;                /* a member lags: RAFT_FLAG_KEEP, as a leader sends it or as a follower last got it */
     bool suspect, damaged;
     bool split_off; /* raft_state.split_off */
 
@@ -329,7 +334,10 @@ void raft_successor_answer(const struct raft *r, const struct raft_message *beat
 void raft_successor_on_reply(struct raft *r, struct raft_peer *p, const struct raft_message *reply);
 
 /* ---- raft_retention.c ---- */
-uint64_t raft_retention_first_needed(const struct raft *r);
+void raft_retention_advise(const struct raft *r, struct raft_peer *to,
+                           struct raft_message *m);                           /* append or heartbeat */
+void raft_retention_review(struct raft *r);                                   /* leader: before it makes its messages */
+void raft_retention_flush(struct raft *r, struct raft_peer *p);               /* … and after those for a peer */
 void raft_retention_on_request(struct raft *r, const struct raft_message *m); /* an append or a heartbeat */
 
 /* ---- raft_change.c ---- */

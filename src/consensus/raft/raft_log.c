@@ -106,6 +106,18 @@ void raft_log_compact(struct raft_log *l, uint64_t index)
     l->base_term = term;
 }
 
+void raft_log_prepend(struct raft_log *l, uint64_t first, uint64_t term_before_first)
+{
+    ASSERT(first != 0 && first <= l->base_index && term_before_first <= l->base_term);
+    if (l->run_count == 0 || l->runs[0].term != l->base_term) {
+        if (l->run_count == l->run_cap) l->runs = mem_realloc(l->runs, ++l->run_cap * sizeof *l->runs);
+        memmove(l->runs + 1, l->runs, l->run_count++ * sizeof *l->runs);
+    }
+    l->runs[0] = (struct raft_run){first, l->base_term};
+    l->base_index = first - 1;
+    l->base_term = term_before_first;
+}
+
 void raft_log_rest(struct raft_log *l)
 {
     if (l->tail_first <= l->last_index) return;

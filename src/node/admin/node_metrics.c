@@ -251,6 +251,7 @@ struct store_value {
 static const struct store_value store_values[] = {
     {"cairn_log_bytes", GAUGE, IN(log.bytes), "size of the log"},
     {"cairn_log_segments", GAUGE, IN(log.segments), "files of the log"},
+    {"cairn_log_backlog_bytes", GAUGE, IN(backlog_bytes), "files of entries that are kept for replicas that lag"},
     {"cairn_log_batches_total", COUNTER, IN(log.batches), "batches written and synced"},
     {"cairn_log_synced_bytes_total", COUNTER, IN(log.synced_bytes), "bytes made durable"},
     {"cairn_log_records_damaged_total", COUNTER, IN(log.records_damaged), "records found damaged at start"},

@@ -456,6 +456,7 @@ static void put_store(struct json *j, uint16_t shard, const struct report_store 
     json_begin_object(j, "log");
     json_put_u64(j, "bytes", x->log.bytes);
     json_put_u64(j, "segments", x->log.segments);
+    json_put_u64(j, "backlog_bytes", x->backlog_bytes);
     json_put_u64(j, "batches", x->log.batches);
     json_put_u64(j, "synced_bytes", x->log.synced_bytes);
     json_put_u64(j, "sync_last_us", x->log.sync_ns_last / NS_PER_US);

@@ -59,6 +59,13 @@ static bool has_moment(const struct replica *source, const struct txn_clone *op)
            source->counters.watermark <= op->moment;
 }
 
+/* After a long absence that may take minutes. */
+static bool will_reach(const struct replica *source, const struct txn_clone *op)
+{
+    return source != NULL && !source->stopped && source->applied_ts < op->settled &&
+           replica_leader_store(source) != 0 && replica_is_catching_up(source);
+}
+
 /* The source may have been split since the op was sent. The clone of a copy is no witness either (repair/scrub_verdict.h). */
 static bool find_source(struct replica *r, const struct txn_clone *op)
 {
@@ -68,6 +75,7 @@ static bool find_source(struct replica *r, const struct txn_clone *op)
         place_of(r->by, lo, &at);
         while (point_compare(&at, &r->hi) < 0 && (hi.n == 0 || bytes_compare(point_unit(&at), hi) < 0)) {
             const struct replica *source = host_replica_at(r->host, op->source, &at);
+            if (will_reach(source, op)) queues(r)->clone_waits_ns = host_now(r->host);
             if (!has_moment(source, op)) return MUTATION("clone_without_its_source");
             if (source->is_copy) scrub_note_copied_rows(r);
             at = source->hi;

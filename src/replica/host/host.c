@@ -19,6 +19,7 @@
 #include "replica/shared/permits.h"
 #include "replica/txn/recent_writes.h"
 #include "replica/txn/txn_leader.h"
+#include "store/log/backlog.h"
 #include "store/log/log_format.h"
 #include "store/memory_account.h"
 #include "table/definition.h"
@@ -544,12 +545,15 @@ static void tick(struct host *h)
     next = MIN(next, question_ns);
     disk_read_tick(h, now);
     host_flush_if_due(h, now);
+    host_backlog_tick(h, now);
+    catch_up_tick(h, now);
     repair_tick(h, now);
     if (h->env->simulated) host_check_if_due(h);
     /* Nothing happened and nothing is due: so the next tick is when something is, or after QUIET_NS. */
     h->ticks.quiet = !h->ticks.woken && h->copies.count == 0 && !h->engine_busy && list_empty(&h->drop.waiting) &&
                      h->stats.admission_waiting == 0 && h->split_waits.parked_count == 0 &&
-                     list_empty(&h->near.asking) && list_empty(&h->background.held) && log_sync_started_ns(h->log) == 0;
+                     list_empty(&h->near.asking) && list_empty(&h->background.held) && !catch_up_waits(h) &&
+                     log_sync_started_ns(h->log) == 0;
     h->ticks.woken = false;
     bool overdue = due_first(h) != NULL && due_first(h)->due.ns <= now;
     tick_after(h, h->ticks.quiet || overdue ? MIN(MAX(next, now + NS_PER_MS) - now, QUIET_NS) : h->ticks.interval_ns);
@@ -618,6 +622,7 @@ enum status host_open(const struct host_options *options, struct host **out, str
     list_init(&h->watch.by_use);
     list_init(&h->log_waits.after);
     admit_init(h);
+    catch_up_init(h);
     list_init(&h->loaded);
     list_init(&h->split_waits.early);
     list_init(&h->split_waits.parked);
@@ -640,6 +645,7 @@ enum status host_open(const struct host_options *options, struct host **out, str
         return st;
     }
     h->options.dir = h->repair.dir; /* a copy that stays */
+    h->backlog.files = backlog_open(h->loop, h->options.dir, h->options.store_id, h->log);
     recent_writes_load(h);
     h->rows = rows_new(h->loop, h->engine, options->readers, h->limits.rows_bytes_max, h->limits.rows_dirty_bytes_max);
     host_memory_init(h);
@@ -693,6 +699,7 @@ void host_stop(struct host *h)
     h->worker = NULL;
     if (!h->failed && rows_flush(h->rows, &err) == ST_OK) engine_flush(h->engine, &err);
     if (!h->failed) recent_writes_save(h);
+    host_backlog_stop(h);
     log_close(h->log);
     rows_free(h->rows);
     h->log = NULL;
@@ -719,6 +726,7 @@ void host_free(struct host *h)
     engine_close(h->engine); /* not before: what jobs held of it came back with their last news */
     host_open_deinit(h);
     due_deinit(h);
+    catch_up_deinit(h);
     id_queue_deinit(&h->flush.unflushed);
     id_queue_deinit(&h->flush.kept_logs);
     space_deinit(h);
@@ -776,7 +784,7 @@ static void on_raft(struct host *h, const struct mesh_frame *f)
 {
     struct raft_message m;
     struct error err = {0};
-    struct entry *entries[1024];
+    struct entry *entries[APPEND_ENTRIES_MAX];
     if (f->body.n < 8) return;
     uint64_t partition_id = get_u64(f->body.p);
     struct replica *r = host_replica(h, partition_id);
@@ -826,6 +834,7 @@ void host_stats(struct host *h, struct host_stats *out)
     *out = h->stats;
     if (h->closing) return;
     out->replicas = h->replicas.count;
+    out->backlog_bytes = backlog_stats(h->backlog.files).bytes;
     log_stats(h->log, &out->log);
     engine_stats(h->engine, &out->engine);
     rows_stats(h->rows, &out->rows);

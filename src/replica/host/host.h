@@ -59,7 +59,7 @@ struct host_limits {
     uint64_t flush_bytes;        /* unflushed rows: start a flush */
     uint64_t flush_ns;           /* … or after this long */
     uint64_t split_bytes;        /* a leader of more looks for where they are halved; 0: none does */
-    uint64_t keep_entries_bytes; /* of log kept for slow followers beyond what is flushed */
+    uint64_t keep_entries_bytes; /* in the log for members that lag; more move to the backlog. 0: they get snapshots */
     uint64_t lease_ns, drift_ns, beat_ns;
     uint64_t clock_probation_ns; /* of a step of the wall clock: longer than the failure detector takes */
     uint64_t hlc_ahead_ms;       /* how far the limit is asked ahead of now */
@@ -276,8 +276,9 @@ struct host_stats {
     uint64_t proposals, ops_applied, reads_lease, reads_index, reads_fetched, reads_ahead, elections, snapshots_sent,
         snapshots_installed, duplicates_answered, forgotten_refused, conflicts, scrubs, scrub_mismatches, rebuilt,
         engines_set_aside, takeovers, passed_over, engine_busy, releases, stalls, prefetches, prefetches_skipped,
-        apply_waits, apply_fetches, applied_slowly, splits, merges, handed_over, applied_off, copied_bytes, reads_near,
-        nears_asked, lost_entries, weak_writes, weak_in_doubt, lock_waits, lock_requests, leftovers;
+        backlog_bytes, apply_waits, apply_fetches, applied_slowly, splits, merges, handed_over, applied_off,
+        copied_bytes, reads_near, nears_asked, lost_entries, weak_writes, weak_in_doubt, lock_waits, lock_requests,
+        leftovers;
 };
 void host_stats(struct host *h, struct host_stats *out);
 

@@ -8,6 +8,7 @@
 #include "consensus/raft/raft_retention.h"
 #include "model/catalog/catalog_family.h"
 #include "replica/host/host_internal.h"
+#include "store/log/backlog.h"
 #include "store/log/log_tail.h"
 #include "store/read_pool.h"
 #include "table/place.h"
@@ -111,35 +112,50 @@ static bool spares_a_branch_its_snapshot(const struct replica *r, uint64_t match
     return log_tail_is_short(h->log, r->replica_id, match, keep_bytes(h) / 4 / MAX(h->replicas.count, 1));
 }
 
-/* The log may lose what the engine has on disk and no follower needs from it. A voter that has not answered this leader may need all:
- * else a node that restarts would get a snapshot of each partition that it led, for want of one entry. A follower whose disk is
- * exhausted can't take the entries that lie before a drop, but a snapshot from after it. A replica that does not lead keeps what it
- * would have to send if it took over. */
-static uint64_t needless_through(const struct replica *r, const struct raft_view *view)
+/* What the members may still need: the entries after this index. One that has not answered this leader may need all: else a node that
+ * restarts would get a snapshot of each partition that it led, for want of one entry. A follower whose disk is exhausted can't take
+ * the entries that lie before a drop, but a snapshot from after it. A replica that does not lead keeps what it would have to send if it
+ * took over. `only_few` leaves out all members but those that a branch spares a snapshot. */
+static uint64_t members_have_through(const struct replica *r, const struct raft_view *view, bool only_few)
 {
-    uint64_t through = MIN(MIN(r->durable_applied, r->applied), snapshot_retained(r));
-    bool is_pressed = host_log_pressed(r->host);
-    if (view->role != RAFT_LEADER)
-        return is_pressed ? through : MIN(through, raft_needless_through(r->raft, r->host->ticks.last_ns));
-    if (is_pressed && !is_branch(r)) return through;
+    uint64_t through = UINT64_MAX;
+    if (view->role != RAFT_LEADER) return only_few ? through : raft_needless_through(r->raft, r->host->ticks.last_ns);
+    if (only_few && !is_branch(r)) return through;
     for (const struct raft_member *m = view->config->members; m < view->config->members + view->config->count; m++) {
         struct raft_progress p;
-        bool votes = m->roles != RAFT_LEARNER && !MUTATION("log_not_kept_for_the_unheard");
-        if (raft_peer_progress(r->raft, m->replica_id, &p) && (p.match > 0 || votes) && !p.snapshotting &&
-            !space_peer_is_exhausted(r->host, m->store) && (!is_pressed || spares_a_branch_its_snapshot(r, p.match)))
+        if (raft_peer_progress(r->raft, m->replica_id, &p) &&
+            (p.match > 0 || !MUTATION("log_not_kept_for_the_unheard")) && !p.snapshotting &&
+            !space_peer_is_exhausted(r->host, m->store) && (!only_few || spares_a_branch_its_snapshot(r, p.match)))
             through = MIN(through, p.match);
     }
     return through;
 }
 
-static void compact(struct host *h, struct replica *r)
+static bool gives_entries_up(const struct replica *r) { return host_log_pressed(r->host) && !host_backlog_takes(r); }
+
+/* The log may lose what the engine has on disk and no member needs from it. */
+static uint64_t needless_through(const struct replica *r, const struct raft_view *view)
 {
+    uint64_t through = MIN(MIN(r->durable_applied, r->applied), snapshot_retained(r));
+    return MIN(through, members_have_through(r, view, gives_entries_up(r)));
+}
+
+void host_compact_log(struct replica *r)
+{
+    struct host *h = r->host;
     struct raft_view view;
     raft_view(r->raft, &view);
+    uint64_t members_have = members_have_through(r, &view, false);
     uint64_t through = needless_through(r, &view);
-    if (through < view.first_index) return;
-    log_compact(h->log, r->replica_id, through);
-    raft_compacted(r->raft, through);
+    if (through >= view.first_index) {
+        log_compact(h->log, r->replica_id, through);
+        raft_compacted(r->raft, through);
+        r->gave_up_log |= through > members_have;
+    }
+    uint64_t base = MAX(through, view.first_index - 1);
+    backlog_trim(h->backlog.files, r->replica_id, base);
+    if (members_have >= base) r->gave_up_log = false;
+    if (members_have >= r->durable_applied && r->shape.split_index == 0) r->keeps_split = false;
 }
 
 static void flush_free(struct flush_job *f)
@@ -181,7 +197,7 @@ static void flush_done(struct env_job *job)
             merge_tick(r, h->flush.ended_ns);      /* clients wait for it */
             h->options.changed(h->options.ctx, r); /* the catalog may hear of it */
         }
-        compact(h, r);
+        host_compact_log(r);
         replica_rest(r);
         host_note_unflushed(r);
     }
@@ -189,6 +205,7 @@ static void flush_done(struct env_job *job)
         flush_step(f);
         return;
     }
+    host_backlog_relieve_log(h);
     struct log_stats log;
     log_stats(h->log, &log);
     h->flush.needed_bytes = log.needed_bytes;
@@ -225,7 +242,7 @@ static void review_kept_logs(struct host *h)
     for (size_t i = 0, n = id_queue_count(&h->flush.kept_logs); i < n; i++) {
         struct replica *r = host_replica(h, id_queue_pop(&h->flush.kept_logs));
         if (r == NULL) continue;
-        if (i < FLUSH_STEP) compact(h, r); /* before those of busy partitions, whose followers are alive */
+        if (i < FLUSH_STEP) host_compact_log(r); /* before those of busy partitions, whose followers are alive */
         host_note_unflushed(r);
     }
 }
@@ -304,7 +321,7 @@ void host_flush_if_due(struct host *h, uint64_t now)
     if ((h->flush.is_wanted && !h->engine_busy) || bytes >= h->space.flush_bytes || is_over_budget ||
         (bytes > 0 && now > h->flush.ended_ns + h->limits.flush_ns) ||
         log.needed_bytes > h->flush.needed_bytes + MIN(keep_bytes(h) / 2, h->space.unflushed_log_bytes) ||
-        (log.needed_bytes >= keep_bytes(h) && now > h->flush.ended_ns + NS_PER_S) ||
+        (log.needed_bytes >= keep_bytes(h) && now > h->flush.ended_ns + NS_PER_S && !host_backlog_is_moving(h)) ||
         (h->flush.erased_ns != 0 && now > h->flush.erased_ns + ERASED_FLUSH_NS) || size_has_changed(h, now))
         start_flush(h);
 }

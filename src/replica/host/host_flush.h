@@ -27,6 +27,7 @@ void host_flush_soon(struct host *h);   /* what was put into the rows has to be 
 void host_flush_erased(struct host *h); /* keys were deleted by range: their space comes back only after a flush */
 void host_flush_if_due(struct host *h, uint64_t now);
 void host_note_unflushed(struct replica *r); /* it may have applied something: the next flush looks at it */
+void host_compact_log(struct replica *r);    /* gives up the entries that nobody needs, or for which there is no room */
 /* So much of the log is needed that nobody's convenience keeps more of it. */
 bool host_log_pressed(const struct host *h);
 

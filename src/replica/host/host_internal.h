@@ -5,6 +5,7 @@
 
 #define HOST_BUFFER_KEEP     (1u << 20) /* bytes of a buffer that is used again; larger ones, of large values, go back */
 #define REPLICA_OP_BYTES_MAX (640u << 20) /* encoded, as it is logged */
+#define APPEND_ENTRIES_MAX   1024         /* a store refuses an append with more */
 
 #include <stdatomic.h>
 
@@ -20,6 +21,7 @@
 #include "replica/host/host.h"
 #include "replica/host/host_admit.h"
 #include "replica/host/host_background.h"
+#include "replica/host/host_backlog.h"
 #include "replica/host/host_due.h"
 #include "replica/host/host_flush.h"
 #include "replica/host/host_loop.h"
@@ -28,6 +30,7 @@
 #include "replica/host/host_replica.h"
 #include "replica/host/host_space.h"
 #include "replica/load/demand.h"
+#include "replica/repair/catch_up.h"
 #include "replica/repair/loss.h"
 #include "replica/repair/scrub.h"
 #include "replica/repair/snapshot.h"
@@ -166,8 +169,8 @@ struct replica {
     struct queues *queues; /* NULL: all are empty. Who puts something in asks queues() */
     uint64_t partition_id, replica_id;
     uint32_t table;
-    unsigned jobs;     /* under way with a pointer to this replica: free only at 0 */
-    uint16_t rebuilds; /* asked for since it was fenced */
+    unsigned jobs;          /* under way with a pointer to this replica: free only at 0 */
+    unsigned rebuilds : 14; /* asked for since it was fenced */
     bool dropped : 1;
     bool stopped : 1;
     bool fenced : 1; /* its rows are wrong, and its log is not: it votes and acknowledges, and asks for other rows */
@@ -182,6 +185,8 @@ struct replica {
     bool copies_held : 1;      /* replica_hold_copies */
     bool is_watched : 1;       /* it is in host.watch */
     bool unflushed : 1;        /* it is in host.flush.unflushed */
+    bool gave_up_log : 1;      /* a member lacks entries that are gone, so later ones are not worth the backlog */
+    bool keeps_split : 1;      /* a member may lack a SPLIT that is in its log */
     bool counts_as_leader : 1, counts_as_damaged : 1; /* in the host's totals */
     struct point lo, hi;                              /* replicated state, once anything is applied */
     struct partitioner by;                            /* the table's */
@@ -311,6 +316,8 @@ struct host {
     struct host_openings opening;
     struct host_drops drop;
     struct host_flush flush;
+    struct host_backlog backlog;
+    struct host_catch_up catch_up;
     struct host_background background;
     struct split_waits split_waits;
     struct host_copies copies;

@@ -237,6 +237,7 @@ static enum status open_raft(struct host *h, struct replica *r, const struct rep
 {
     const struct log_replica *on_disk = log_replica(h->log, r->replica_id);
     const struct log_replica *unknown = log_replica(h->log, 0);
+    host_backlog_find(r);
     struct raft_state state = {
         .split_off = r->born, .applied = r->applied, .commit = r->applied, .last_ts = r->applied_ts};
     if (r->applied == 0 && r->applied_config.n == 0 && spec->first_config != NULL)
@@ -286,6 +287,7 @@ static enum status open_raft(struct host *h, struct replica *r, const struct rep
                                    .trace = h->options.raft_trace,
                                    .trace_ctx = h->options.raft_trace_ctx};
     r->raft = raft_new(&options, &state, host_now(h));
+    host_backlog_attach(r);
     if (r->fenced) {
         raft_set_unfit(r->raft, true);
         r->stop->answers_ahead = spec->answers_ahead;
@@ -389,6 +391,7 @@ static enum status load_read(struct host *h, struct replica *r, const struct log
                 err, ST_VERSION,
                 "partition %llu: entry %llu has a configuration that this build can't read: use the newer cairn",
                 (unsigned long long)r->partition_id, (unsigned long long)e->index);
+        if (e->kind == ENTRY_SPLIT) r->keeps_split = true;
         loss_loaded(r, e);
         near_note_loaded(r, e);
     }

@@ -550,6 +550,7 @@ enum status split_apply(struct replica *r, const struct entry *e)
     r->shape.mark_index = 0;
     r->shape.split_index = e->index;
     r->only_marked = false;
+    r->keeps_split = true;
     buf_clear(&queues(r)->history_at);
     raft_compacted(r->raft, 1); /* who has nothing gets a snapshot from now on: host_open_replica, by_snapshot */
     r->host->stats.splits++;

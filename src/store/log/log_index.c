@@ -48,6 +48,14 @@ bool log_tail_is_short(const struct log *l, uint64_t replica_id, uint64_t index,
     return bytes <= bytes_max;
 }
 
+uint64_t log_bytes_through(const struct log *l, uint64_t replica_id, uint64_t index)
+{
+    const struct replica *r = map_get(&l->replicas, replica_id);
+    uint64_t bytes = 0;
+    for (size_t i = 0; r != NULL && i < r->count && r->view.base_index + i < index; i++) bytes += r->size[r->start + i];
+    return bytes;
+}
+
 static void make_room(struct replica *r)
 {
     if (r->start + r->count < r->cap) return;
