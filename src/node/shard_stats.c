@@ -7,8 +7,10 @@
 
 #include "base/mem.h"
 #include "model/catalog/catalog_family.h"
+#include "model/catalog/catalog_stores.h"
 #include "node/alert/alert.h"
 #include "node/project/served.h"
+#include "replica/repair/catch_up.h"
 #include "sql/catalog/txn/engine.h"
 #include "sql/files/column_cache.h"
 #include "sql/session/background/idle_segments.h"
@@ -176,6 +178,19 @@ static uint64_t count_keys_of_table(void *shard, const struct catalog_table *tab
     return keys;
 }
 
+static bool table_is_catching_up(void *shard, const struct catalog_table *table)
+{
+    struct shard *s = shard;
+    struct catalog_partition p;
+    for (struct catalog_at at = {0}; s->catalog != NULL && catalog_each_of(s->catalog, table->rows, &at, &p);) {
+        const struct catalog_replica *m = catalog_replica_on_node(&p, gate_self(s->gate));
+        if (m == NULL || m->roles == 0 || store_addr_store(m->store) % s->node->shard_count != s->index) continue;
+        const struct replica *r = shard_replica(s, p.id);
+        if (r == NULL || replica_is_catching_up(r)) return true;
+    }
+    return false;
+}
+
 struct large_database {
     uint32_t project, oid;
 };
@@ -232,8 +247,8 @@ void shard_read_stats(struct shard *s, struct shard_stats *out)
 void shard_tell_stats(struct shard *s)
 {
     if (s->sql != NULL && s->opened && !s->node->stopping)
-        idle_segments_tick(s->sql,
-                           &(struct idle_segments_node){&s->node->disk, count_keys_of_table, report_database, s});
+        idle_segments_tick(s->sql, &(struct idle_segments_node){&s->node->disk, count_keys_of_table,
+                                                                table_is_catching_up, report_database, s});
     struct stats_news news = {.from = s->index};
     shard_read_stats(s, &news.stats);
     news.stats.busy_permille = s->busy_permille;

@@ -295,9 +295,7 @@ void follower_read_begin(struct data *d, const struct txn *t, struct call *c)
     const struct request *r = &c->request;
     ASSERT(c->follower_read == NULL);
     /* A patient call has its own timeout, which a shared question would not keep. */
-    if (!c->may_use_follower || r->consistency.level.kind != LEVEL_STRONG || r->timeout_ns != 0 ||
-        r->op_flags & OP_BACKGROUND || d->stopping)
-        return;
+    if (!c->may_use_follower || r->consistency.level.kind != LEVEL_STRONG || r->timeout_ns != 0 || d->stopping) return;
     const struct gate_partition *p = find_followed_partition(d, r);
     struct txn_read_parts parts;
     if (p == NULL || !txn_read_parts_get(r->opcode, buf_view(&r->body), &parts) ||

@@ -438,6 +438,8 @@ void idle_segments_tick(struct sql_engine *engine, const struct idle_segments_no
     for (size_t i = 0; i < MIN(catalog->table_count, (size_t)TABLES_PER_TICK); i++) {
         const struct catalog_table *table = &catalog->tables[idle->next_table++ % catalog->table_count];
         if (!is_of_original_database(table)) continue;
+        /* Such a replica would pass the builder's reads on to its leader, and the rows would be sent a second time. */
+        if (node->is_catching_up(node->ctx, table)) idle->clients.busy_ns = idle->clients.measured_ns;
         struct table_note before = notes_get(&idle->reported, table->id), now = {node->count_keys(node->ctx, table)};
         bool is_resized = MAX(now.size, before.size) - MIN(now.size, before.size) >= CHANGED_KEYS_MIN;
         if (!is_resized && before.size == 0) continue;

@@ -21,6 +21,7 @@ void idle_segments_free(struct idle_segments *idle);
 struct idle_segments_node {
     const struct disk_space *disk;
     uint64_t (*count_keys)(void *ctx, const struct catalog_table *table); /* in this shard's replicas */
+    bool (*is_catching_up)(void *ctx, const struct catalog_table *table); /* one that this shard is to have */
     void (*report_database)(void *ctx, uint32_t project, uint32_t oid);   /* calls idle_segments_add on shard 0 */
     void *ctx;
 };
