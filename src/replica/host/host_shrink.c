@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "replica/host/host_internal.h"
 #include "replica/host/table_size.h"
+#include "replica/txn/txn_leader.h"
 #include "store/engine/engine_shrink.h"
 
 #define PASSES_APART_NS      (30 * NS_PER_S)
@@ -222,6 +223,40 @@ static struct order *find_or_add(struct host_shrinker *s, const struct shrink_or
     return order;
 }
 
+static bool is_in_order(const struct replica *r, const struct shrink_order *order)
+{
+    for (size_t i = 0; r->table == order->rows && i < order->range_count; i++)
+        if (point_compare(&order->ranges[i].lo, &r->hi) < 0 && point_compare(&r->lo, &order->ranges[i].hi) < 0)
+            return true;
+    return false;
+}
+
+struct sweep_outcome host_sweep_for(struct host *h, const struct shrink_order *order, hlc_t time, uint64_t epoch,
+                                    struct buf *out_marks)
+{
+    struct sweep_outcome out = {0};
+    struct replica *r;
+    for (size_t i = 0; host_each_replica(h, &i, &r);) {
+        if (!is_in_order(r, order) || !replica_leads(r)) continue;
+        buf_put(out_marks, &(struct shrink_mark){r->partition_id, r->applied}, sizeof(struct shrink_mark));
+        if (time == 0) continue;
+        out.waits |= h->catalog == NULL || h->catalog->epoch < epoch || !replica_has_swept(r, time, &out.is_kept);
+        out.backlog += (uint64_t)MAX(r->counters.garbage, 0) + r->counters.transactions;
+        out.backlog += txn_leader_pinned(r) < time; /* it may have ended since its last heartbeat */
+    }
+    return out;
+}
+
+static uint64_t entries_behind(struct host *h, const struct shrink_order *order)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < order->mark_count; i++) {
+        const struct replica *r = host_replica(h, order->marks[i].partition_id);
+        if (r != NULL && !r->stopped) count += order->marks[i].applied - MIN(order->marks[i].applied, r->applied);
+    }
+    return count;
+}
+
 struct shrink_outcome host_shrink(struct host *h, const struct shrink_order *asked)
 {
     ASSERT(asked->range_count != 0);
@@ -230,8 +265,9 @@ struct shrink_outcome host_shrink(struct host *h, const struct shrink_order *ask
     struct order *order = find_or_add(s, asked);
     if (order == NULL) return (struct shrink_outcome){0};
     order->asked_ns = host_now(h);
-    if (asked->lag < order->lag) order->due_ns = asked->lag != 0 ? order->asked_ns + LAG_PATIENCE_NS : 0;
-    order->lag = MIN(order->lag, asked->lag);
+    uint64_t lag = entries_behind(h, asked);
+    if (lag < order->lag) order->due_ns = lag != 0 ? order->asked_ns + LAG_PATIENCE_NS : 0;
+    order->lag = MIN(order->lag, lag);
     start_next(s, order->asked_ns);
     return order->outcome;
 }

@@ -8,6 +8,7 @@
 #define CAIRN_REPLICA_HOST_SHRINK_H
 
 #include "base/bytes.h"
+#include "base/hlc.h"
 #include "base/status.h"
 #include "table/place.h"
 
@@ -17,13 +18,28 @@ struct shrink_range {
     struct point lo, hi;
 };
 
+struct shrink_mark {
+    uint64_t partition_id, applied;
+};
+
 struct shrink_order {
     uint64_t id;
     uint32_t rows; /* catalog_table.rows */
     const struct shrink_range *ranges;
     size_t range_count;
-    uint64_t lag; /* by how many entries this store's replicas are behind. The work waits for as long as that falls */
+    const struct shrink_mark *marks; /* the work waits until the replicas have reached these, or come no closer */
+    size_t mark_count;
 };
+
+struct sweep_outcome {
+    bool waits, is_kept; /* see replica_has_swept */
+    uint64_t backlog;    /* long values, commits and pins that may go by themselves */
+};
+
+/* For the leaders of the order's ranges: appends their marks, and has them drop the history from before a time, unless that is 0.
+ * They wait for the catalog of an epoch, whose holds count. */
+struct sweep_outcome host_sweep_for(struct host *h, const struct shrink_order *order, hlc_t time, uint64_t epoch,
+                                    struct buf *out_marks);
 
 struct shrink_outcome {
     bool is_done;

@@ -25,17 +25,17 @@ enum { HISTORY_BYTES_MIN = 1 << 20, RANGES_MAX = 256 };
 
 static void put_marks(const struct buf *marks, struct buf *out)
 {
-    buf_put_varint(out, BUF_COUNT(*marks, struct compaction_mark));
-    for (size_t i = 0; i < BUF_COUNT(*marks, struct compaction_mark); i++) {
-        buf_put_varint(out, BUF_ITEMS(*marks, struct compaction_mark)[i].partition_id);
-        buf_put_varint(out, BUF_ITEMS(*marks, struct compaction_mark)[i].applied);
+    buf_put_varint(out, BUF_COUNT(*marks, struct shrink_mark));
+    for (size_t i = 0; i < BUF_COUNT(*marks, struct shrink_mark); i++) {
+        buf_put_varint(out, BUF_ITEMS(*marks, struct shrink_mark)[i].partition_id);
+        buf_put_varint(out, BUF_ITEMS(*marks, struct shrink_mark)[i].applied);
     }
 }
 
 static void get_marks(struct reader *in, struct buf *out)
 {
     for (uint64_t count = reader_varint(in); count != 0 && !in->failed; count--) {
-        struct compaction_mark mark = {.partition_id = reader_varint(in)};
+        struct shrink_mark mark = {.partition_id = reader_varint(in)};
         mark.applied = reader_varint(in);
         if (!in->failed && mark.partition_id != 0) buf_put(out, &mark, sizeof mark);
     }

@@ -29,10 +29,6 @@ enum compaction_step {
     COMPACTION_REWRITE, /* all replicas apply up to those marks, and then rewrite their files */
 };
 
-struct compaction_mark {
-    uint64_t partition_id, applied;
-};
-
 struct compaction_question {
     uint64_t id; /* of the step */
     enum compaction_step step;
@@ -40,7 +36,7 @@ struct compaction_question {
     hlc_t time;        /* 0: no history has to go */
     uint64_t epoch;    /* of the catalog whose holds count */
     struct buf ranges; /* struct shrink_range */
-    struct buf marks;  /* struct compaction_mark */
+    struct buf marks;  /* struct shrink_mark */
 };
 bool compaction_question_get(struct bytes question, struct compaction_question *out); /* deinit it in any case */
 void compaction_question_deinit(struct compaction_question *question);

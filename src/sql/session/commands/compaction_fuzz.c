@@ -19,7 +19,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     compaction_question_deinit(&question);
     compaction_answers_add(bytes_of(data, size), &sum);
-    ASSERT(BUF_COUNT(sum.marks, struct compaction_mark) <= size);
+    ASSERT(BUF_COUNT(sum.marks, struct shrink_mark) <= size);
     buf_deinit(&sum.marks);
     return 0;
 }
