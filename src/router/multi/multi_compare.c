@@ -193,7 +193,9 @@ static bool compare_keys(struct multi_compare *c)
     uint64_t until = MIN(MIN(a.next, b.next), c->end);
     while (MIN(a.row.at, b.row.at) < until) {
         int order = page_compare(&a.row, &b.row);
-        if (order != 0 || a.row.sum != b.row.sum || a.row.sum == 0) repair(c, order <= 0 ? a.row.key : b.row.key);
+        bool differs = order != 0 || a.row.sum != b.row.sum || a.row.sum == 0;
+        /* A proposer gets a register from every acceptor that has it. So one that we lack is left to the peer, who sends it once. */
+        if (differs && !(order > 0 && c->own.set.registers)) repair(c, order <= 0 ? a.row.key : b.row.key);
         if (order <= 0) page_step(&a);
         if (order >= 0) page_step(&b);
     }

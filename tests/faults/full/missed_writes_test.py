@@ -57,7 +57,7 @@ def write_topic(node, _kind, first, mib):
         kafka.KafkaAdminClient(bootstrap_servers=node.address).create_topics([NewTopic("t", 1, 3)])
     producer = kafka.KafkaProducer(bootstrap_servers=node.address, acks="all", request_timeout_ms=120000)
     for _ in range(mib):
-        for sent in [producer.send("t", os.urandom(VALUE_BYTES * 5)) for _ in range(PER_MIB // 5)]:
+        for sent in [producer.send("t", os.urandom(MIB // KEYS_PER_MIB)) for _ in range(KEYS_PER_MIB)]:
             sent.get()
     producer.close()
 
