@@ -57,6 +57,7 @@ static bool drop_gets_through(uint64_t seed)
     /* A larger log would keep all entries for the follower, and would give much room back when its disk fills. */
     g.c->base.limits.log.first_segment_bytes = g.c->base.limits.log.segment_bytes = 256 << 10;
     g.c->base.limits.log.bytes_max = 2 << 20;
+    g.c->base.limits.keep_entries_bytes = 0; /* nor is there a backlog */
     console_init(&sql, g.w, "client", sim_cluster_addresses(g.c)[0]);
     sql.database = "cairn";
     world_run(g.w, 8 * NS_PER_S);

@@ -502,9 +502,7 @@ bool replica_has_voter_behind(const struct replica *r)
     struct raft_progress p;
     if (!replica_leads(r)) return false;
     raft_view(r->raft, &view);
-    /* One that needs the backlog may take as long as one that needs a snapshot. */
-    const struct log_replica *in_log = log_replica(r->host->log, r->replica_id);
-    uint64_t before_log = MAX(view.first_index - 1, in_log != NULL ? in_log->base_index : 0);
+    uint64_t before_log = host_log_begins_after(r, &view);
     for (const struct raft_member *m = view.config->members; m < view.config->members + view.config->count; m++)
         if ((m->roles & RAFT_VOTER) && m->replica_id != r->replica_id &&
             raft_peer_progress(r->raft, m->replica_id, &p) && p.match < before_log)

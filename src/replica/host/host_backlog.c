@@ -41,6 +41,12 @@ static bool is_open(const struct host *h)
 
 bool host_backlog_takes(const struct replica *r) { return !r->gave_up_log && is_open(r->host); }
 
+uint64_t host_log_begins_after(const struct replica *r, const struct raft_view *view)
+{
+    const struct log_replica *in_log = log_replica(r->host->log, r->replica_id);
+    return MAX(view->first_index - 1, in_log != NULL ? in_log->base_index : 0);
+}
+
 bool host_backlog_is_moving(const struct host *h) { return backlog_stats(h->backlog.files).is_moving; }
 
 /* A member that gets a snapshot from after a split needs one of each child too, and a branch's ends the sharing of its files. Nobody

@@ -21,6 +21,8 @@ struct host_backlog {
 bool host_backlog_is_moving(const struct host *h);
 /* Would it take this replica's entries if the log needed their room? Else they are given up. */
 bool host_backlog_takes(const struct replica *r);
+/* A member that lacks this entry is far behind: it needs the backlog or a snapshot. */
+uint64_t host_log_begins_after(const struct replica *r, const struct raft_view *view);
 void host_backlog_relieve_log(struct host *h); /* after a flush */
 void host_backlog_tick(struct host *h, uint64_t now_ns);
 /* While a replica is opened: before its raft is made, the log is compacted up to its span. Then the raft learns of the span. */

@@ -69,16 +69,16 @@ bool space_peer_is_exhausted(const struct host *h, store_addr_t store)
     return room_of_peer(h, store) == STORE_EXHAUSTED;
 }
 
-/* A new leader does not know at once how far a follower is. */
-static bool needs_snapshot(const struct replica *r, const struct raft_view *view, uint64_t replica_id, uint64_t now_ns)
+/* It needs a snapshot or the backlog. A new leader does not know at once how far a follower is. */
+static bool is_far_behind(const struct replica *r, const struct raft_view *view, uint64_t replica_id, uint64_t now_ns)
 {
     struct raft_progress p;
-    if (!raft_peer_progress(r->raft, replica_id, &p) || p.match + 1 >= view->first_index) return false;
+    if (!raft_peer_progress(r->raft, replica_id, &p) || p.match >= host_log_begins_after(r, view)) return false;
     return p.snapshotting || p.match != 0 || now_ns > p.behind_since_ns + FIRST_ANSWER_NS;
 }
 
-/* A voter that is down has no room to offer. Nor has one that needs a snapshot: its disk may be far from full, and still too small for
- * a second copy of the partition. But if none is full, a lack of voters is for Raft to report. */
+/* A voter that is down has no room to offer. Nor has one that is far behind: its disk may be far from full, and still too small for
+ * what it has missed. But if none is full, a lack of voters is for Raft to report. */
 static bool majority_is_full(struct replica *r)
 {
     struct host *h = r->host;
@@ -93,7 +93,7 @@ static bool majority_is_full(struct replica *r)
         if (m->replica_id == r->replica_id || peer == NULL) continue;
         if (peer->from_until_ns <= now_ns) absent++;
         else if (peer->room != STORE_HAS_ROOM) full++;
-        else absent += needs_snapshot(r, &view, m->replica_id, now_ns) && !MUTATION("room_of_lagging_voter_counts");
+        else absent += is_far_behind(r, &view, m->replica_id, now_ns) && !MUTATION("room_of_lagging_voter_counts");
     }
     return full != 0 && 2 * (voters - full - absent) <= voters;
 }
