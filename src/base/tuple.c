@@ -14,7 +14,8 @@ enum {
     REST_SHARE_MAX = 3,     /* the rest is at most this part of the tuple */
     FIELD_COUNT_MAX = 4096, /* a table has fewer columns, also with those that were dropped */
 
-    PROJECTED_BYTES_MIN = 2048, /* a shorter tuple is copied sooner than it is gone through */
+    PROJECTED_BYTES_MIN = 1024, /* a shorter tuple is copied sooner than it is gone through */
+    MARKED_BYTES_MIN = 1024,    /* a shorter field is worth more to a sample or a column segment than its copy costs */
 };
 
 enum { FORM_OTHER, FORM_INTEGER, FORM_BYTES, FORM_SCALED };
@@ -162,13 +163,30 @@ bool tuple_patch_is_split(const struct patch *patch)
 
 /* ---- projecting ---- */
 
+bool tuple_set_covers(struct bytes set, struct bytes wanted)
+{
+    if (set.n == 0) return true;
+    if (set.n != wanted.n || tuple_set_asks_for_marks(set) != tuple_set_asks_for_marks(wanted)) return false;
+    for (size_t i = 0; i < set.n; i++)
+        if ((wanted.p[i] & ~set.p[i]) != 0) return false;
+    return true;
+}
+
 static bool next_left_out(struct walk *w, struct bytes set, struct field *out)
 {
+    bool marks = tuple_set_asks_for_marks(set);
     while (next_field(w, out)) {
         bool is_named = out->number / 8 < set.n && (set.p[out->number / 8] >> out->number % 8 & 1) != 0;
-        if (!is_named && length_of(out) >= LONG_BYTES_MIN) return true;
+        bool is_at_hand = out->end <= w->step_at + w->step.n;
+        if (!is_named && length_of(out) >= (marks && is_at_hand ? MARKED_BYTES_MIN : LONG_BYTES_MIN)) return true;
     }
     return false;
+}
+
+static const uint8_t *substitute_for(struct bytes set)
+{
+    static const uint8_t null = OTHER_NULL, mark = TUPLE_MARK;
+    return tuple_set_asks_for_marks(set) ? &mark : &null;
 }
 
 /* False unless all of those bytes are literals of the walk's last step. */
@@ -186,7 +204,7 @@ static bool project_literals(struct walk w, struct bytes set, struct buf *out)
     bool ok = true;
     for (struct field field; ok && next_left_out(&w, set, &field); done = field.end) {
         ok = put_from_step(&w, done, field.at, out);
-        buf_put_u8(out, OTHER_NULL);
+        buf_put_u8(out, *substitute_for(set));
     }
     ok = ok && was_tuple(&w) && done != 0 && put_from_step(&w, done, w.end, out);
     if (!ok) out->n = before;
@@ -210,19 +228,18 @@ static void copy_steps(struct patch_reader *steps, size_t from, size_t to, struc
 
 bool tuple_project_patch(const struct patch *patch, struct bytes set, struct buf *out, size_t *out_value_bytes)
 {
-    static const uint8_t null = OTHER_NULL;
     const struct walk first = walk_patch(patch);
     struct walk w = first;
     struct field field;
     size_t bytes = patch->value_bytes, done = 0;
-    while (next_left_out(&w, set, &field)) bytes -= field.end - field.at - sizeof null;
+    while (next_left_out(&w, set, &field)) bytes -= field.end - field.at - 1;
     if (!was_tuple(&w) || bytes == patch->value_bytes) return false;
 
     struct patch_reader steps = patch_reader_of(patch);
     struct patch_writer writer = patch_writer_begin(patch->base_bytes, bytes, out);
     for (w = first; next_left_out(&w, set, &field); done = field.end) {
         copy_steps(&steps, done, field.at, &writer);
-        patch_writer_add(&writer, (struct patch_step){.literal = &null, .n = sizeof null});
+        patch_writer_add(&writer, (struct patch_step){.literal = substitute_for(set), .n = 1});
     }
     copy_steps(&steps, done, patch->value_bytes, &writer);
     patch_writer_end(&writer);

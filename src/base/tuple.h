@@ -24,9 +24,17 @@ void tuple_split(struct bytes value, struct buf *out_base, struct buf *out_patch
 /* Whether the patch makes a tuple, and takes only the bytes of long fields from its base. */
 bool tuple_patch_is_split(const struct patch *patch);
 
-/* A set of fields is a bitmap that has at least one byte. The first field has the number 0. */
+/* A set of fields is a bitmap that has at least one byte. The first field has the number 0, and the last bit is no field's. */
 static inline size_t tuple_set_bytes(size_t field_count) { return field_count / 8 + 1; }
 static inline void tuple_set_add(uint8_t *set, size_t field) { set[field / 8] |= (uint8_t)(1u << field % 8); }
+
+/* With its last bit, a set asks for marks: this byte takes the place of NULL below. Only a field that lies in a base, or has a KiB, is then
+ * left out. No stored tuple has a mark. Cluster version 6 ignores the bit. */
+enum { TUPLE_MARK = 3 << 2 };
+static inline void tuple_set_ask_for_marks(uint8_t *set, size_t bytes) { set[bytes - 1] |= 0x80; }
+static inline bool tuple_set_asks_for_marks(struct bytes set) { return set.n != 0 && (set.p[set.n - 1] & 0x80) != 0; }
+/* Whether a tuple that was read for `set` serves a reader of `wanted` too. An empty set stands for all fields. */
+bool tuple_set_covers(struct bytes set, struct bytes wanted);
 
 /* Appends the tuple with NULL in place of each long field that is not in the set. False if there is none, or if it is not worth
  * the work; `out` is then as before. */

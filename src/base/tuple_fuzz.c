@@ -19,8 +19,15 @@ static void check_split(struct bytes value, struct bytes set)
     patch_apply(&patch, buf_view(&base), &made);
     ASSERT(bytes_equal(buf_view(&made), value));
     bool is_projected = tuple_project_patch(&patch, set, &projected, &bytes);
-    ASSERT(is_projected == tuple_project(value, set, &expected));
     buf_clear(&made);
+    /* Which fields get marks depends on where they lie, so there is only the patch to compare with. */
+    if (!tuple_set_asks_for_marks(set)) {
+        ASSERT(is_projected == tuple_project(value, set, &expected));
+    } else if (is_projected) {
+        struct patch marked;
+        ASSERT(patch_decode(buf_view(&projected), &marked));
+        patch_apply(&marked, buf_view(&base), &expected);
+    }
     if (tuple_project_without_base(&patch, set, &made)) ASSERT(bytes_equal(buf_view(&made), buf_view(&expected)));
     if (is_projected) {
         ASSERT(patch_decode(buf_view(&projected), &patch) && patch.value_bytes == bytes);

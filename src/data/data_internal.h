@@ -407,9 +407,9 @@ enum status guards_read_again(struct data_session *s, const struct table_ref *ta
 /* As fetch_run. Keys that a cursor has just returned are locked without being read again. */
 enum status fetch_unless_scanned(struct data_session *s, const struct fetch *f, struct error *err);
 /* scan.c's: the rows that a cursor has returned last, in ascending order, if they begin at or before the key and end at or after it.
- * Returns the time at which they were read, or 0. */
-hlc_t cursors_last_rows(const struct txn *t, uint32_t table, struct bytes key, const struct data_row **out_rows,
-                        size_t *out_count);
+ * They have at least these fields. Returns the time at which they were read, or 0. */
+hlc_t cursors_last_rows(const struct txn *t, uint32_t table, struct bytes key, struct bytes fields,
+                        const struct data_row **out_rows, size_t *out_count);
 
 /* ---- free_locks.c ---- */
 

@@ -349,10 +349,23 @@ static bool count_one(void *ctx, struct bson document)
     return ++counting->count < counting->count_max;
 }
 
+static bool count_key(void *ctx, const struct data_row *row) { return count_one(ctx, BSON_NONE); }
+
+static bool selects_all(const struct collection *collection, const struct filter *filter)
+{
+    return !collection->is_view && collection->hint == NULL && filter->kind == FILTER_AND && filter->children == NULL;
+}
+
 size_t collection_count(struct collection *collection, const struct filter *filter)
 {
+    struct doc_context *context = collection->context;
     struct counting counting = {0, SIZE_MAX};
-    collection_scan(collection, filter, NULL, count_one, &counting);
+    if (!selects_all(collection, filter)) {
+        collection_scan(collection, filter, NULL, count_one, &counting);
+    } else if (prepare(collection, filter)) {
+        struct bytes prefix = stored_key(context, collection->indexes, INDEX_ENTRIES, BYTES_LIT(""));
+        stored_each(context, collection->table, stored_range(context, prefix), DATA_KEYS_ONLY, count_key, &counting);
+    }
     return counting.count;
 }
 

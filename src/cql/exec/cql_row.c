@@ -61,7 +61,8 @@ bool cql_lock_positions(struct cql_request *request, const struct cql_table *tab
             index_put_keys(table->relation, relation_primary(table->relation), &position, 1, &key);
             out[i] = (struct table_row){cql_take(arena, &key)};
         }
-        if (!table_lock_keys(request->txn, table->relation, out + first, end - first, mode, ROW_WAIT, arena, err) ||
+        if (!table_lock_keys(request->txn, table->relation, out + first, end - first, NULL, mode, ROW_WAIT, arena,
+                             err) ||
             !arena_check(arena, 0, err))
             return false;
     }

@@ -167,9 +167,12 @@ static void build_call(struct data_session *s, const struct fetch *f, struct bat
     struct point at = table_point(f->table, f->keys[batch->first].key);
     struct txn_address to = table_address(f->table, &at);
     struct txn_header header = txn_header_for(t, f->table->id, f->flags | (f->skip_locked ? TXN_FLAG_NOWAIT : 0));
-    struct txn_read_options options = read_options_for(f->fields, f->follow);
+    struct txn_read_options options = read_options_for(f->lock == LOCK_NONE ? f->fields : (struct bytes){0}, f->follow);
     struct buf *body = &c->request.body;
-    ASSERT(f->lock == LOCK_NONE || f->fields.n == 0);
+    if (f->lock != LOCK_NONE && f->fields.n != 0) {
+        header.flags |= TXN_FLAG_FIELDS;
+        header.fields = f->fields;
+    }
     header.above = f->first_read != NOT_FIRST_READ ? first_read_floor(s, f->first_read) : f->above;
     if (!f->loose && (f->read_ts == 0 || f->lock != LOCK_NONE)) header.above = MAX(header.above, s->floor);
     header.flags |= txn_read_options_flags(&options);
@@ -508,7 +511,7 @@ static enum status take_fetched(struct txn *t, const struct get *g, const struct
         t->locks.need_confirming = true;
         if (!key->was_locked) locked_values_add(t, &g->fetch, key);
     }
-    if (checks.lock >= LOCK_UPDATE) patch_bases_add(t, g->fetch.table, key->key, read);
+    if (checks.lock >= LOCK_UPDATE && g->fetch.fields.n == 0) patch_bases_add(t, g->fetch.table, key->key, read);
     /* At SERIALIZABLE the value counts as read too, unless it was not asked for. */
     checks.must_exist = checks.lock == LOCK_KEY_SHARE && read->found;
     checks.has_version = !checks.must_exist || (serializable && !(g->flags & (DATA_KEYS_ONLY | DATA_LATEST)));
@@ -623,9 +626,11 @@ enum status data_get(struct data_session *s, uint32_t table, const struct bytes 
 }
 
 enum status data_get_fields(struct data_session *s, uint32_t table, const struct bytes *keys, size_t count,
-                            struct bytes fields, unsigned flags, struct data_value *out, struct error *err)
+                            enum data_lock lock, struct bytes fields, unsigned flags, struct data_value *out,
+                            struct error *err)
 {
-    return get(s, table, keys, count, DATA_NO_LOCK, flags, NULL, fields, out, err);
+    if (lock != DATA_NO_LOCK && !gate_has_feature(s->data->gate, FEATURE_LONG_VALUES)) fields = (struct bytes){0};
+    return get(s, table, keys, count, lock, flags, NULL, fields, out, err);
 }
 
 enum status data_get_first_free(struct data_session *s, uint32_t table, const struct bytes *keys, size_t count,

@@ -35,7 +35,7 @@ void locked_values_add(struct txn *t, const struct fetch *f, const struct fetche
         t->locks.values.all.n = 0;
         t->locks.values.count = 1;
     }
-    bool has_value = f->lock >= LOCK_SHARE && !(f->flags & TXN_FLAG_KEYS_ONLY);
+    bool has_value = f->lock >= LOCK_SHARE && !(f->flags & TXN_FLAG_KEYS_ONLY) && f->fields.n == 0;
     struct bytes value = has_value ? key->value.value : BYTES_LIT("");
     struct locked_value head = {f->table->id, f->lock,    has_value, key->value.version,
                                 key->read_at, key->key.n, value.n};

@@ -66,6 +66,7 @@ struct data_cursor {
     struct buf stored;           /* struct data_row: its rows */
     size_t next_stored;          /* the first of them that has not been returned */
     struct buf page_lo, page_hi; /* the part of its stretch that has not been returned */
+    struct bytes page_fields;    /* that it was asked for */
     bool in_page;
     uint8_t largest; /* the highest first byte of a row of the page: see SCANNED_WHOLE */
     bool expects_few, is_bulk, wants_sizes;
@@ -242,6 +243,7 @@ static enum status take_page(struct data_cursor *c, struct call *call, struct er
     if (in.failed) return error_set(err, ST_CORRUPT, "a partition's answer is cut short");
     buf_deinit(&c->page);
     c->page = call->result;
+    c->page_fields = c->fields;
     call->result = (struct buf){0};
     c->in_page = true;
     bool ends_partition = row_count < c->page_rows;
@@ -704,15 +706,15 @@ enum status data_next(struct data_cursor *c, const struct data_row **out_rows, s
     return ST_OK;
 }
 
-hlc_t cursors_last_rows(const struct txn *t, uint32_t table, struct bytes key, const struct data_row **out_rows,
-                        size_t *out_count)
+hlc_t cursors_last_rows(const struct txn *t, uint32_t table, struct bytes key, struct bytes fields,
+                        const struct data_row **out_rows, size_t *out_count)
 {
     for (struct link *k = list_first(&t->reads.cursors); k != NULL; k = list_next(&t->reads.cursors, k)) {
         const struct data_cursor *c = CONTAINER_OF(k, struct data_cursor, in_txn);
         const struct data_row *rows = BUF_ITEMS(c->rows, struct data_row);
         size_t count = BUF_COUNT(c->rows, struct data_row);
-        if (c->table_id != table || count == 0 || c->largest != SCANNED_WHOLE || c->flags & ~(unsigned)DATA_BEFORE_MARK)
-            continue;
+        if (c->table_id != table || count == 0 || c->flags & ~(unsigned)DATA_BEFORE_MARK) continue;
+        if (c->largest != SCANNED_WHOLE && !tuple_set_covers(c->page_fields, fields)) continue;
         if (bytes_compare(key, rows[0].key) < 0 || bytes_compare(key, rows[count - 1].key) > 0) continue;
         *out_rows = rows;
         *out_count = count;

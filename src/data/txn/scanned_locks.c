@@ -56,7 +56,7 @@ enum status fetch_unless_scanned(struct data_session *s, const struct fetch *f, 
     if (!is_worth_a_probe(s, f)) return fetch_run(s, f, err);
     for (size_t i = 1; i < f->count; i++)
         if (bytes_compare(f->keys[i - 1].key, f->keys[i].key) >= 0) return fetch_run(s, f, err);
-    later.scanned_at = cursors_last_rows(s->txn, f->table->id, f->keys[f->count - 1].key, &scanned.rows,
+    later.scanned_at = cursors_last_rows(s->txn, f->table->id, f->keys[f->count - 1].key, f->fields, &scanned.rows,
                                          &scanned.count);
     while (later.scanned_at != 0 && earlier.count != 0 && find_row(scanned, f->keys[earlier.count - 1].key) != NULL)
         earlier.count--;

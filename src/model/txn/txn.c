@@ -103,7 +103,7 @@ static enum status dispatch_noting(struct txn_run *run, uint16_t opcode)
 static enum status dispatch_with_options(struct txn_run *run, uint16_t opcode)
 {
     struct txn_read_options options = txn_read_options_get(opcode, run->header.flags, &run->kv.body);
-    if (!options.follows) run->fields = options.fields;
+    if (!options.follows) run->fields = opcode == TXN_OP_LOCK ? run->header.fields : options.fields;
     struct op_view *view = run->kv.view;
     enum status st = txn_forget_carried(run);
     if (txn_going(run, st)) st = dispatch_noting(run, opcode);

@@ -138,7 +138,9 @@
     /* It tells the outcome, and writes no piece. */ \
     X(TXN_FLAG_OUTCOME_ONLY,    37, RESOLVE) \
     /* The owners of the locks that it names end with this commit: see data/txn/group_commit.c. */ \
-    X(TXN_FLAG_SHARED,          39, PREPARE, COMMIT, CONFIRM)
+    X(TXN_FLAG_SHARED,          39, PREPARE, COMMIT, CONFIRM) \
+    /* The header has `fields`. */ \
+    X(TXN_FLAG_FIELDS,          46, LOCK)
 
 /* clang-format on */
 

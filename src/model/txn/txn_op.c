@@ -20,6 +20,7 @@ void txn_header_put(const struct txn_header *h, struct buf *out)
         buf_put_lp(out, BYTES_LIT(""));
     }
     if (h->flags & TXN_FLAG_FORGETS) buf_put_lp(out, h->forgets);
+    if (h->flags & TXN_FLAG_FIELDS) buf_put_lp(out, h->fields);
     if (!(h->flags & TXN_FLAG_STREAMS)) return;
     buf_put_varint(out, h->unfollowed_at);
     buf_put_varint(out, h->changes);
@@ -41,6 +42,7 @@ bool txn_header_get(struct reader *in, struct txn_header *out)
         reader_lp(in);
     }
     out->forgets = out->flags & TXN_FLAG_FORGETS ? reader_lp(in) : (struct bytes){0};
+    out->fields = out->flags & TXN_FLAG_FIELDS ? reader_lp(in) : (struct bytes){0};
     out->unfollowed_at = out->flags & TXN_FLAG_STREAMS ? reader_varint(in) : 0;
     out->changes = out->flags & TXN_FLAG_STREAMS ? reader_varint(in) : 0;
     return !in->failed;

@@ -108,6 +108,7 @@ struct txn_header {
     uint64_t changes;       /* how many its streams get at most: see txn_versions.h */
     struct txn_statement_info statement;
     struct bytes forgets; /* attempts, u64 each. The op first does their FORGETs, whatever its own verdict */
+    struct bytes fields;  /* that a LOCK needs of its rows: see txn_tuples.h */
 };
 void txn_header_put(const struct txn_header *h, struct buf *out);
 bool txn_header_get(struct reader *in, struct txn_header *out);

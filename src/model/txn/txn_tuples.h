@@ -4,7 +4,7 @@
  * Purpose:    docs/internals/data-model.md, "Wide rows", explains the design.
  * Writes:     with TXN_FLAG_TUPLES, a wide tuple is stored as a patched string whose base has only its long fields.
  * Reads:      with that flag, a set of fields (lp) stands right after the header. Other fields may come back as NULL. If the op has a
- *             txn_follow too, the set is for the rows that come along, and not for the entries.
+ *             txn_follow too, the set is for the rows that come along, and not for the entries. A LOCK has its set in the header.
  * Threading:  pure. */
 #ifndef CAIRN_MODEL_TXN_TUPLES_H
 #define CAIRN_MODEL_TXN_TUPLES_H

@@ -6,6 +6,7 @@
 #include "base/mutation.h"
 #include "base/status.h"
 #include "scalar/column/packed_filter.h"
+#include "scalar/value/left_out.h"
 
 enum { SLACK_BYTES = 4096 }; /* a column that nobody needs is not left out for its first few values */
 
@@ -68,6 +69,13 @@ static bool is_too_long(const struct segment_draft *draft, size_t column, const 
     return text_bytes > draft->segment.row_count * draft->value_bytes_max + SLACK_BYTES;
 }
 
+static bool has_left_out(const struct value *values, size_t count)
+{
+    bool has = false;
+    for (size_t i = 0; i < count; i++) has |= value_is_left_out(values[i]);
+    return has;
+}
+
 void segment_draft_add(struct segment_draft *draft, const struct draft_row *rows, size_t count)
 {
     struct column_segment *segment = &draft->segment;
@@ -81,7 +89,7 @@ void segment_draft_add(struct segment_draft *draft, const struct draft_row *rows
         for (size_t i = 0; i < count && c < key_column; i++) values[i] = rows[i].values[c];
         for (size_t i = 0; i < count && c >= key_column; i++)
             values[i] = c == key_column ? value_bytes(rows[i].key) : value_int((int64_t)rows[i].version);
-        segment->has[c] = draft->needed[c] || !is_too_long(draft, c, values, count);
+        segment->has[c] = (draft->needed[c] || !is_too_long(draft, c, values, count)) && !has_left_out(values, count);
         if (segment->has[c]) column_draft_add(&draft->columns[c], values, count);
         else column_draft_deinit(&draft->columns[c]);
         draft->bytes += column_draft_bytes(&draft->columns[c]);

@@ -56,7 +56,7 @@ enum { DRAFT_ROWS = 32 }; /* so many rows stay in the processor's cache while th
 /* `has` may be NULL, for all columns. */
 void segment_draft_init(struct segment_draft *draft, const uint32_t *types, size_t column_count, const bool *has,
                         const bool *needed, size_t value_bytes_max);
-/* Up to DRAFT_ROWS rows, whose keys rise. */
+/* Up to DRAFT_ROWS rows, whose keys rise. A column with a value_left_out is left out, even a needed one. */
 void segment_draft_add(struct segment_draft *draft, const struct draft_row *rows, size_t count);
 /* Packs the columns, and moves the segment to *out. It takes milliseconds for a full draft. */
 void segment_draft_pack(struct segment_draft *draft, struct column_segment *out);

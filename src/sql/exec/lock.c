@@ -11,6 +11,7 @@
 
 #include "scalar/value/array.h"
 #include "sql/catalog/txn/txn.h"
+#include "sql/exec/used_columns.h"
 #include "sql/storage/rows/following.h"
 #include "sql/storage/rows/key_share.h"
 #include "sql/storage/rows/routing.h"
@@ -92,8 +93,11 @@ bool lock_and_follow(struct exec_operator *op, const struct plan_target *target,
     bool scans_for_one = count == 1 && input->kind == PLAN_SCAN && input->rows < 2 &&
                          op->execution->plan->subquery_count == 0;
     struct row_following how = {mode, target->wait, .reads_versions = !scans_for_one};
-    return table_lock_rows(txn, target->relation, rows, count, mode, target->wait, &op->scratch, outcomes,
-                           exec_error(op)) &&
+    bool deletes = op->plan->kind == PLAN_DELETE && mode == ROW_LOCK_EXCLUSIVE && target->wait == ROW_WAIT;
+    return (deletes ? table_lock_to_delete(txn, target->relation, rows, count, columns_used_by_delete(op), &op->scratch,
+                                           outcomes, exec_error(op))
+                    : table_lock_rows(txn, target->relation, rows, count, mode, target->wait, &op->scratch, outcomes,
+                                      exec_error(op))) &&
            table_follow_rows(txn, target->relation, rows, count, how, &op->scratch, outcomes, exec_error(op));
 }
 

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "env/fiber_away.h"
 #include "sql/exec/distribution.h"
+#include "sql/exec/used_columns.h"
 
 static const struct operator_class *const classes[] = {
     [PLAN_SCAN] = &scan_operator,
@@ -99,6 +100,7 @@ void exec_return_to_loop(struct execution *execution)
 static bool start(struct exec_operator *op)
 {
     for (size_t i = 0; i < op->plan->input_count; i++) exec_rewind(op->execution, op->plan->inputs[i]);
+    if (op->plan->kind == PLAN_AGGREGATE || op->plan->kind == PLAN_MAP) scan_set_reader(op);
     op->started = true;
     op->ended = false;
     op->made.count = op->given = 0;

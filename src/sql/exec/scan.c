@@ -9,6 +9,7 @@
 #include "sql/exec/lookahead.h"
 #include "sql/exec/reach.h"
 #include "sql/exec/segment_rows.h"
+#include "sql/exec/used_columns.h"
 #include "sql/plan/ctid.h"
 #include "sql/storage/scan/late_columns.h"
 #include "sql/storage/scan/pruning.h"
@@ -29,6 +30,7 @@ struct scan_state {
     size_t join_key_rows;
     struct segment_scan *cached; /* in place of `scan` */
     struct segment_rows segment;
+    const struct exec_operator *reader; /* see scan_set_reader */
 };
 
 void scan_set_join_keys(struct execution *execution, const struct plan *scan, const struct value **keys, size_t count)
@@ -38,6 +40,13 @@ void scan_set_join_keys(struct execution *execution, const struct plan *scan, co
     state->join_keys = keys;
     state->join_key_rows = count;
     exec_rewind(execution, scan);
+}
+
+void scan_set_reader(const struct exec_operator *reader)
+{
+    if (reader->plan->inputs[0]->kind != PLAN_SCAN) return;
+    struct exec_operator *input = exec_operator_of(reader->execution, reader->plan->inputs[0]);
+    if (input->class == &scan_operator) ((struct scan_state *)input)->reader = reader;
 }
 
 struct segment_rows *scan_segment_rows(struct exec_operator *op) { return &((struct scan_state *)op)->segment; }
@@ -196,23 +205,13 @@ static void take_ranges_as_row_keys(struct arena *arena, struct table_scan_optio
     options->range_count = 0;
 }
 
-/* False if the expression is too deep. */
-static bool mark_slots(const struct expr *expr, bool *slots)
-{
-    struct sql_error too_deep;
-    if (expr->kind == EXPR_INPUT) slots[expr->slot] = true;
-    for (size_t i = 0; i < expr->arg_count; i++)
-        if (!sql_check_stack(&too_deep) || !mark_slots(expr->args[i], slots)) return false;
-    return true;
-}
-
 /* The xmin of a row without a stamp is made from all its columns. */
 static void read_unfiltered_columns_late(struct exec_operator *op, struct table_scan *scan)
 {
     const struct plan *plan = op->plan;
     if (plan->filter == NULL || plan->scan->exact || plan->scan->point || reads_stamps(plan)) return;
-    bool *filtered = ARENA_ARRAY(&op->scratch, bool, plan->width);
-    if (mark_slots(plan->filter, filtered)) table_scan_read_late(scan, filtered);
+    const bool *filtered = columns_in_filter(op);
+    if (filtered != NULL) table_scan_read_late(scan, filtered);
 }
 
 /* Gives NULL if no row can match, or if it has opened a scan of segments instead. */
@@ -233,6 +232,7 @@ static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan
                                          .system_key = scan->system_key,
                                          .ordered = scan->merges,
                                          .constant_keys = scan->constant_keys};
+    if (!reads_stamps(op->plan)) options.may_leave_out = columns_only_tested_for_null(op, state->reader);
     struct value low = {0}, high = {0}, *tuples;
     struct table_share share;
     if (op->plan->shared && op->execution->task != NULL) {

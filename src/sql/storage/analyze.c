@@ -5,6 +5,8 @@
  * buckets. A table of up to about 8,000 rows is read whole. The sample also gives the number of rows. Partitions' own
  * counts can't, as a partition holds several tables, their indexes and dropped rows.
  *
+ * Long values are not read. As in PostgreSQL, each is taken to differ from all others.
+ *
  * The result is one row, which other shards read every 30 seconds. Each shard adds the number of rows that it has
  * changed to that row, once they are 1/256 of the table. The shard whose report takes the sum past a fifth samples the
  * table again, and pauses between its reads. A table of under 512 rows that was never analyzed is read when it is
@@ -14,11 +16,14 @@
 #include <math.h>
 
 #include "base/mem.h"
+#include "data/txn/fields.h"
 #include "rowset/sample.h"
 #include "scalar/value/distribution.h"
+#include "scalar/value/left_out.h"
 #include "sql/catalog/placement/leading_key.h"
 #include "sql/catalog/placement/placement.h"
 #include "sql/catalog/placement/table_group.h"
+#include "sql/storage/rows/needed_columns.h"
 #include "sql/storage/storage_internal.h"
 
 #define WITH_DISTRIBUTIONS  UINT64_MAX   /* where the older format has the number of rows */
@@ -140,8 +145,8 @@ static void put_pieces(const struct relation *table, const struct sample *sample
 
 struct column_sample {
     struct buf values; /* struct sampled_value */
-    double nulls;
-    size_t block_start, block_nulls;
+    double nulls, long_values;
+    size_t block_start, block_nulls, block_long_values;
 };
 
 struct analysis {
@@ -152,6 +157,7 @@ struct analysis {
     hlc_t began_at;
     struct buf near, far; /* of the last peek */
     struct column_sample *columns;
+    struct bytes fields;
     struct arena arena;
 };
 
@@ -160,6 +166,8 @@ static enum status analysis_init(struct analysis *analysis, struct data_session 
 {
     *analysis = (struct analysis){data, table, database->table};
     analysis->columns = ARENA_ARRAY(&analysis->arena, struct column_sample, table->column_count);
+    bool *all = memset(arena_alloc(&analysis->arena, table->column_count + 1), true, table->column_count + 1);
+    analysis->fields = fields_with_marks(data, table, NULL, all, &analysis->arena);
     if (table->placement.kind == PLACED_IN_DATABASE) return ST_OK;
     return placement_find(data, database, &table->placement, &analysis->rows_table, err);
 }
@@ -224,7 +232,8 @@ static enum status add_row(struct analysis *analysis, struct bytes stored, uint1
         return error_set(err, ST_CORRUPT, "%s", corrupt.message);
     for (size_t c = 0; c < table->column_count; c++) {
         analysis->columns[c].block_nulls += values[c].null;
-        if (values[c].null || !type_is_ordered(table->columns[c].type)) continue;
+        analysis->columns[c].block_long_values += value_is_left_out(values[c]);
+        if (values[c].null || value_is_left_out(values[c]) || !type_is_ordered(table->columns[c].type)) continue;
         struct sampled_value value = sampled_value_of(table->columns[c].type, values[c], 1, block);
         buf_put(&analysis->columns[c].values, &value, sizeof value);
     }
@@ -239,6 +248,7 @@ static enum status read_block(struct analysis *analysis, struct data_range range
     enum status st = rest(analysis, err);
     struct data_cursor *cursor = data_scan(analysis->data, analysis->rows_table, range, DATA_LATEST, rows_max);
     size_t total = 0, bytes = 0;
+    data_cursor_set_fields(cursor, analysis->fields);
     for (size_t count = 1; st == ST_OK && count > 0 && total < rows_max && bytes < bytes_max;) {
         const struct data_row *rows;
         st = data_next(cursor, &rows, &count, err);
@@ -262,7 +272,8 @@ static void weigh_block(struct analysis *analysis, double rows)
         while (column->block_start < BUF_COUNT(column->values, struct sampled_value))
             BUF_ITEMS(column->values, struct sampled_value)[column->block_start++].rows = (float)rows;
         column->nulls += rows * (double)column->block_nulls;
-        column->block_nulls = 0;
+        column->long_values += rows * (double)column->block_long_values;
+        column->block_nulls = column->block_long_values = 0;
     }
 }
 
@@ -279,6 +290,8 @@ static enum status summarise(struct analysis *analysis, double rows, bool with_d
         double distinct = distribution_build(analysis->table->columns[c].type,
                                              BUF_ITEMS(column->values, struct sampled_value),
                                              BUF_COUNT(column->values, struct sampled_value), &summary);
+        distinct += column->long_values;
+        if (column->long_values > (rows - column->nulls) / 2) buf_clear(&summary); /* it would describe only a few */
         buf_put_varint(out, (uint64_t)analysis->table->columns[c].number);
         buf_put_varint(out, (uint64_t)round(fmin(distinct, rows)));
         buf_put_varint(out, (uint64_t)round(fmin(column->nulls, rows)));

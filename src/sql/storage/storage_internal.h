@@ -104,13 +104,11 @@ void pending_clear(struct storage_session *storage);
 /* catalog_lock passes over the rows of a placed table that is down. This waits for them. */
 bool lock_rows_surely(struct sql_txn *txn, const struct relation *table, struct sql_error *err);
 bool index_not_created(struct sql_error *err); /* words a duplicate as that of a build; returns false */
-/* For the `wanted` of a scan: the columns that the index's entries are made of. NULL stands for all. */
-const bool *index_columns_read(struct sql_txn *txn, const struct relation *table, const struct index *index);
 /* Scans the newest rows of a table that the transaction has made, or has locked with catalog_lock. */
-bool scan_open_locked(struct sql_txn *txn, const struct relation *table, struct table_scan **out,
+bool scan_open_locked(struct sql_txn *txn, const struct table_scan_options *options, struct table_scan **out,
                       struct sql_error *err);
 /* The same for a table that the transaction has stored. If it did so beside the writers, the scan reads a snapshot instead. */
-bool scan_open_to_prove(struct sql_txn *txn, const struct relation *table, const bool *wanted, struct table_scan **out,
+bool scan_open_to_prove(struct sql_txn *txn, const struct table_scan_options *options, struct table_scan **out,
                         struct sql_error *err);
 
 /* ---- progress.c ---- */

@@ -75,6 +75,8 @@ struct table_scan_options {
         ordered; /* with PARTITION BY: rows must come in the order of the index; see catalog/partitions/partition_order.h */
     size_t constant_keys; /* with `ordered`: how many leading keys have the same value in all ranges */
     enum scan_counting counting;
+    /* For each column, or NULL: a long value of this wanted column may come as value_left_out (scalar/value/left_out.h). */
+    const bool *may_leave_out;
 };
 
 struct table_scan;

@@ -35,7 +35,12 @@ static bool find_expired(const struct pass *pass, const struct relation *relatio
     int64_t until_s = pass->now_s - (pass->expiry->delay_s != NULL ? pass->expiry->delay_s(pass->txn, relation) : 0);
     struct value oldest = value_int(until_s - age_s_max), now = value_int(until_s);
     struct table_range range = {.low = age_s_max != 0 ? &oldest : NULL, .high = &now, .low_inclusive = true};
-    struct table_scan_options options = {relation, index, &range, 1, .rows_hint = BATCH_ROWS};
+    struct table_scan_options options = {relation,
+                                         index,
+                                         &range,
+                                         1,
+                                         .rows_hint = BATCH_ROWS,
+                                         .wanted = ARENA_ARRAY(arena, bool, relation->column_count)};
     struct table_scan *scan = NULL;
     const struct table_row *rows = NULL;
     size_t count = 0;

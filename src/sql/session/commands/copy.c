@@ -560,9 +560,13 @@ static bool write_row(struct copy_out *out, const struct value *row, struct sql_
 
 static bool write_table(struct copy_out *out, struct sql_error *err)
 {
+    struct copy *copy = out->copy;
+    struct sql_txn *txn = copy->session->txn;
     struct table_scan *scan;
-    if (!table_scan_open(out->copy->session->txn,
-                         &(struct table_scan_options){.relation = out->copy->table, .authorized = true}, &scan, err))
+    bool *wanted = ARENA_ARRAY(&txn->arena, bool, copy->table->column_count + 1);
+    for (size_t i = 0; i < copy->column_count; i++) wanted[copy->positions[i]] = true;
+    if (!table_scan_open(txn, &(struct table_scan_options){copy->table, .wanted = wanted, .authorized = true}, &scan,
+                         err))
         return false;
     bool ok = true;
     for (size_t count = 1; ok && count > 0;) {

@@ -4,6 +4,7 @@
 #include "data/txn/retake.h"
 #include "sql/catalog/placement/regional.h"
 #include "sql/storage/bulk/online.h"
+#include "sql/storage/rows/needed_columns.h"
 #include "sql/storage/storage_internal.h"
 #include "sql/storage/write/writer_internal.h"
 
@@ -23,30 +24,13 @@ bool lock_rows_surely(struct sql_txn *txn, const struct relation *table, struct 
            catalog_lock_rows(txn, table, DATA_LOCK_RETAKEN | DATA_LOCK_AT_ONCE, err);
 }
 
-const bool *index_columns_read(struct sql_txn *txn, const struct relation *table, const struct index *index)
-{
-    bool *read = ARENA_ARRAY(&txn->arena, bool, table->column_count);
-    for (size_t i = 0; i < index->included_count; i++) read[index->included[i]] = true;
-    for (size_t i = 0; i < index->key_count; i++) {
-        if (index->keys[i].column < 0) return NULL;
-        read[index->keys[i].column] = true;
-    }
-    return index->predicate_sql == NULL ? read : NULL;
-}
-
 /* The commit confirms the table's lock, so it need not go through the rows again. */
-static bool scan_locked(struct sql_txn *txn, const struct relation *table, const bool *wanted, struct table_scan **out,
-                        struct sql_error *err)
+bool scan_open_locked(struct sql_txn *txn, const struct table_scan_options *options, struct table_scan **out,
+                      struct sql_error *err)
 {
-    if (!lock_rows_surely(txn, table, err)) return false;
-    *out = scan_open(txn, &(struct table_scan_options){.relation = table, .wanted = wanted},
-                     DATA_LATEST | DATA_BACKGROUND);
+    if (!lock_rows_surely(txn, options->relation, err)) return false;
+    *out = scan_open(txn, options, DATA_LATEST | DATA_BACKGROUND);
     return true;
-}
-
-bool scan_open_locked(struct sql_txn *txn, const struct relation *table, struct table_scan **out, struct sql_error *err)
-{
-    return scan_locked(txn, table, NULL, out, err);
 }
 
 static bool each_row(struct pass *pass, const struct relation *table,
@@ -54,8 +38,8 @@ static bool each_row(struct pass *pass, const struct relation *table,
 {
     struct sql_txn *txn = pass->txn;
     struct table_scan *scan;
-    const bool *wanted = pass->index != NULL ? index_columns_read(txn, table, pass->index) : NULL;
-    if (!scan_locked(txn, table, wanted, &scan, err)) return false;
+    const bool *wanted = pass->index != NULL ? columns_of_index(txn, table, pass->index, &txn->arena) : NULL;
+    if (!scan_open_locked(txn, &(struct table_scan_options){table, .wanted = wanted}, &scan, err)) return false;
     txn->storage->streaming = true;
     bool ok = true;
     for (size_t count = 1; ok && count > 0; arena_reset(&pass->scratch.arena)) {
@@ -134,9 +118,9 @@ bool index_is_replacement(const struct index *index)
 }
 
 /* Writers may have made some of the entries already; one that another row holds is a duplicate. */
-static bool add_missing_entries(const struct online_batch *batch, const void *ctx, struct sql_error *err)
+static bool add_missing_entries(const struct online_batch *batch, struct sql_error *err)
 {
-    const struct index *index = ctx;
+    const struct index *index = batch->index;
     struct sql_txn *txn = batch->txn;
     struct arena *arena = &batch->scratch->arena;
     struct entry_list all = {0};
@@ -165,17 +149,18 @@ bool storage_build_index_online(struct sql_txn *txn, const struct relation *tabl
 {
     ASSERT(!index->valid); /* or readers would take half of it for the whole */
     progress_begin(txn, PROGRESS_INDEX, table, index);
-    return online_pass(txn, table, add_missing_entries, index, err) || index_not_created(err);
+    return online_pass(txn, table, index, add_missing_entries, err) || index_not_created(err);
 }
 
 /* Every writer tests a constraint from the moment at which it is added as NOT VALID. So one later snapshot has all rows that may break it. */
-bool scan_open_to_prove(struct sql_txn *txn, const struct relation *table, const bool *wanted, struct table_scan **out,
+bool scan_open_to_prove(struct sql_txn *txn, const struct table_scan_options *options, struct table_scan **out,
                         struct sql_error *err)
 {
-    if (table->version == DATA_OWN_VERSION) return scan_locked(txn, table, wanted, out, err);
+    const struct relation *table = options->relation;
+    if (table->version == DATA_OWN_VERSION) return scan_open_locked(txn, options, out, err);
     ASSERT(txn->settings->isolation == SQL_READ_COMMITTED);
     data_see(txn->data, table->version);
     if (!storage_snapshot_all(txn, err) || !scan_check_snapshot(txn, table, err)) return false;
-    *out = scan_open(txn, &(struct table_scan_options){.relation = table, .wanted = wanted}, DATA_BACKGROUND);
+    *out = scan_open(txn, options, DATA_BACKGROUND);
     return true;
 }

@@ -24,6 +24,7 @@
 #include "sql/catalog/indexes/build_holds.h"
 #include "sql/catalog/locks/relation_locks.h"
 #include "sql/catalog/placement/placement.h"
+#include "sql/storage/rows/needed_columns.h"
 #include "sql/storage/storage_internal.h"
 
 #define SHORT_ROUND_NS (50 * NS_PER_MS) /* it doubles with every second round */
@@ -85,7 +86,8 @@ static bool load_rows(struct build *b)
 {
     struct sql_txn *txn = b->txn;
     struct progress_report *progress = &txn->storage->progress;
-    struct table_scan_options options = {.relation = b->table, .wanted = index_columns_read(txn, b->table, b->index)};
+    struct table_scan_options options = {.relation = b->table,
+                                         .wanted = columns_of_index(txn, b->table, b->index, &txn->arena)};
     struct table_scan *scan = scan_open(txn, &options, DATA_BACKGROUND);
     bool ok = true;
     for (size_t count = 1; ok && count > 0; arena_reset(&b->scratch.arena)) {

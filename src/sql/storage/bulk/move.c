@@ -78,9 +78,8 @@ bool move_keep(struct sql_txn *txn, const struct relation *table, const struct t
 
 /* ---- the pass ---- */
 
-static bool copy_rows(const struct online_batch *batch, const void *ctx, struct sql_error *err)
+static bool copy_rows(const struct online_batch *batch, struct sql_error *err)
 {
-    (void)ctx;
     batch->txn->storage->streaming = true;
     for (size_t i = 0; i < batch->count; i++)
         if (!move_keep(batch->txn, batch->table, NULL, &batch->rows[i], batch->scratch, err) ||
@@ -93,5 +92,5 @@ bool move_fill(struct sql_txn *txn, const struct relation *table, struct sql_err
 {
     ASSERT(table->move.storage_id != 0);
     progress_begin(txn, PROGRESS_REWRITE, table, NULL);
-    return online_pass(txn, table, copy_rows, NULL, err);
+    return online_pass(txn, table, NULL, copy_rows, err);
 }

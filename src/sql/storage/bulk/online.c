@@ -10,6 +10,7 @@
 
 #include "sql/catalog/placement/table_group.h"
 #include "sql/storage/rows/locking.h"
+#include "sql/storage/rows/needed_columns.h"
 #include "sql/storage/storage_internal.h"
 
 enum { FIRST_BATCH_ROWS = 256, BATCH_ROWS_MAX = 2048, BATCH_BYTES = 8 << 20, ATTEMPTS_MAX = 100 };
@@ -17,8 +18,8 @@ enum { FIRST_BATCH_ROWS = 256, BATCH_ROWS_MAX = 2048, BATCH_BYTES = 8 << 20, ATT
 struct pass {
     struct sql_txn *txn;
     const struct relation *table;
+    const struct index *index;
     online_visitor visit;
-    const void *ctx;
     struct buf from, next; /* the stored keys at which this batch and the next begin; `next` is empty after the last */
     size_t batch_rows;
     struct entry_scratch scratch;
@@ -62,16 +63,21 @@ static bool run_batch(struct pass *pass, struct sql_error *err)
     struct sql_txn *txn = pass->txn;
     struct arena *arena = &pass->scratch.arena;
     struct table_row *rows = arena_alloc(arena, pass->batch_rows * sizeof *rows);
-    struct online_batch batch = {
-        .txn = txn, .table = pass->table, .rows = rows, .may_wait = pass->batch_rows == 1, .scratch = &pass->scratch};
+    struct online_batch batch = {.txn = txn,
+                                 .table = pass->table,
+                                 .index = pass->index,
+                                 .rows = rows,
+                                 .may_wait = pass->batch_rows == 1,
+                                 .scratch = &pass->scratch};
+    const bool *wanted = pass->index != NULL ? columns_of_index(txn, pass->table, pass->index, arena) : NULL;
     size_t listed;
-    if (!list_keys(pass, rows, &listed, err) || !table_lock_keys(txn, pass->table, rows, listed, ROW_LOCK_SHARE,
+    if (!list_keys(pass, rows, &listed, err) || !table_lock_keys(txn, pass->table, rows, listed, wanted, ROW_LOCK_SHARE,
                                                                  batch.may_wait ? ROW_WAIT : ROW_NOWAIT, arena, err))
         return false;
     for (size_t i = 0; i < listed; i++)
         if (rows[i].values != NULL) rows[batch.count++] = rows[i];
     progress_count_rows(txn, batch.count);
-    return pass->visit(&batch, pass->ctx, err) && pending_flush(txn, err) && sql_txn_restart(txn, err);
+    return pass->visit(&batch, err) && pending_flush(txn, err) && sql_txn_restart(txn, err);
 }
 
 static size_t next_batch_rows(size_t rows, size_t bytes)
@@ -80,10 +86,10 @@ static size_t next_batch_rows(size_t rows, size_t bytes)
     return MIN(MIN(2 * rows, fitting), (size_t)BATCH_ROWS_MAX);
 }
 
-bool online_pass(struct sql_txn *txn, const struct relation *table, online_visitor visit, const void *ctx,
+bool online_pass(struct sql_txn *txn, const struct relation *table, const struct index *index, online_visitor visit,
                  struct sql_error *err)
 {
-    struct pass pass = {txn, table, visit, ctx, .batch_rows = FIRST_BATCH_ROWS};
+    struct pass pass = {txn, table, index, visit, .batch_rows = FIRST_BATCH_ROWS};
     bool ok = true, ended = false;
     txn->storage->progress.online = true;
     for (struct retry retry = {.attempts_max = ATTEMPTS_MAX}; ok && !ended; arena_reset(&pass.scratch.arena)) {

@@ -10,6 +10,7 @@
 struct online_batch {
     struct sql_txn *txn;
     const struct relation *table;
+    const struct index *index;    /* not NULL: the rows may have only the columns of its entries */
     const struct table_row *rows; /* at their newest, and locked against writers */
     size_t count;
     bool may_wait; /* otherwise, ask for further locks with DATA_NOWAIT */
@@ -17,11 +18,11 @@ struct online_batch {
 };
 
 /* Adds pending writes, which the pass commits. It gets the same rows again if that fails. */
-typedef bool (*online_visitor)(const struct online_batch *batch, const void *ctx, struct sql_error *err);
+typedef bool (*online_visitor)(const struct online_batch *batch, struct sql_error *err);
 
 /* Visits every row that keeps its key during the pass, and perhaps others. For a statement that runs alone, and has called
  * progress_begin. */
-bool online_pass(struct sql_txn *txn, const struct relation *table, online_visitor visit, const void *ctx,
+bool online_pass(struct sql_txn *txn, const struct relation *table, const struct index *index, online_visitor visit,
                  struct sql_error *err);
 
 #endif

@@ -114,7 +114,7 @@ static bool check_empty(struct sql_txn *txn, const struct relation *table, struc
     struct table_scan *scan;
     const struct table_row *rows;
     size_t count;
-    if (!scan_open_locked(txn, table, &scan, err)) return false;
+    if (!scan_open_locked(txn, &(struct table_scan_options){table}, &scan, err)) return false;
     bool ok = table_scan_next(scan, &rows, &count, err);
     table_scan_close(scan);
     if (!ok || count == 0) return ok;

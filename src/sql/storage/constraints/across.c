@@ -6,6 +6,7 @@
 
 #include "base/mutation.h"
 #include "data/txn/retake.h"
+#include "sql/storage/rows/needed_columns.h"
 #include "sql/storage/storage_internal.h"
 
 enum {
@@ -245,7 +246,8 @@ bool across_check_rows(struct sql_txn *txn, const struct relation *parent, const
 {
     struct entry_scratch scratch = {0};
     struct table_scan *scan;
-    if (!scan_open_locked(txn, partition, &scan, err)) return false;
+    const bool *wanted = columns_of_index(txn, partition, partition_index(partition, index), &txn->arena);
+    if (!scan_open_locked(txn, &(struct table_scan_options){partition, .wanted = wanted}, &scan, err)) return false;
     bool ok = true, locked = false;
     for (size_t count = 1; ok && count > 0; arena_reset(&scratch.arena)) {
         const struct table_row *rows;

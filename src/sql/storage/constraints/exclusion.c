@@ -22,6 +22,7 @@
 #include "sql/catalog/indexes/key_forms.h"
 #include "sql/catalog/roles/privileges.h"
 #include "sql/storage/rows/locking.h"
+#include "sql/storage/rows/needed_columns.h"
 #include "sql/storage/scan/entry_cache.h"
 #include "sql/storage/scan/extent_scan.h"
 #include "sql/storage/storage_internal.h"
@@ -205,6 +206,7 @@ static struct table_scan *open_search(struct check *check, struct table_range ra
 {
     struct table_scan_options options = {
         check->table, check->index, &range, 1, .backward = backward, .rows_hint = check->method != BY_GROUP ? 2 : 0};
+    options.wanted = columns_of_index(check->txn, check->table, check->index, &check->arena);
     range.equal = check->keys;
     range.equal_count = check->group_keys;
     struct table_scan *scan = scan_open(check->txn, &options, check->flags);

@@ -104,6 +104,13 @@ static bool choose_search(struct batch *batch, const struct relation *table, str
     return true;
 }
 
+static const bool *columns_of_key(const struct batch *batch, struct arena *arena)
+{
+    bool *columns = ARENA_ARRAY(arena, bool, batch->reference.child->column_count);
+    for (size_t i = 0; i < batch->reference.count; i++) columns[batch->reference.constraint->columns[i]] = true;
+    return columns;
+}
+
 /* A scan that has at least the children of the batch's keys, each once. */
 static struct table_scan *scan_children(struct batch *batch, const struct child_search *search, unsigned flags)
 {
@@ -122,6 +129,10 @@ static struct table_scan *scan_children(struct batch *batch, const struct child_
         ranges[options.range_count++] = (struct table_range){.equal = equal, .equal_count = search->key_count};
     }
     bytes_map_deinit(&seen);
+    const struct relation *child = batch->reference.child;
+    options.wanted = columns_of_key(batch, &batch->arena);
+    if (search->table->oid != child->oid)
+        options.wanted = flags_for_partition(&batch->arena, search->table, options.wanted);
     return scan_open(batch->txn, &options, DATA_LATEST | flags);
 }
 
@@ -257,9 +268,11 @@ static bool visit_rows(struct batch *batch, struct table_writer *writer, const s
         if (key != NULL) children[child_count++] = rows[i];
     }
     enum row_lock_outcome *outcomes = arena_alloc(scratch, child_count * sizeof *outcomes);
-    if (!table_lock_rows(batch->txn, batch->reference.child, children, child_count,
-                         deletes_children(batch) ? ROW_LOCK_EXCLUSIVE : ROW_LOCK_UPDATE, ROW_WAIT, scratch, outcomes,
-                         err))
+    const struct relation *child = batch->reference.child;
+    if (!(deletes_children(batch) ? table_lock_to_delete(batch->txn, child, children, child_count,
+                                                         columns_of_key(batch, scratch), scratch, outcomes, err)
+                                  : table_lock_rows(batch->txn, child, children, child_count, ROW_LOCK_UPDATE, ROW_WAIT,
+                                                    scratch, outcomes, err)))
         return false;
     for (size_t i = 0; i < child_count; i++)
         if (!act_on_locked_row(batch, writer, &children[i], outcomes[i], scratch, err)) return false;

@@ -124,7 +124,7 @@ bool storage_validate_foreign(struct sql_txn *txn, const struct relation *table,
     if (!foreign_reference_of(txn, table, foreign, &v.reference)) return sql_txn_stale(txn, err);
     bool *wanted = ARENA_ARRAY(&txn->arena, bool, table->column_count);
     for (size_t i = 0; i < foreign->column_count; i++) wanted[foreign->columns[i]] = true;
-    if (!scan_open_to_prove(txn, table, wanted, &scan, err)) return false;
+    if (!scan_open_to_prove(txn, &(struct table_scan_options){table, .wanted = wanted}, &scan, err)) return false;
     v.proof = choose_proof(&v.reference);
     v.memory = load_take_memory(txn);
     bool ok = true;

@@ -11,6 +11,7 @@
 #include "sql/catalog/names/user_types.h"
 #include "sql/catalog/roles/privileges.h"
 #include "sql/storage/constraints/exclusion.h"
+#include "sql/storage/rows/needed_columns.h"
 #include "sql/storage/storage_internal.h"
 
 static void add(struct rules *rules, struct rule rule)
@@ -276,15 +277,23 @@ static bool fail_duplicate(const struct rules *rules, const struct index *index,
     return blame_constraint(rules->txn, rules->table, index->name, err);
 }
 
+static const struct index *index_of_rule(const struct rules *rules, const struct rule *rule)
+{
+    const struct index *index = rules->table->indexes;
+    while (index->oid != rules->table->constraints[rule->position].index_oid) index++;
+    return index;
+}
+
 /* Rows with equal keys are neighbours in the key's index. Without `report`, the first duplicate is the error. */
 static bool test_key(const struct rules *rules, const struct rule *rule, unsigned flags,
                      bool (*report)(void *ctx, const struct rule *rule, const struct table_row *row), void *ctx,
                      struct sql_error *err)
 {
     const struct relation *table = rules->table;
-    const struct index *index = table->indexes;
-    while (index->oid != table->constraints[rule->position].index_oid) index++;
-    struct table_scan *scan = scan_open(rules->txn, &(struct table_scan_options){table, index}, flags);
+    const struct index *index = index_of_rule(rules, rule);
+    const bool *wanted = columns_of_index(rules->txn, table, index, rules->arena);
+    struct table_scan *scan = scan_open(rules->txn, &(struct table_scan_options){table, index, .wanted = wanted},
+                                        flags);
     struct buf key = {0}, last_key = {0}, last_row = {0};
     bool ok = true;
     for (size_t count = 1; ok && count > 0;) {
@@ -343,10 +352,13 @@ static bool test_collated_key(const struct rules *rules, const struct rule *rule
 {
     enum { HASHES_PER_PASS = 1 << 21 };
     struct arena scratch = {0};
+    const bool *wanted = columns_of_index(rules->txn, rules->table, &rules->table->indexes[rule->position],
+                                          rules->arena);
     uint64_t row_count = 0;
     bool ok = true;
     for (uint64_t pass = 0; ok && (pass == 0 || (pass - 1) * HASHES_PER_PASS < row_count); pass++) {
-        struct table_scan *scan = scan_open(rules->txn, &(struct table_scan_options){rules->table}, 0);
+        struct table_scan *scan = scan_open(rules->txn, &(struct table_scan_options){rules->table, .wanted = wanted},
+                                            0);
         struct map seen = {0};
         for (size_t count = 1; ok && count > 0;) {
             const struct table_row *rows;
@@ -378,20 +390,41 @@ bool rule_test_key(const struct rules *rules, const struct rule *rule,
 
 /* ---- proof ---- */
 
-/* For the `wanted` of a scan. */
-static bool columns_tested(const struct rules *rules, const bool **out, struct sql_error *err)
+/* Adds the columns whose values test_row reads. False: it may read all. */
+static bool add_tested_columns(const struct rules *rules, const struct rule *rule,
+                               const struct table_expressions *expressions, bool *columns)
 {
     const struct relation *table = rules->table;
-    const struct table_expressions *expressions;
-    bool *tested = ARENA_ARRAY(rules->arena, bool, table->column_count);
-    if (!table_expressions(rules->txn, table, &expressions, err)) return false;
-    *out = tested;
-    for (const struct rule *rule = rules->items; rule < rules->items + rules->count; rule++) {
-        if (rule->kind == RULE_NOT_NULL || rule->kind == RULE_DOMAIN) tested[rule->position] = true;
-        else if (rule->kind != RULE_CHECK && rule->kind != RULE_FOREIGN_KEY) *out = NULL;
-        for (size_t i = 0; rule->kind == RULE_CHECK && i < table->column_count; i++)
-            tested[i] |= row_expression_describe(expressions->checks[rule->position])->used_columns[i];
+    switch (rule->kind) {
+    case RULE_DOMAIN: return columns[rule->position] = true;
+    case RULE_CHECK:
+        return columns_add(table, row_expression_describe(expressions->checks[rule->position])->used_columns, columns);
+    case RULE_EXCLUSION:
+        return columns_add(table, columns_of_index(rules->txn, table, index_of_rule(rules, rule), rules->arena),
+                           columns);
+    case RULE_BOUND: return columns_add(table, columns_of_bound(rules->txn, table, rules->arena), columns);
+    case RULE_ITEM: return false;
+    case RULE_NOT_NULL:
+    case RULE_COLLATED_KEY:
+    case RULE_DEFERRABLE_KEY:
+    case RULE_FOREIGN_KEY: break;
     }
+    return true;
+}
+
+static bool choose_columns(const struct rules *rules, struct table_scan_options *options, struct sql_error *err)
+{
+    const struct table_expressions *expressions;
+    bool *wanted = ARENA_ARRAY(rules->arena, bool, rules->table->column_count);
+    bool *only_not_null = ARENA_ARRAY(rules->arena, bool, rules->table->column_count);
+    if (!table_expressions(rules->txn, rules->table, &expressions, err)) return false;
+    for (size_t i = 0; i < rules->count; i++)
+        if (!add_tested_columns(rules, &rules->items[i], expressions, wanted)) return true;
+    for (const struct rule *rule = rules->items; rule < rules->items + rules->count; rule++)
+        if (rule->kind == RULE_NOT_NULL && !wanted[rule->position])
+            wanted[rule->position] = only_not_null[rule->position] = true;
+    options->wanted = wanted;
+    options->may_leave_out = only_not_null;
     return true;
 }
 
@@ -399,9 +432,8 @@ static bool prove_rows(const struct rules *rules, struct sql_error *err)
 {
     struct table_scan *scan;
     struct arena scratch = {0};
-    const bool *wanted;
-    if (!columns_tested(rules, &wanted, err) || !scan_open_to_prove(rules->txn, rules->table, wanted, &scan, err))
-        return false;
+    struct table_scan_options options = {rules->table};
+    if (!choose_columns(rules, &options, err) || !scan_open_to_prove(rules->txn, &options, &scan, err)) return false;
     bool ok = true;
     for (size_t count = 1; ok && count > 0;) {
         const struct table_row *rows;
@@ -432,7 +464,7 @@ bool rules_find_oid(struct sql_txn *txn, const struct relation *table, size_t co
     wanted[column] = true;
     *out = false;
     if (relation_is_partitioned(table)) return true; /* its partitions have the rows */
-    if (!scan_open_to_prove(txn, table, wanted, &scan, err)) return false;
+    if (!scan_open_to_prove(txn, &(struct table_scan_options){table, .wanted = wanted}, &scan, err)) return false;
     bool ok = true;
     for (size_t count = 1; ok && count > 0 && !*out;) {
         const struct table_row *rows;

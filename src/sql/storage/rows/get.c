@@ -23,8 +23,7 @@ static bool get_stored(struct sql_runtime *runtime, struct data_session *data, c
     enum status st;
     if (choice != NULL)
         st = data_get_first_free(data, table, keys, count, lock, flags, choice, out, runtime->data_error);
-    else if (lock != DATA_NO_LOCK) st = data_get(data, table, keys, count, lock, flags, out, runtime->data_error);
-    else st = data_get_fields(data, table, keys, count, fields, flags, out, runtime->data_error);
+    else st = data_get_fields(data, table, keys, count, lock, fields, flags, out, runtime->data_error);
     arena_deinit(&arena);
     return runtime_ok(runtime, st, err);
 }

@@ -18,7 +18,7 @@
 #include "base/mutation.h"
 #include "data/txn/writers.h"
 #include "sql/catalog/partitions/partition_columns.h"
-#include "sql/storage/storage_internal.h"
+#include "sql/storage/scan/scan_internal.h"
 
 enum {
     FREED_BATCH_KEYS = 1024,
@@ -68,7 +68,7 @@ static bool take_locked_row(struct sql_txn *txn, const struct relation *table, c
 }
 
 static bool lock_in_table(struct sql_txn *txn, const struct relation *table, struct table_row *rows, size_t count,
-                          enum row_lock_mode mode, enum row_lock_wait wait, struct arena *arena,
+                          const bool *wanted, enum row_lock_mode mode, enum row_lock_wait wait, struct arena *arena,
                           enum row_lock_outcome *outcomes, struct sql_error *err)
 {
     uint32_t rows_table;
@@ -93,7 +93,8 @@ static bool lock_in_table(struct sql_txn *txn, const struct relation *table, str
     if (asked == 0) return true;
     struct data_value *found = arena_alloc(arena, asked * sizeof *found);
     unsigned flags = wait == ROW_NOWAIT ? DATA_NOWAIT : wait == ROW_SKIP_LOCKED ? DATA_SKIP_LOCKED : 0u;
-    if (!storage_get(txn, keys, asked, locks[mode], flags | flags_of_mode(txn, mode), found, err)) {
+    if (!storage_get_fields(&txn->runtime, keys, asked, locks[mode], flags | flags_of_mode(txn, mode),
+                            fields_of(table, wanted, arena), found, err)) {
         if (wait == ROW_NOWAIT && strcmp(err->sqlstate, "55P03") == 0)
             sql_error_set(err, "55P03", "could not obtain lock on row in relation \"%s\"", table->name);
         return false;
@@ -105,16 +106,18 @@ static bool lock_in_table(struct sql_txn *txn, const struct relation *table, str
 }
 
 bool table_lock_keys(struct sql_txn *txn, const struct relation *table, struct table_row *rows, size_t count,
-                     enum row_lock_mode mode, enum row_lock_wait wait, struct arena *arena, struct sql_error *err)
+                     const bool *wanted, enum row_lock_mode mode, enum row_lock_wait wait, struct arena *arena,
+                     struct sql_error *err)
 {
     ASSERT(table->kind == OBJECT_TABLE && !relation_is_partitioned(table));
     enum row_lock_outcome *unused = arena_alloc(arena, count * sizeof *unused);
-    return lock_in_table(txn, table, rows, count, mode, wait, arena, unused, err);
+    return lock_in_table(txn, table, rows, count, wanted, mode, wait, arena, unused, err);
 }
 
-bool table_lock_rows(struct sql_txn *txn, const struct relation *relation, struct table_row *rows, size_t count,
-                     enum row_lock_mode mode, enum row_lock_wait wait, struct arena *arena,
-                     enum row_lock_outcome *outcomes, struct sql_error *err)
+/* `used` is that of table_lock_to_delete, or NULL for whole rows. */
+static bool lock_in_tables(struct sql_txn *txn, const struct relation *relation, struct table_row *rows, size_t count,
+                           const bool *used, enum row_lock_mode mode, enum row_lock_wait wait, struct arena *arena,
+                           enum row_lock_outcome *outcomes, struct sql_error *err)
 {
     if (relation->kind != OBJECT_TABLE) return sql_fail(err, "42809", "cannot lock rows in \"%s\"", relation->name);
     bool spans_tables = relation_spans_tables(relation);
@@ -122,11 +125,28 @@ bool table_lock_rows(struct sql_txn *txn, const struct relation *relation, struc
         while (end < count && get_be32(rows[end].key.p) == get_be32(rows[first].key.p)) end++;
         const struct relation *table = spans_tables ? table_of_key(txn, rows[first].key) : relation;
         if (table == NULL) return sql_txn_stale(txn, err);
-        if (!lock_in_table(txn, table, rows + first, end - first, mode, wait, arena, outcomes + first, err))
+        const bool *wanted = NULL; /* also for an heir, whose columns `used` does not describe */
+        if (used != NULL && relation->heirs.count == 0)
+            wanted = columns_of_deletion(txn, table, table != relation ? flags_for_partition(arena, table, used) : used,
+                                         arena);
+        if (!lock_in_table(txn, table, rows + first, end - first, wanted, mode, wait, arena, outcomes + first, err))
             return false;
         for (size_t i = first; table != relation && i < end; i++) row_reorder_for_parent(arena, table, rows[i].values);
     }
     return true;
+}
+
+bool table_lock_rows(struct sql_txn *txn, const struct relation *relation, struct table_row *rows, size_t count,
+                     enum row_lock_mode mode, enum row_lock_wait wait, struct arena *arena,
+                     enum row_lock_outcome *outcomes, struct sql_error *err)
+{
+    return lock_in_tables(txn, relation, rows, count, NULL, mode, wait, arena, outcomes, err);
+}
+
+bool table_lock_to_delete(struct sql_txn *txn, const struct relation *relation, struct table_row *rows, size_t count,
+                          const bool *used, struct arena *arena, enum row_lock_outcome *outcomes, struct sql_error *err)
+{
+    return lock_in_tables(txn, relation, rows, count, used, ROW_LOCK_EXCLUSIVE, ROW_WAIT, arena, outcomes, err);
 }
 
 bool table_lock_free_rows(struct sql_txn *txn, const struct relation *relation, struct table_row *rows, size_t count,

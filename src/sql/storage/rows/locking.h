@@ -25,13 +25,20 @@ enum row_lock_outcome {
 bool table_lock_rows(struct sql_txn *txn, const struct relation *relation, struct table_row *rows, size_t count,
                      enum row_lock_mode mode, enum row_lock_wait wait, struct arena *arena,
                      enum row_lock_outcome *outcomes, struct sql_error *err);
-/* The same with ROW_SKIP_LOCKED, but only until choice->wanted rows are locked. It answers the first choice->examined rows. */
+/* The same with ROW_LOCK_EXCLUSIVE and ROW_WAIT, for a caller that will only delete the rows, and reads only the `used` columns itself.
+ * Long values that the deletion does not need either may come as NULL. */
+bool table_lock_to_delete(struct sql_txn *txn, const struct relation *relation, struct table_row *rows, size_t count,
+                          const bool *used, struct arena *arena, enum row_lock_outcome *outcomes,
+                          struct sql_error *err);
+/* As table_lock_rows with ROW_SKIP_LOCKED, but only until choice->wanted rows are locked. It answers the first choice->examined rows. */
 bool table_lock_free_rows(struct sql_txn *txn, const struct relation *relation, struct table_row *rows, size_t count,
                           enum row_lock_mode mode, struct data_choice *choice, struct arena *arena,
                           enum row_lock_outcome *outcomes, struct sql_error *err);
-/* As table_lock_rows, for keys of one partition or plain table that come from no snapshot, so that only the values matter. */
+/* As table_lock_rows, for keys of one partition or plain table that come from no snapshot, so that only the values matter.
+ * `wanted` is as for a scan. */
 bool table_lock_keys(struct sql_txn *txn, const struct relation *table, struct table_row *rows, size_t count,
-                     enum row_lock_mode mode, enum row_lock_wait wait, struct arena *arena, struct sql_error *err);
+                     const bool *wanted, enum row_lock_mode mode, enum row_lock_wait wait, struct arena *arena,
+                     struct sql_error *err);
 
 /* Fails with a conflict, so that a READ COMMITTED statement starts again with a new snapshot. If it can't, as the client has had
  * rows, the client gets error 40001. */

@@ -3,10 +3,12 @@
 #include <stdio.h>
 
 #include "base/hash.h"
+#include "base/tuple.h"
 #include "scalar/expr/expr.h"
 #include "scalar/func/text/collated_key.h"
 #include "scalar/func/text/collator.h"
 #include "scalar/search/extents.h"
+#include "scalar/value/left_out.h"
 #include "scalar/value/scalar.h"
 #include "sql/bind/print/print.h"
 #include "sql/catalog/indexes/covering.h"
@@ -98,8 +100,17 @@ void row_encode(const struct relation *table, const struct value *values, struct
     size_t position = 0;
     for (int number = 1; number <= last; number++) {
         const struct column *column = &table->columns[position];
-        value_encode(column->type, column->number == number ? values[position++] : value_null(), out);
+        struct value value = column->number == number ? values[position++] : value_null();
+        ASSERT(!value_is_left_out(value));
+        value_encode(column->type, value, out);
     }
+}
+
+static bool take_mark(struct reader *in)
+{
+    if (in->p == in->end || *in->p != TUPLE_MARK) return false;
+    in->p++;
+    return true;
 }
 
 bool row_decode(const struct relation *table, struct bytes stored, const bool *wanted, struct arena *arena,
@@ -116,8 +127,10 @@ bool row_decode(const struct relation *table, struct bytes stored, const bool *w
         values[i] = value_null();
         if (wanted != NULL && !wanted[i]) continue;
         if ((uint64_t)column->number <= last) {
-            for (; next_number < column->number; next_number++) value_skip(&in);
-            ok = value_decode(arena, column->type, &in, &values[i]);
+            for (; next_number < column->number; next_number++)
+                if (!take_mark(&in)) value_skip(&in);
+            if (take_mark(&in)) values[i] = value_left_out();
+            else ok = value_decode(arena, column->type, &in, &values[i]);
             next_number++;
         } else if (column->missing.p != NULL) {
             struct reader missing = reader_of(column->missing);

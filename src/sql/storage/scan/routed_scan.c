@@ -118,6 +118,7 @@ static bool open_part(struct routed_scan *scan, struct table_scan_options own, c
     if (own.index == NULL) own.range_count = 0;
     own.search = search_of_partition(&scan->scratch, own.search, parent, table);
     own.wanted = flags_for_partition(&scan->scratch, table, own.wanted);
+    own.may_leave_out = flags_for_partition(&scan->scratch, table, own.may_leave_out);
     own.limits = limits_of_partition(&scan->scratch, &own, table);
     struct part part = {table, own.index};
     if (!table_scan_open(scan->txn, &own, &part.scan, err)) return false;
@@ -191,7 +192,10 @@ bool routed_scan_open(struct sql_txn *txn, const struct table_scan_options *opti
     scan->stream_count = 1 + count - in_turn;
     scan->starts_together = options->ordered ? in_turn == 1 : options->range_count == 1 && options->rows_hint == 0;
     struct table_scan_options own = *options;
-    if (scan->stream_count > 1) own.wanted = wanted_for_merge(&scan->scratch, options);
+    if (scan->stream_count > 1) {
+        own.wanted = wanted_for_merge(&scan->scratch, options);
+        own.may_leave_out = NULL;
+    }
     /* Twice its share, so that most partitions need no second round trip. */
     if (scan->stream_count > 2 && own.rows_hint > 1) own.rows_hint = 2 * own.rows_hint / scan->stream_count + 2;
     scan->parts = ARENA_ARRAY(&scan->arena, struct part, count + 1);

@@ -5,6 +5,7 @@
 #include "data/txn/fields.h"
 #include "data/txn/prefetch.h"
 #include "scalar/expr/builder.h"
+#include "scalar/value/left_out.h"
 #include "sql/catalog/grant_changes.h"
 #include "sql/catalog/indexes/covering.h"
 #include "sql/catalog/indexes/key_forms.h"
@@ -24,6 +25,7 @@ enum {
     STARTED_SPANS_MAX = 128, /* whose first pages are asked for together */
     STARTED_PAGE_ROWS = 64,
     FOLLOWED_ROWS_MIN = 32,
+    COMPLETED_ROWS_MIN = 128,    /* before a scan judges whether late columns pay */
     STARTED_BYTES_MAX = 8 << 20, /* of the rows that table_scans_start fetches */
     WHOLE_BYTES_MAX =
         4 << 20, /* of a batch of rows that lack columns, as its caller may lock them and get them whole */
@@ -101,6 +103,7 @@ static bool fetch(struct table_scan *scan, struct entries *entries, enum data_lo
     struct bytes *keys = arena_alloc(arena, entries->count * sizeof *keys);
     struct data_value *found = arena_alloc(arena, entries->count * sizeof *found);
     for (size_t i = 0; i < entries->count; i++) keys[i] = entries->items[i].key;
+    if (lock != DATA_NO_LOCK) fields = ALL_FIELDS; /* the statement may write the row back */
     bool tries = lock != DATA_NO_LOCK && scan->waiting == WAITS_FOR_NONE;
     bool tries_first = lock != DATA_NO_LOCK && scan->waiting == WAITS_FOR_ROWS;
     unsigned used = (flags & ~(unsigned)(DATA_REVERSE | DATA_NEARBY)) | (tries ? DATA_SKIP_LOCKED | DATA_LATEST : 0u);
@@ -267,6 +270,7 @@ static bool read_entries(struct table_scan *scan, size_t room, struct entries *o
     size_t count = MIN(scan->page_left, room), whole_bytes = data_cursor_whole_bytes(scan->cursor);
     scan->lacks_columns = scan->late != NULL && whole_bytes != 0;
     if (whole_bytes != 0) count = MIN(count, MAX(WHOLE_BYTES_MAX / whole_bytes, 1));
+    if (scan->lacks_columns) scan->early_rows += count;
     *out = (struct entries){.count = count};
     if (count == 0) {
         data_cursor_close(scan->cursor);
@@ -531,10 +535,11 @@ void table_scan_read_late(struct table_scan *scan, const bool *filtered)
         return;
     bool *late = ARENA_ARRAY(&scan->arena, bool, table->column_count);
     for (size_t i = 0; i < table->column_count; i++) {
-        late[i] = scan->wanted[i] && !filtered[i] && column_may_be_long(&table->columns[i]);
+        late[i] = scan->wanted[i] && !filtered[i] && column_may_be_long(&table->columns[i]) &&
+                  fields_name(scan->fields, &table->columns[i]);
         if (late[i]) scan->late = late;
     }
-    if (scan->late != NULL) scan->early_fields = scan_fields_of(table, filtered, &scan->arena);
+    if (scan->late != NULL) scan->early_fields = fields_without(scan->fields, table, late, &scan->arena);
 }
 
 bool table_scan_lacks_columns(const struct table_scan *scan) { return scan->lacks_columns; }
@@ -542,8 +547,18 @@ bool table_scan_lacks_columns(const struct table_scan *scan) { return scan->lack
 static bool may_lack_column(const struct table_scan *scan, const struct table_row *row)
 {
     for (size_t i = 0; i < scan->relation->column_count; i++)
-        if (scan->late[i] && row->values[i].null) return row->version != DATA_OWN_VERSION;
+        if (scan->late[i] && (row->values[i].null || value_is_left_out(row->values[i])))
+            return row->version != DATA_OWN_VERSION;
     return false;
+}
+
+/* Reading most rows twice costs more than reading all of them whole. The rows at hand still have to be completed. */
+static void count_completed(struct table_scan *scan, size_t rows)
+{
+    scan->completed_rows += rows;
+    if (scan->completed_rows < COMPLETED_ROWS_MIN || scan->completed_rows <= scan->early_rows / 2) return;
+    scan->early_fields = scan->fields;
+    if (scan->cursor != NULL) data_cursor_set_fields(scan->cursor, scan->fields);
 }
 
 bool table_scan_complete(struct table_scan *scan, struct table_row *rows, size_t *count, bool *out_changed,
@@ -558,6 +573,7 @@ bool table_scan_complete(struct table_scan *scan, struct table_row *rows, size_t
     for (size_t i = 0; i < *count; i++)
         if (may_lack_column(scan, &rows[i])) keys[asked++] = rows[i].key;
     if (asked == 0) return true;
+    count_completed(scan, asked);
     unsigned flags = scan->flags & ~(unsigned)(DATA_REVERSE | DATA_NEARBY | DATA_VALIDATE);
     if (!storage_get_fields(scan->runtime, keys, asked, DATA_NO_LOCK, flags, scan->fields, found, err)) return false;
     for (size_t i = 0; i < *count; i++) {

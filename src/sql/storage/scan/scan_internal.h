@@ -6,9 +6,8 @@
 #include "data/txn/followed.h"
 #include "sql/catalog/indexes/system_keys.h"
 #include "sql/storage/rows/buckets.h"
+#include "sql/storage/rows/needed_columns.h"
 #include "sql/storage/storage_internal.h"
-
-#define ALL_FIELDS ((struct bytes){0})
 
 /* Keys and values of the table or of an index. */
 struct entries {
@@ -49,6 +48,7 @@ struct table_scan {
     const bool *late;              /* the columns that only table_scan_complete names; NULL: none */
     struct bytes early_fields;     /* the others */
     bool lacks_columns;
+    size_t early_rows, completed_rows;
     const struct column_limit *limits; /* which entries must be within */
     size_t limit_count;
     const struct skipping *skipping; /* or NULL */
@@ -85,13 +85,11 @@ struct table_scan {
     size_t next_computed;
 };
 
-/* storage_get, for a set of fields. With a lock it gets all of them. */
+/* storage_get, for a set of fields. */
 bool storage_get_fields(struct sql_runtime *runtime, const struct bytes *keys, size_t count, enum data_lock lock,
                         unsigned flags, struct bytes fields, struct data_value *out, struct sql_error *err);
 
 /* Whether it takes the catalog, locks or a session. A worker can open only the other scans. */
 bool scan_needs_txn(const struct table_scan_options *options);
-bool column_may_be_long(const struct column *column);
-struct bytes scan_fields_of(const struct relation *table, const bool *wanted, struct arena *arena);
 
 #endif

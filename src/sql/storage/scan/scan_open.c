@@ -1,7 +1,6 @@
 /* scan_open.c - opens a scan: turns its ranges of values into spans of stored keys.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
-#include "base/tuple.h"
 #include "scalar/expr/builder.h"
 #include "sql/catalog/grant_changes.h"
 #include "sql/catalog/indexes/covering.h"
@@ -17,26 +16,6 @@
 #include "sql/storage/scan/pruning.h"
 #include "sql/storage/scan/scan_internal.h"
 #include "sql/storage/scan/skipping.h"
-
-bool column_may_be_long(const struct column *column)
-{
-    enum representation representation = type_representation(column->type);
-    return representation != REPR_INTEGER && representation != REPR_FLOAT;
-}
-
-/* Rows may still hold the values of dropped columns. */
-struct bytes scan_fields_of(const struct relation *table, const bool *wanted, struct arena *arena)
-{
-    size_t last = (size_t)table->columns[table->column_count - 1].number, bytes = tuple_set_bytes(last);
-    bool may_save = last != table->column_count;
-    for (size_t i = 0; !may_save && i < table->column_count; i++)
-        may_save = !wanted[i] && column_may_be_long(&table->columns[i]);
-    if (!may_save) return ALL_FIELDS;
-    uint8_t *set = ARENA_ARRAY(arena, uint8_t, bytes);
-    for (size_t i = 0; i < table->column_count; i++)
-        if (wanted[i]) tuple_set_add(set, (size_t)table->columns[i].number - 1);
-    return bytes_of(set, bytes);
-}
 
 /* No key encoding begins with 0xff, so `prefix + 0xff` lies after all keys that continue the prefix with a value. A
  * hidden row id does not begin with it either. But an entry of a secondary index ends with its row's key, which in a
@@ -197,10 +176,10 @@ static struct table_scan *new_scan(struct sql_runtime *runtime, const struct tab
     else if (relation->kind == OBJECT_VIRTUAL && options->wanted != NULL && relation->column_count > 0)
         scan->computed.lookup.wanted = arena_copy(&scan->arena, options->wanted, relation->column_count);
     if (relation->kind != OBJECT_TABLE) return scan;
-    if (options->wanted != NULL && relation->column_count > 0) {
+    if (options->wanted != NULL && relation->column_count > 0)
         scan->wanted = arena_copy(&scan->arena, options->wanted, relation->column_count);
-        if (scan->covering == NULL) scan->fields = scan_fields_of(relation, scan->wanted, &scan->arena);
-    }
+    if (scan->covering == NULL)
+        scan->fields = fields_with_marks(runtime->data, relation, scan->wanted, options->may_leave_out, &scan->arena);
 
     if (options->limit_count != 0 && scan->through != NULL && scan->covering == NULL)
         scan->limits = limits_for_entries(options, &scan->arena, &scan->limit_count);

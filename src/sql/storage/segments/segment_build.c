@@ -304,8 +304,10 @@ static bool widen(struct segment_scan *scan, struct widening *w, const bool *mis
                   struct sql_error *err)
 {
     struct data_range range = cached_segment_range(scan->segment);
-    struct table_scan_options options = {scan->relation, .share = &(struct table_share){&range, 1}, .wanted = missing,
-                                         .authorized = true, .counting = NOT_COUNTED};
+    struct table_scan_options options = {
+        scan->relation,          .share = &(struct table_share){&range, 1},
+        .wanted = missing,       .authorized = true,
+        .counting = NOT_COUNTED, .may_leave_out = segment_scan_spare_columns(scan, &scan->scratch)};
     struct table_scan *rows;
     size_t bytes_max = segment_draft_bytes_max(scan);
     if (!runtime_scan_open(scan->runtime, &options, &rows, err)) return false;

@@ -53,6 +53,7 @@ static struct segment_table *new_table(struct sql_runtime *runtime, struct bytes
     table->name = arena_strdup(&table->arena, relation->name);
     table->types = ARENA_ARRAY(&table->arena, uint32_t, relation->column_count + 1);
     table->needed = ARENA_ARRAY(&table->arena, bool, relation->column_count + 1);
+    table->is_long = ARENA_ARRAY(&table->arena, bool, relation->column_count + 1);
     table->column_count = relation->column_count + derives;
     table->types[relation->column_count] = TYPE_BYTEA;
     table->project = runtime_project(runtime);

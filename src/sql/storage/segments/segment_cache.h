@@ -36,6 +36,7 @@ struct segment_table {
 
     /* Guarded. */
     bool *needed;        /* some scan has wanted the column */
+    bool *is_long;       /* a segment was made without the column, as storage left a value out */
     struct buf segments; /* struct cached_segment *, by key */
     struct list builds;  /* the segments that scans are making from rows (segment_build.c) */
 };

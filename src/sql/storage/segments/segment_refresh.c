@@ -10,6 +10,8 @@
 
 #include "base/diag.h"
 #include "base/mutation.h"
+#include "data/txn/fields.h"
+#include "sql/storage/rows/needed_columns.h"
 #include "sql/storage/segments/segment_compare.h"
 #include "sql/storage/segments/segment_scan_internal.h"
 
@@ -62,12 +64,12 @@ static size_t sort_row_keys(struct segment_scan *scan, struct bytes listed, stru
 
 /* ---- asking for a whole range at once ---- */
 
-static bool get_rows(struct segment_scan *scan, const struct bytes *keys, size_t count, struct data_value *out,
-                     struct sql_error *err)
+static bool get_rows(struct segment_scan *scan, const struct bytes *keys, size_t count, struct bytes fields,
+                     struct data_value *out, struct sql_error *err)
 {
     struct sql_runtime *runtime = scan->runtime;
-    enum status st = data_get(runtime->data, scan->rows_table, keys, count, DATA_NO_LOCK,
-                              storage_read_flags(runtime, 0), out, runtime->data_error);
+    enum status st = data_get_fields(runtime->data, scan->rows_table, keys, count, DATA_NO_LOCK, fields,
+                                     storage_read_flags(runtime, 0), out, runtime->data_error);
     return runtime_ok(runtime, st, err);
 }
 
@@ -94,7 +96,7 @@ static bool ask_for_range(struct segment_scan *scan, hlc_t since, struct sql_err
     buf_deinit(&sorted);
     if (writes->count == 0 || writes->count > FETCHED_KEYS) return ok;
     struct data_value *rows = ARENA_ARRAY(arena, struct data_value, writes->count);
-    if (!get_rows(scan, writes->keys, writes->count, rows, err)) return false;
+    if (!get_rows(scan, writes->keys, writes->count, ALL_FIELDS, rows, err)) return false;
     for (size_t i = 0; i < writes->count; i++) {
         if (arena->bytes + rows[i].value.n > segment_draft_bytes_max(scan)) return true;
         if (rows[i].found) rows[i].value = arena_bytes(arena, rows[i].value);
@@ -147,13 +149,14 @@ static bool fetch_changes(struct segment_scan *scan, const struct bytes *keys, s
     arena_reset(&scan->scratch);
     struct data_value *found = ARENA_ARRAY(&scan->scratch, struct data_value, count);
     struct table_row *rows = ARENA_ARRAY(&scan->scratch, struct table_row, count);
-    if (!(are_shared && take_fetched_rows(scan, keys, count, found)) && !get_rows(scan, keys, count, found, err))
+    const bool *wanted = scan->derived != NULL ? NULL : columns->has;
+    if (!(are_shared && take_fetched_rows(scan, keys, count, found)) &&
+        !get_rows(scan, keys, count, fields_of(scan->relation, wanted, &scan->scratch), found, err))
         return false;
     for (size_t i = 0; i < count; i++) {
         struct value *values = NULL;
         ASSERT(!are_shared || found[i].version != DATA_OWN_VERSION);
-        if (found[i].found && !row_decode(scan->relation, found[i].value, scan->derived != NULL ? NULL : columns->has,
-                                          &scan->scratch, &values, err))
+        if (found[i].found && !row_decode(scan->relation, found[i].value, wanted, &scan->scratch, &values, err))
             return false;
         rows[i] = (struct table_row){keys[i], values, found[i].version};
         /* Computing may use the session, which owns the values. */

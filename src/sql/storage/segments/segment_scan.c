@@ -101,6 +101,8 @@ bool segment_scan_open(struct sql_runtime *runtime, const struct table_scan_opti
         ranges[i] = (struct data_range){arena_bytes(&scan->arena, options->share->ranges[i].lo),
                                         arena_bytes(&scan->arena, options->share->ranges[i].hi)};
     scan->share = (struct table_share){ranges, count};
+    if (options->may_leave_out != NULL)
+        scan->only_tested = arena_copy(&scan->arena, options->may_leave_out, options->relation->column_count);
     bool ok = add_relations(scan, options, err);
     if (ok) *out = scan;
     else segment_scan_close(scan);
@@ -252,6 +254,45 @@ static void pass_keys(struct segment_scan *scan, struct bytes hi)
 
 /* ---- rows ---- */
 
+const bool *segment_scan_spare_columns(const struct segment_scan *scan, struct arena *arena)
+{
+    if (scan->derived != NULL) return NULL;
+    bool *spare = ARENA_ARRAY(arena, bool, scan->relation->column_count);
+    for (size_t c = 0; c < scan->relation->column_count; c++)
+        spare[c] = !scan->wanted[c] || (scan->only_tested != NULL && scan->only_tested[c]);
+    return spare;
+}
+
+static bool has_wanted_columns(const struct segment_scan *scan)
+{
+    const struct column_segment *columns = &scan->segment->columns;
+    for (size_t c = 0; c < columns->column_count; c++)
+        if (scan->wanted[c] && !columns->has[c]) return false;
+    return true;
+}
+
+/* For a segment that this scan has just made. Only a value that storage has left out can have cost it a wanted column. */
+static bool new_segment_serves(struct segment_scan *scan)
+{
+    const struct column_segment *columns = &scan->segment->columns;
+    if (has_wanted_columns(scan)) return true;
+    segment_table_lock(scan->table);
+    for (size_t c = 0; c < columns->column_count; c++) scan->table->is_long[c] |= scan->wanted[c] && !columns->has[c];
+    segment_table_unlock(scan->table);
+    return false;
+}
+
+/* Whether scan->segment lacks a column that is only tested for NULL, and that has long values. The rows answer without reading those. */
+static bool lacks_long_column(const struct segment_scan *scan)
+{
+    bool lacks = false;
+    segment_table_lock(scan->table);
+    for (size_t c = 0; scan->only_tested != NULL && c < scan->relation->column_count; c++)
+        lacks |= scan->only_tested[c] && scan->table->is_long[c] && !scan->segment->columns.has[c];
+    segment_table_unlock(scan->table);
+    return lacks;
+}
+
 static bool open_rows(struct segment_scan *scan, struct bytes hi, bool builds, struct sql_error *err)
 {
     set_key(&scan->rows_lo, buf_view(&scan->at));
@@ -263,6 +304,7 @@ static bool open_rows(struct segment_scan *scan, struct bytes hi, bool builds, s
     struct table_scan_options options = {scan->relation, .share = &(struct table_share){&range, 1},
                                          .wanted = builds ? NULL : scan->wanted_of_rows, .authorized = true,
                                          .counting = NOT_COUNTED};
+    options.may_leave_out = builds ? segment_scan_spare_columns(scan, &scan->arena) : scan->only_tested;
     if (!scan->only_prepares) return runtime_scan_open(scan->runtime, &options, &scan->rows, err);
     struct sql_txn *txn;
     if (!runtime_require_txn(scan->runtime, "prepare segments", &txn, err)) return false;
@@ -275,6 +317,7 @@ static bool next_of_rows(struct segment_scan *scan, struct scan_stretch *out, st
 {
     enum build_outcome outcome = BUILD_NO_ROOM;
     if (scan->rows_use == ROWS_BUILD && !segment_build_next(scan, &outcome, err)) return false;
+    if (outcome == BUILD_MADE && !new_segment_serves(scan)) outcome = BUILD_FOR_OTHERS;
     switch (outcome) {
     case BUILD_MADE:
         out->view = (struct segment_view){&scan->segment->columns, change_list_of(&scan->changes),
@@ -331,14 +374,6 @@ static bool open_gap(struct segment_scan *scan, struct bytes hi, struct sql_erro
 
 /* ---- segments ---- */
 
-static bool has_wanted_columns(const struct segment_scan *scan)
-{
-    const struct column_segment *columns = &scan->segment->columns;
-    for (size_t c = 0; c < columns->column_count; c++)
-        if (scan->wanted[c] && !columns->has[c]) return false;
-    return true;
-}
-
 static struct bytes end_of_segment(const struct segment_scan *scan)
 {
     return lower_end(buf_view(&scan->segment->hi), buf_view(&scan->end));
@@ -389,13 +424,15 @@ static bool read_incomplete_segment(struct segment_scan *scan, struct segment_vi
     struct buf no_keys = {0};
     enum written_outcome written;
     enum build_outcome built;
+    if (lacks_long_column(scan)) return open_rows(scan, end_of_segment(scan), false, err);
     bool ok = segment_ask_written(scan, cached_segment_range(scan->segment), 0, &no_keys, &written, err);
     buf_deinit(&no_keys);
     if (!ok) return false;
     if (written == WRITTEN_PRIVATE) return open_rows(scan, end_of_segment(scan), false, err);
     if (!segment_add_columns(scan, &built, err)) return false;
     if (built == BUILD_NO_ROOM) cached_segment_drop(scan->segment);
-    return built != BUILD_MADE || read_segment(scan, out, err);
+    if (built != BUILD_MADE) return true;
+    return new_segment_serves(scan) ? read_segment(scan, out, err) : open_rows(scan, end_of_segment(scan), false, err);
 }
 
 /* ---- going through the keys ---- */
@@ -565,7 +602,9 @@ bool segment_scan_fetch(struct segment_scan *scan, const struct relation *relati
     for (size_t i = 0; i < count; i++)
         row_keys[i] = placement_rotates_keys(&relation->placement) ? placed_key_from_stored(arena, keys[i])
                                                                    : arena_bytes(arena, keys[i]);
-    if (!storage_get_fields(scan->runtime, row_keys, count, DATA_NO_LOCK, 0, ALL_FIELDS, found, err)) return false;
+    if (!storage_get_fields(scan->runtime, row_keys, count, DATA_NO_LOCK, 0,
+                            fields_of(relation, scan->wanted_of_rows, arena), found, err))
+        return false;
     for (size_t i = 0; i < count; i++) {
         if (!found[i].found) continue; /* a routine of this statement has deleted it */
         *row = (struct table_row){row_keys[i], .version = found[i].version};

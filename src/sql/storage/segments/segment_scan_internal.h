@@ -27,6 +27,7 @@ struct segment_scan {
     const bool *wanted;
     bool at_once;
     const bool *wanted_of_rows;
+    const bool *only_tested;              /* table_scan_options.may_leave_out; or NULL */
     const struct derived_column *derived; /* or NULL */
     struct arena arena, scratch;
     struct buf relations; /* relation_pointer, each with a reference: the tables that have the rows */
@@ -90,6 +91,8 @@ bool segment_scan_pause(struct segment_scan *scan, struct sql_error *err); /* fo
 #define SEGMENT_SCAN_PAUSE_NS (4 * NS_PER_MS)
 /* Replaces the row by a copy in scan->scratch that ends with the derived column, if there is one. */
 bool segment_scan_add_derived(struct segment_scan *scan, struct value **row, struct sql_error *err);
+/* The may_leave_out of rows that go into a segment: it takes the columns that this scan does not read only if they are short. */
+const bool *segment_scan_spare_columns(const struct segment_scan *scan, struct arena *arena);
 void segment_scan_close_rows(struct segment_scan *scan);
 
 /* ---- segment_refresh.c: of scan->segment ---- */
