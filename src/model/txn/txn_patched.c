@@ -40,6 +40,7 @@ struct gap {
     struct point at;
     uint64_t incarnation;
     size_t patch_at, patch_bytes;
+    bool is_filled;
 };
 
 void value_gaps_add(struct value_gaps *g, struct txn_run *run, const struct point *at, const struct kv_head *head)
@@ -67,14 +68,83 @@ static void take_newest_head(struct txn_run *run, const struct point *at, struct
         *head = k.head;
 }
 
+enum {
+    PASS_GAPS_MIN = 8,    /* fewer are found sooner than an iterator is made */
+    PASS_STRAYS_MAX = 16, /* rows that no gap needs, beyond one for each gap that was filled */
+};
+
+/* Bases lie in the order of their keys. So one pass over them reads the disk in sequence, where a look-up for each would wait for it. */
+struct base_pass {
+    struct txn_run *run;
+    struct bytes patches;
+    struct gap *gap, *end; /* those that are left */
+    struct buf row;        /* the first piece of `gap` */
+    size_t strays_left;
+};
+
+static void name_first_piece(const struct txn_run *run, const struct gap *gap, struct buf *out)
+{
+    buf_clear(out);
+    row_element(out, run->kv.view->table, &gap->at, gap->incarnation, BYTES_LIT("\0\0\0\0"));
+}
+
+/* It leaves a base of several pieces, and a damaged one, to the look-ups. */
+static void fill_from_piece(struct base_pass *pass, struct bytes piece)
+{
+    struct gap *gap = pass->gap;
+    struct patch patch;
+    if (!patch_decode(bytes_of(pass->patches.p + gap->patch_at, gap->patch_bytes), &patch) ||
+        patch.value_bytes != gap->bytes || patch.base_bytes != piece.n)
+        return;
+    struct patch_reader steps = patch_reader_of(&patch);
+    for (size_t at = 0; at < gap->bytes; at = steps.value_at) {
+        struct patch_step step = patch_read(&steps, at, gap->bytes - at);
+        memcpy(pass->run->rest.p + gap->answer_at + at, step.literal != NULL ? step.literal : piece.p + step.base_at,
+               step.n);
+    }
+    gap->is_filled = true;
+}
+
+static bool pass_piece(void *ctx, struct bytes row, struct bytes value)
+{
+    struct base_pass *pass = ctx;
+    int order;
+    while ((order = bytes_compare(buf_view(&pass->row), row)) <= 0) {
+        if (order == 0) fill_from_piece(pass, value);
+        pass->strays_left += 2 * (size_t)pass->gap->is_filled;
+        if (++pass->gap == pass->end) return false;
+        name_first_piece(pass->run, pass->gap, &pass->row);
+    }
+    return --pass->strays_left != 0;
+}
+
+static enum status fill_in_one_pass(const struct value_gaps *g, struct txn_run *run)
+{
+    struct op_view *view = run->kv.view;
+    struct base_pass pass = {run, buf_view(&g->patches), BUF_ITEMS(g->gaps, struct gap),
+                             .strays_left = PASS_STRAYS_MAX};
+    struct buf *lo = kv_temp(&run->kv), *hi = kv_temp(&run->kv);
+    pass.end = pass.gap + BUF_COUNT(g->gaps, struct gap);
+    name_first_piece(run, pass.gap, lo);
+    name_first_piece(run, pass.end - 1, hi);
+    if (bytes_compare(buf_view(lo), buf_view(hi)) >= 0) return ST_OK;
+    buf_put_u8(hi, 0);
+    buf_put_bytes(&pass.row, buf_view(lo));
+    enum status st = view->scan(view->ctx, buf_view(lo), buf_view(hi), false, pass_piece, &pass);
+    buf_deinit(&pass.row);
+    return st;
+}
+
 /* The bases of old heads are read from the present rows too: see invariant 1 of kv_patched.h. A survey
  * (replica/fetch/survey.c) takes a base that is not in memory for missing. So this goes on after one, and all are fetched together. */
 enum status value_gaps_fill(const struct value_gaps *g, struct txn_run *run)
 {
-    enum status st = ST_OK;
-    bool is_corrupt = false;
+    bool passes = run->kv.view->budget == NULL && BUF_COUNT(g->gaps, struct gap) >= PASS_GAPS_MIN;
+    enum status st = passes ? fill_in_one_pass(g, run) : ST_OK;
+    bool is_corrupt = st == ST_CORRUPT;
     for (size_t i = 0; (st == ST_OK || st == ST_CORRUPT) && i < BUF_COUNT(g->gaps, struct gap); i++) {
         const struct gap *gap = &BUF_ITEMS(g->gaps, struct gap)[i];
+        if (gap->is_filled) continue;
         struct kv_head head = {.type = KV_LONG,
                                .is_patched = true,
                                .incarnation = gap->incarnation,
