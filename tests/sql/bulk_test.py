@@ -60,7 +60,7 @@ class BulkTest(BulkCase):
             self.sql.copy(table, range(ROWS))
             copy = f"{table}_copy"
             for statement, keys in [(f"CREATE INDEX ON {table} (kind)", 1), (f"REINDEX TABLE {table}", 2),
-                                    (f"ALTER TABLE {table} ALTER kind TYPE bigint", 3),
+                                    (f"ALTER TABLE {table} ALTER kind TYPE numeric", 3),
                                     (f"CREATE TABLE {copy} AS SELECT * FROM {table}", 1),
                                     (f"ALTER TABLE {copy} ADD PRIMARY KEY (name)", 1),
                                     (f"TRUNCATE {copy}; INSERT INTO {copy} SELECT * FROM {table}", 1),

@@ -76,7 +76,7 @@ class OldSnapshots(Case):
             self.assertEqual(self.a(f"SET {settings}; SELECT sum(v), sum(w) FROM t"), [(3, 6)])
         self.do("INSERT INTO t VALUES (3, 3)", "COMMIT")
         self.assertEqual(self.a("SELECT * FROM cairn.check_table('t')"), [])
-        for change in "ALTER TABLE t ALTER v TYPE bigint", "TRUNCATE t":
+        for change in "ALTER TABLE t ALTER v TYPE numeric", "TRUNCATE t":
             rows = self.a(f"{REPEATABLE}; TABLE t")
             self.do(change, by=self.b)
             self.assertEqual(self.a("TABLE t"), rows)

@@ -75,7 +75,7 @@ class FailoverTest(BulkCase):
         self.sql(f"CREATE MATERIALIZED VIEW {table}_view AS TABLE {table}")
         self.sql(f"CREATE TABLE {table}_other AS TABLE {table}")
         self.sql(f"""BEGIN; CREATE INDEX ON {table} (kind); REFRESH MATERIALIZED VIEW {table}_view;
-                     CREATE TABLE {table}_copy AS TABLE {table}; ALTER TABLE {table}_other ALTER kind TYPE bigint;
+                     CREATE TABLE {table}_copy AS TABLE {table}; ALTER TABLE {table}_other ALTER kind TYPE numeric;
                      TRUNCATE {table}_copy; INSERT INTO {table}_copy TABLE {table}""")
         self.kill_leader()
         self.sql("COMMIT")

@@ -2,9 +2,14 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * All columns of a statement change in one pass, so every USING sees the old row, and no constraint sees a row that is half
- * converted. */
+ * converted.
+ *
+ * Rows and keys hold an integer in as many bytes as its value needs, whatever its type. So integer to bigint, like a longer varchar,
+ * changes only the definition: see enum retyping. */
 #include "sql/ddl/tables/retype.h"
 
+#include "scalar/value/numeric.h"
+#include "scalar/value/scalar.h"
 #include "sql/catalog/indexes/exclusions.h"
 #include "sql/catalog/partitions/partitions.h"
 #include "sql/ddl/indexes/index_method.h"
@@ -14,6 +19,17 @@
 #include "sql/ddl/types/types.h"
 
 typedef const struct row_expression *expression_pointer;
+
+enum retyping {
+    KEEPS_MEANING, /* the values stay, and so does all that is computed from them */
+    KEEPS_VALUES, /* the values stay, but other operators and functions apply to them. Its constraints are proven again */
+    CONVERTS,     /* the table is rewritten */
+};
+
+struct retyped_column {
+    enum retyping how;
+    expression_pointer conversion; /* with CONVERTS */
+};
 
 static bool check_type_can_change(struct ddl *ddl, const struct relation *table, int position)
 {
@@ -101,17 +117,70 @@ static bool has_same_type(const struct column *was, const struct column *column)
     return was->type == column->type && was->typmod == column->typmod;
 }
 
-static bool keeps_values(const struct column *was, const struct column *column)
+static bool has_room_for_values(const struct column *was, const struct column *column)
 {
     bool both_text = (was->type == TYPE_TEXT || was->type == TYPE_VARCHAR) &&
                      (column->type == TYPE_TEXT || column->type == TYPE_VARCHAR);
-    bool wider = both_text && (column->typmod == -1 || (was->typmod >= 0 && column->typmod >= was->typmod));
-    return was->collation == column->collation && (wider || has_same_type(was, column));
+    bool both_numeric = was->type == TYPE_NUMERIC && column->type == TYPE_NUMERIC;
+    if (has_same_type(was, column) || ((both_text || both_numeric) && column->typmod == -1)) return true;
+    if (was->typmod < 0 || column->typmod < was->typmod) return false;
+    return both_text || (both_numeric && numeric_modifier_scale(was->typmod) == numeric_modifier_scale(column->typmod));
 }
 
-/* Gives a column of the edited table its new type. Its conversion is NULL if the stored values stay as they are. */
+static bool is_wider_number(const struct column *was, const struct column *column)
+{
+    return was->typmod == -1 && column->typmod == -1 && (type_is_integer(was->type) || was->type == TYPE_FLOAT4) &&
+           cast_is_free(was->type, column->type);
+}
+
+/* Whether the entries of all indexes stay as they are when the column's type grows. An expression might give another result. */
+static bool indexes_keep_entries(struct ddl *ddl, const struct relation *table, int position, bool *out)
+{
+    bool used = false;
+    for (const struct index *index = table->indexes; !used && index < table->indexes + table->index_count; index++) {
+        if (!expression_uses_column(ddl, table, index->predicate_sql, position, &used)) return false;
+        for (const struct index_key *key = index->keys; !used && key < index->keys + index->key_count; key++) {
+            if (!expression_uses_column(ddl, table, key->expression_sql, position, &used)) return false;
+            used |= key->column == position && index->method != INDEX_BTREE;
+        }
+    }
+    *out = !used;
+    return true;
+}
+
+/* Django and others write `USING c::bigint`, which says no more than the new type. */
+static bool only_casts_column(struct ddl *ddl, const struct column *column, const PgQuery__Node *using, bool *out)
+{
+    struct column cast = *column;
+    if (NODE_IS(using, TYPE_CAST)) {
+        if (!query_resolve_type(ddl->txn, using->type_cast->type_name, &cast.type, &cast.typmod, ddl->err))
+            return false;
+        using = using->type_cast->arg;
+    }
+    const PgQuery__ColumnRef *name = NODE_IS(using, COLUMN_REF) ? using->column_ref : NULL;
+    *out = has_same_type(column, &cast) && name != NULL && name->n_fields == 1 && NODE_IS(name->fields[0], STRING) &&
+           strcmp(string_of(name->fields[0]), column->name) == 0;
+    return true;
+}
+
+static bool choose_retyping(struct ddl *ddl, const struct relation *old, int position, const struct column *column,
+                            const PgQuery__Node *using, enum retyping *out)
+{
+    const struct column *was = &old->columns[position];
+    bool keeps = true;
+    *out = CONVERTS;
+    if (using != NULL && !only_casts_column(ddl, column, using, &keeps)) return false;
+    if (!keeps || was->collation != column->collation) return true;
+    if (has_room_for_values(was, column)) *out = KEEPS_MEANING;
+    if (*out == KEEPS_MEANING || !is_wider_number(was, column) || column->generated_sql != NULL) return true;
+    if (!indexes_keep_entries(ddl, old, position, &keeps)) return false;
+    if (keeps) *out = KEEPS_VALUES;
+    return true;
+}
+
+/* Gives a column of the edited table its new type. */
 static bool retype_column(struct ddl *ddl, struct relation *table, const PgQuery__AlterTableCmd *command,
-                          expression_pointer *conversions)
+                          struct retyped_column *retyped)
 {
     const struct relation *old = ddl_object(ddl, table->oid);
     const PgQuery__ColumnDef *definition = command->def->column_def;
@@ -133,9 +202,9 @@ static bool retype_column(struct ddl *ddl, struct relation *table, const PgQuery
         (collate != NULL &&
          !ddl_collation_named(ddl, collate->collname, collate->n_collname, column->type, &column->collation)) ||
         !ddl_use_type(ddl, table, column->name, (struct type_use){column->type, column->typmod}) ||
-        !bind_conversion(ddl, old, column, definition->raw_default, &conversions[position]))
+        !bind_conversion(ddl, old, column, definition->raw_default, &retyped[position].conversion) ||
+        !choose_retyping(ddl, old, position, column, definition->raw_default, &retyped[position].how))
         return false;
-    if (definition->raw_default == NULL && keeps_values(&old->columns[position], column)) conversions[position] = NULL;
     return retype_identity(ddl, table, column, definition->type_name);
 }
 
@@ -143,13 +212,13 @@ static bool retype_column(struct ddl *ddl, struct relation *table, const PgQuery
 
 /* `owner` has the constraint, and may be the table itself. */
 static bool sees_converted(const struct relation *owner, const struct constraint *constraint,
-                           const struct relation *table, const expression_pointer *conversions)
+                           const struct relation *table, const struct retyped_column *retyped)
 {
     bool sees = owner->oid == table->oid && constraint->kind == CONSTRAINT_EXCLUSION;
     for (size_t k = 0; k < constraint->column_count; k++) {
-        sees |= owner->oid == table->oid && conversions[constraint->columns[k]] != NULL;
+        sees |= owner->oid == table->oid && retyped[constraint->columns[k]].how != KEEPS_MEANING;
         if (constraint->kind == CONSTRAINT_FOREIGN && constraint->parent_oid == table->oid)
-            sees |= conversions[relation_column_by_number(table, constraint->parent_numbers[k])] != NULL;
+            sees |= retyped[relation_column_by_number(table, constraint->parent_numbers[k])].how != KEEPS_MEANING;
     }
     return sees;
 }
@@ -157,11 +226,11 @@ static bool sees_converted(const struct relation *owner, const struct constraint
 /* As in PostgreSQL, they become new constraints. So they are proven again, and the keys that the transaction has noted for
  * them in the old types are not read again. */
 static bool renew_constraints(struct ddl *ddl, struct relation *owner, const struct relation *table,
-                              const expression_pointer *conversions)
+                              const struct retyped_column *retyped)
 {
     for (size_t i = 0; i < owner->constraint_count; i++) {
         struct constraint *constraint = &owner->constraints[i];
-        if (!sees_converted(owner, constraint, table, conversions)) continue;
+        if (!sees_converted(owner, constraint, table, retyped)) continue;
         if (constraint->kind == CONSTRAINT_FOREIGN && !constraint->validated && /* no proof replaces its notes */
             !(ddl_check_nothing_pending(ddl, owner, "ALTER TABLE") &&
               ddl_check_nothing_pending(ddl, ddl_object(ddl, constraint->parent_oid), "ALTER TABLE")))
@@ -171,18 +240,23 @@ static bool renew_constraints(struct ddl *ddl, struct relation *owner, const str
     return true;
 }
 
-static bool renew_references(struct ddl *ddl, const struct relation *table, const expression_pointer *conversions)
+static bool renew_references(struct ddl *ddl, const struct relation *table, const struct retyped_column *retyped)
 {
     uint32_t position = 0;
     for (const struct relation *found; (found = schema_next_child(&ddl->txn->names, table, &position)) != NULL;) {
         bool sees = false;
         for (size_t i = 0; found->oid != table->oid && i < found->constraint_count; i++)
-            sees |= sees_converted(found, &found->constraints[i], table, conversions);
+            sees |= sees_converted(found, &found->constraints[i], table, retyped);
         if (!sees) continue;
         struct relation *child = ddl_edit(ddl, found->oid);
-        if (child == NULL || !renew_constraints(ddl, child, table, conversions) || !ddl_store(ddl, child)) return false;
+        if (child == NULL || !renew_constraints(ddl, child, table, retyped) || !ddl_store(ddl, child)) return false;
     }
     return true;
+}
+
+static bool renew_all(struct ddl *ddl, struct relation *table, const struct retyped_column *retyped)
+{
+    return renew_constraints(ddl, table, table, retyped) && renew_references(ddl, table, retyped);
 }
 
 bool retype_columns(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCmd *const *commands, size_t count)
@@ -190,20 +264,24 @@ bool retype_columns(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCmd 
     struct relation *table = ddl_edit(ddl, oid);
     if (table == NULL) return false;
     expression_pointer *conversions = ARENA_ARRAY(ddl->arena, expression_pointer, table->column_count);
-    bool converts = false;
+    struct retyped_column *retyped = ARENA_ARRAY(ddl->arena, struct retyped_column, table->column_count);
+    enum retyping most = KEEPS_MEANING;
     for (size_t i = 0; i < count; i++)
-        if (!retype_column(ddl, table, commands[i], conversions)) return false;
-    for (size_t i = 0; i < table->column_count; i++) converts |= conversions[i] != NULL;
+        if (!retype_column(ddl, table, commands[i], retyped)) return false;
+    for (size_t i = 0; i < table->column_count; i++) {
+        most = MAX(most, retyped[i].how);
+        if (retyped[i].how == CONVERTS) conversions[i] = retyped[i].conversion;
+    }
     if (!texts_retype(ddl, table) || !retype_index_keys(ddl, table)) return false;
-    if (!converts) return ddl_store(ddl, table);
+    if (most != KEEPS_MEANING && !renew_all(ddl, table, retyped)) return false;
+    if (most != CONVERTS) return ddl_store(ddl, table);
     for (size_t i = 0; i < table->index_count; i++) {
         const struct constraint *exclusion = exclusion_of_index(table, &table->indexes[i]);
         if (table->indexes[i].method != INDEX_BTREE) index_choose_layout(&table->indexes[i], exclusion);
         if (exclusion == NULL) index_report_limits(ddl, &table->indexes[i]);
         if (!index_choose_sort_keys(ddl, table, &table->indexes[i])) return false;
     }
-    return renew_constraints(ddl, table, table, conversions) && renew_references(ddl, table, conversions) &&
-           table_rewrite(ddl, table, conversions);
+    return table_rewrite(ddl, table, conversions);
 }
 
 bool column_set_expression(struct ddl *ddl, struct relation *table, int position, PgQuery__Node *expression)
@@ -217,11 +295,10 @@ bool column_set_expression(struct ddl *ddl, struct relation *table, int position
     PgQuery__ColumnDef definition = {.colname = (char *)column->name, .n_constraints = 1, .constraints = nodes};
     struct row_expression_options options = {table, "column generation expressions", column->type, column->typmod,
                                              column->name};
-    expression_pointer *conversions = ARENA_ARRAY(ddl->arena, expression_pointer, table->column_count);
-    /* The writer computes the values. The conversion tells which constraints must be proven again. */
+    struct retyped_column *retyped = ARENA_ARRAY(ddl->arena, struct retyped_column, table->column_count);
+    retyped[position].how = CONVERTS; /* the writer computes the values */
     return column_set_generated(ddl, table, &definition) &&
-           row_expression_parse(ddl->txn, column->generated_sql, &options, ddl->arena, &conversions[position],
+           row_expression_parse(ddl->txn, column->generated_sql, &options, ddl->arena, &retyped[position].conversion,
                                 ddl->err) &&
-           renew_constraints(ddl, table, table, conversions) && renew_references(ddl, table, conversions) &&
-           table_rewrite(ddl, table, NULL);
+           renew_all(ddl, table, retyped) && table_rewrite(ddl, table, NULL);
 }
