@@ -25,10 +25,12 @@ void bulk_writer_flush(struct bulk_writer *w)
     struct bytes rows = buf_view(&w->open);
     struct buf packed = {0};
     if (rows.n == 0) return;
-    if (rows.n <= COMPRESSED_MAX) {
-        buf_reserve(&packed, rows.n);
-        packed.n = (size_t)LZ4_compress_default((const char *)rows.p, (char *)packed.p, (int)rows.n, (int)rows.n - 1);
+    size_t room = rows.n <= COMPRESSED_MAX ? compression_room(&w->trials, rows.n) : 0;
+    if (room != 0) {
+        buf_reserve(&packed, room);
+        packed.n = (size_t)LZ4_compress_default((const char *)rows.p, (char *)packed.p, (int)rows.n, (int)room);
     }
+    compression_note(&w->trials, packed.n != 0);
     buf_put_varint(&w->blocks, packed.n != 0 ? rows.n : 0);
     buf_put_lp(&w->blocks, packed.n != 0 ? buf_view(&packed) : rows);
     buf_deinit(&packed);

@@ -17,6 +17,7 @@
 #ifndef CAIRN_MODEL_TXN_BULK_H
 #define CAIRN_MODEL_TXN_BULK_H
 
+#include "base/compression_trials.h"
 #include "model/txn/txn_op.h"
 
 /* Zero is an empty one. */
@@ -25,6 +26,7 @@ struct bulk_writer {
     struct buf open; /* the rows that are in no block yet */
     uint64_t rows, bytes;
     uint32_t long_values; /* a run may have up to TXN_PIECE_INCARNATIONS */
+    struct compression_trials trials;
 };
 void bulk_writer_add(struct bulk_writer *w, struct bytes key, struct bytes value);
 void bulk_writer_flush(struct bulk_writer *w); /* afterwards `blocks` has all rows */

@@ -13,6 +13,7 @@
 
 #include <lz4.h>
 
+#include "base/compression_trials.h"
 #include "base/mem.h"
 #include "store/engine/table_block.h"
 
@@ -40,6 +41,7 @@ struct table_file {
 
     struct block rows, index, tombstones;
     size_t block_rows;
+    struct compression_trials trials;
     struct buf last_key;
     uint32_t hashes[FILTER_KEYS_MAX];
     size_t hash_count;
@@ -107,12 +109,13 @@ static struct block_handle put_plain(struct table_file *f, struct bytes block)
 /* Only if that saves an eighth. */
 static struct block_handle put_compressed(struct table_file *f, struct bytes block)
 {
-    size_t from = f->unwritten.n, room = block.n - block.n / 8;
-    if (block.n > LZ4_MAX_INPUT_SIZE) return put_plain(f, block);
+    size_t from = f->unwritten.n, room = block.n <= LZ4_MAX_INPUT_SIZE ? compression_room(&f->trials, block.n) : 0;
     buf_put_varint(&f->unwritten, block.n);
     buf_reserve(&f->unwritten, room);
-    int size = LZ4_compress_default((const char *)block.p, (char *)f->unwritten.p + f->unwritten.n, (int)block.n,
-                                    (int)room);
+    int size = room == 0 ? 0
+                         : LZ4_compress_default((const char *)block.p, (char *)f->unwritten.p + f->unwritten.n,
+                                                (int)block.n, (int)room);
+    compression_note(&f->trials, size > 0);
     f->unwritten.n = size > 0 ? f->unwritten.n + (size_t)size : from;
     return size > 0 ? seal(f, from, STORED_LZ4) : put_plain(f, block);
 }
