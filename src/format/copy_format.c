@@ -219,16 +219,35 @@ static void put_csv_field(const struct copy_format *format, struct bytes text, b
     buf_put_u8(out, format->quote);
 }
 
+static bool is_control(uint8_t c) { return (uint8_t)(c - '\b') <= '\r' - '\b'; }
+
+/* How many bytes come before the first that the text format escapes. Long values are tested sixteen bytes at a time. */
+static size_t count_plain_bytes(struct bytes text, uint8_t delimiter)
+{
+    uint8_t __attribute__((vector_size(16))) some;
+    size_t count = 0;
+    for (uint64_t found[2]; text.n - count >= sizeof some; count += sizeof some) {
+        memcpy(&some, text.p + count, sizeof some);
+        __auto_type escaped = (some - '\b' <= '\r' - '\b') | (some == '\\') | (some == delimiter);
+        memcpy(found, &escaped, sizeof found);
+        if ((found[0] | found[1]) != 0) break;
+    }
+    while (count < text.n && !is_control(text.p[count]) && text.p[count] != '\\' && text.p[count] != delimiter) count++;
+    return count;
+}
+
 void copy_put_field(const struct copy_format *format, struct bytes text, bool force_quote, struct buf *out)
 {
     if (format->encoding == COPY_CSV) {
         put_csv_field(format, text, force_quote, out);
         return;
     }
-    for (size_t i = 0; i < text.n; i++) {
-        uint8_t c = text.p[i];
-        bool control = c >= '\b' && c <= '\r';
-        if (control || c == '\\' || c == format->delimiter) buf_put_u8(out, '\\');
-        buf_put_u8(out, control ? (uint8_t) "btnvfr"[c - '\b'] : c);
+    for (size_t plain; (plain = count_plain_bytes(text, format->delimiter)) != text.n;) {
+        uint8_t c = text.p[plain];
+        buf_put(out, text.p, plain);
+        buf_put_u8(out, '\\');
+        buf_put_u8(out, is_control(c) ? (uint8_t) "btnvfr"[c - '\b'] : c);
+        text = bytes_of(text.p + plain + 1, text.n - plain - 1);
     }
+    buf_put_bytes(out, text);
 }
