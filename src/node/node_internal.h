@@ -141,6 +141,7 @@ struct node {
     struct read_pool *readers;
     struct shared_reads *shared_reads;       /* NULL: it has one shard */
     _Atomic uint64_t database_tables[1024];  /* shard_connections.c */
+    _Atomic unsigned copying_sessions;       /* likewise: how many have come */
     struct quota results;                    /* of large results between the stores and the doors */
     struct quota building;                   /* of large results of writes, while their ops run */
     struct shard_stats *heard;               /* shard 0's: the latest of each shard */
@@ -191,7 +192,7 @@ struct node {
 };
 
 /* For struct connections. */
-bool shard_move_connection(void *shard, struct bytes database, uint8_t user_hash, enum protocol protocol,
+bool shard_move_connection(void *shard, const struct session_hints *hints, uint8_t user_hash, enum protocol protocol,
                            struct env_stream *stream, struct bytes input);
 void shard_note_database_table(void *shard, struct bytes database, uint32_t table);
 

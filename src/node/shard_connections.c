@@ -1,4 +1,4 @@
-/* shard_connections.c - hands a new SQL connection to the shard that leads its database.
+/* shard_connections.c - hands a new SQL connection to the shard that leads its database, or spreads those of a dump.
  * SPDX-License-Identifier: Apache-2.0
  *
  * There its requests need no other thread. But a session stays on its shard, and a store is one thread: with all sessions on it, a
@@ -6,7 +6,10 @@
  * works, so the shard also takes only a few.
  *
  * Those few could be all of a small pool, whose user would then get nothing of the other cores, whatever its weight. So a user who
- * has a connection on the leader's shard keeps its first one on each other shard. */
+ * has a connection on the leader's shard keeps its first one on each other shard.
+ *
+ * Each job of pg_dump or pg_restore keeps its shard busy with formatting or parsing, and gains nothing from the leader's. The kernel
+ * would often give one shard two of them, so they go to the shards round-robin. */
 #include "base/hash.h"
 #include "base/mem.h"
 #include "env/stream_move.h"
@@ -89,12 +92,19 @@ static void arrive(struct shard *s, void *arg)
     node_leave(s->node);
 }
 
-bool shard_move_connection(void *shard, struct bytes database, uint8_t user_hash, enum protocol protocol,
+/* NULL: the session stays. */
+static struct shard *choose_shard(struct shard *s, const struct session_hints *hints, uint8_t user_hash)
+{
+    if (hints->copies_tables) return &s->node->shards[s->node->copying_sessions++ % s->node->shard_count];
+    struct shard *to = leading_shard(s, hints->database);
+    return to != NULL && s->connections.of_user[user_hash] == 0 && to->connections.of_user[user_hash] != 0 ? NULL : to;
+}
+
+bool shard_move_connection(void *shard, const struct session_hints *hints, uint8_t user_hash, enum protocol protocol,
                            struct env_stream *stream, struct bytes input)
 {
-    struct shard *s = shard, *to = leading_shard(s, database);
+    struct shard *s = shard, *to = choose_shard(s, hints, user_hash);
     if (to == NULL || to == s) return false;
-    if (s->connections.of_user[user_hash] == 0 && to->connections.of_user[user_hash] != 0) return false;
     if (!node_enter(s->node)) return false;
     bool has_room = reserve_room(s, to);
     struct moving_connection moving = {has_room ? stream_detach(stream) : NULL, to, protocol};

@@ -250,7 +250,8 @@ void connection_close(struct connection *c, enum close_cause cause, const char *
     else env_timer_start(&c->timer, 0);
 }
 
-static bool offer_to_move(struct connection *c, struct bytes database, uint8_t user_hash, struct bytes message)
+static bool offer_to_move(struct connection *c, const struct session_hints *hints, uint8_t user_hash,
+                          struct bytes message)
 {
     ASSERT(c->is_borrowed && c->request_count == 0);
     if (c->all->move == NULL || c->was_moved || c->stream == NULL || c->output.n != 0) return false;
@@ -259,7 +260,7 @@ static bool offer_to_move(struct connection *c, struct bytes database, uint8_t u
     buf_put_bytes(&input, message);
     buf_put_bytes(&input, connection_input(c));
     buf_put_bytes(&input, buf_view(&c->arrived));
-    bool moved = c->all->move(c->all->ctx, database, user_hash, c->protocol, c->stream, buf_view(&input));
+    bool moved = c->all->move(c->all->ctx, hints, user_hash, c->protocol, c->stream, buf_view(&input));
     buf_deinit(&input);
     if (!moved) return false;
     forget_stream(c);
@@ -267,10 +268,10 @@ static bool offer_to_move(struct connection *c, struct bytes database, uint8_t u
     return true;
 }
 
-bool connection_move(struct connection *c, struct bytes database, struct bytes user, struct bytes message)
+bool connection_move(struct connection *c, const struct session_hints *hints, struct bytes message)
 {
-    uint8_t user_hash = (uint8_t)hash64(user, 0);
-    if (offer_to_move(c, database, user_hash, message)) return true;
+    uint8_t user_hash = (uint8_t)hash64(hints->user, 0);
+    if (offer_to_move(c, hints, user_hash, message)) return true;
     if (c->stream == NULL || c->user_count != NULL) return false;
     c->user_count = &c->all->of_user[user_hash];
     ++*c->user_count;

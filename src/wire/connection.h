@@ -56,6 +56,12 @@ struct front_end {
 };
 
 /* Those of one shard. The shard initialises the list, and sets the fields above it. */
+/* What a client's first message tells of its session. */
+struct session_hints {
+    struct bytes database, user;
+    bool copies_tables; /* it is one of a program's few sessions, each of which keeps a core busy */
+};
+
 struct connections {
     struct data *data;
     struct budget_share *budget; /* may be NULL */
@@ -63,8 +69,8 @@ struct connections {
     void *ctx;
     struct front_end front_ends[PROTOCOL_COUNT];
     /* For connection_move and connection_note_table. `move` takes the stream if it returns true. NULL: none moves. */
-    bool (*move)(void *ctx, struct bytes database, uint8_t user_hash, enum protocol protocol, struct env_stream *stream,
-                 struct bytes input);
+    bool (*move)(void *ctx, const struct session_hints *hints, uint8_t user_hash, enum protocol protocol,
+                 struct env_stream *stream, struct bytes input);
     void (*note_table)(void *ctx, struct bytes database, uint32_t table);
     _Atomic unsigned moved_count; /* that have come from other shards, or are on their way; these count it up */
     _Atomic unsigned
@@ -139,9 +145,9 @@ enum status connection_enter_project(struct connection *connection, struct error
 enum status connection_claim_project(struct connection *connection, struct error *err);
 enum status connection_take_place(struct connection *connection, struct principal principal, struct error *err);
 void connection_logged_in(struct connection *connection);
-/* Before a session begins: hands the client to the shard that leads its database, if that is another one of this node and has room.
+/* Before a session begins: hands the client to the shard that suits it best, if that is another one and has room.
  * There it begins again with `message`, which is the borrowed one. True: here it is closed. */
-bool connection_move(struct connection *connection, struct bytes database, struct bytes user, struct bytes message);
+bool connection_move(struct connection *connection, const struct session_hints *hints, struct bytes message);
 /* Once a session has begun, so that later connections can be moved without a look-up. */
 void connection_note_table(struct connection *connection, struct bytes database, uint32_t table);
 /* Fine if it is closed already. */

@@ -4,9 +4,11 @@ tables are still read by several workers."""
 # SPDX-License-Identifier: Apache-2.0
 # test-distributed: no, it asserts which plans are distributed
 # test-sanitizer: no, as it would take a minute or more
+import contextlib
 import sys
 
 import psycopg2
+import statements
 from cluster import Cluster, wait_until
 
 ROWS = 600_000
@@ -81,8 +83,19 @@ def test_leader_and_connections_meet(cluster):
     assert {shard_of(session) for session in pool} == {0, 1}
 
 
+def test_jobs_of_a_dump_get_a_shard_each(node):
+    def shards_of_two_jobs():
+        with contextlib.ExitStack() as stack:
+            jobs = [stack.enter_context(contextlib.closing(statements.connect(node.port, application_name="pg_dump")))
+                    for _ in range(2)]
+            return {statements.run(job, "SELECT pg_backend_pid()")[0][0] % 2 for job in jobs}
+
+    wait_until(lambda: all(shards_of_two_jobs() == {0, 1} for _ in range(20)), "no two jobs share a shard")
+
+
 with Cluster(sys.argv[1], 3, ["--shards", "2"], aged=False) as cluster:
     first = connect(cluster.nodes[0])
     test_cuts_of_a_load_are_merged(cluster.nodes[0], first)
     test_a_large_table_has_several_workers(first)
+    test_jobs_of_a_dump_get_a_shard_each(cluster.nodes[1])
     test_leader_and_connections_meet(cluster)

@@ -143,7 +143,10 @@ static bool move_to_database(struct pg_connection *connection, struct bytes body
 {
     const char *user = find_parameter(parameters, "user");
     struct bytes message = bytes_of(body.p - 4, body.n + 4); /* with its length */
-    return connection_move(&connection->base, database_hint(connection, parameters), bytes_str(user), message);
+    const char *program = find_parameter(parameters, "application_name");
+    struct session_hints hints = {database_hint(connection, parameters), bytes_str(user),
+                                  strcmp(program, "pg_dump") == 0 || strcmp(program, "pg_restore") == 0};
+    return connection_move(&connection->base, &hints, message);
 }
 
 void pg_handle_startup(struct pg_connection *connection, struct bytes body)
