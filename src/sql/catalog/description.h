@@ -71,6 +71,7 @@ struct query_description {
     size_t dependency_count;
     struct query_access *accesses;
     size_t access_count;
+    double estimated_rows; /* of its result; 0 if it was not planned */
 };
 
 struct query_options {

@@ -133,7 +133,8 @@ bool column_add_constraints(struct ddl *ddl, uint32_t table_oid, const PgQuery__
 
 bool table_check_placement(struct ddl *ddl, const char *tablespace, const char *access_method);
 /* Inserts the rows of a planned query into a table that has just been stored without rows. */
-bool table_fill(struct ddl *ddl, const struct relation *table, struct inner_query *query, uint64_t *out_rows);
+bool table_fill(struct ddl *ddl, const struct relation *table, struct inner_query *query, double estimated_rows,
+                uint64_t *out_rows);
 
 /* ---- materialized.c ---- */
 

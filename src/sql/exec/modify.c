@@ -9,6 +9,7 @@
 #include "sql/storage/constraints/across.h"
 #include "sql/storage/rows/routing.h"
 #include "sql/storage/rows/row_stamp.h"
+#include "sql/storage/storage.h"
 #include "sql/storage/write/row_change.h"
 
 /* One of the target's requirements, as storage calls it. */
@@ -22,9 +23,10 @@ struct modify_state {
     struct exec_operator base;
     struct table_writer *writer;
     struct plan_condition insert_policy, update_policy, check_option;
-    struct batch judged; /* the one row that those are computed on */
-    struct value stamp;  /* of the rows that it writes */
-    int stamp_slot;      /* -1: the plan has none */
+    struct batch judged;  /* the one row that those are computed on */
+    struct value stamp;   /* of the rows that it writes */
+    int stamp_slot;       /* -1: the plan has none */
+    bool counts_progress; /* by the rows that it gets */
 };
 
 static int stamp_slot_of(const struct plan *plan)
@@ -72,6 +74,26 @@ static struct row_change change_of(struct modify_state *state, const struct tabl
                                condition_of(&state->check_option)};
 }
 
+/* A change that reads a whole table counts the rows of its scan, whose total needs no guess about its conditions. Storage counts those
+ * of an INSERT that passes its writes on in batches. */
+static void begin_progress(struct modify_state *state)
+{
+    const struct plan *plan = state->base.plan, *input = plan->inputs[0];
+    struct execution *execution = state->base.execution;
+    struct sql_txn *txn = execution_txn(execution);
+    if (plan != execution->counted_change || execution->plan->point || txn->storage->suspended != 0) return;
+    if (!txn->storage->streaming) {
+        enum progress_command command = plan->targets[0].of_merge   ? PROGRESS_MERGE
+                                        : plan->kind == PLAN_INSERT ? PROGRESS_INSERT
+                                        : plan->kind == PLAN_UPDATE ? PROGRESS_UPDATE
+                                                                    : PROGRESS_DELETE;
+        progress_begin(txn, command, plan->targets[0].relation, NULL);
+        state->counts_progress = !scan_count_progress(execution, input);
+        if (!state->counts_progress) progress_expect_table(txn, input->scan->relation);
+    }
+    progress_expect_rows(txn, txn->storage->streaming || state->counts_progress ? input->rows : 0);
+}
+
 static bool modify_start(struct exec_operator *op)
 {
     struct modify_state *state = (struct modify_state *)op;
@@ -93,6 +115,7 @@ static bool modify_start(struct exec_operator *op)
     state->stamp_slot = stamp_slot_of(plan);
     if (state->stamp_slot >= 0) state->judged.columns[state->stamp_slot] = &state->stamp;
     table_writer_skip(state->writer, ROW_STEP_NULLS_OF_DOMAINS);
+    begin_progress(state);
     writer_set_random_column(state->writer, reach_random_column(txn, plan));
     return table_writer_begin(state->writer, events, target->assigned, exec_error(op));
 }
@@ -102,6 +125,7 @@ static void modify_close(struct exec_operator *op) { table_writer_close(((struct
 static void count_changes(struct exec_operator *op, size_t count)
 {
     if (op->plan == op->execution->counted_change) op->execution->rows_changed += count;
+    if (((struct modify_state *)op)->counts_progress) progress_count_rows(exec_txn(op), count);
 }
 
 /* ---- MERGE ---- */

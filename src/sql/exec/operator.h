@@ -198,6 +198,8 @@ bool row_table_sort(struct row_table *table, const struct row_order *order, size
 
 /* Restarts a lookup join's scan for these values of the join's keys: keys[key][row]. */
 void scan_set_join_keys(struct execution *execution, const struct plan *scan, const struct value **keys, size_t count);
+/* If the plan is a scan of a whole table, has it count the rows that it reads as the statement's progress. */
+bool scan_count_progress(struct execution *execution, const struct plan *plan);
 /* Sets the options' limits from the scan's column tests. They lie in its scratch arena. */
 bool scan_compute_limits(struct exec_operator *op, struct table_scan_options *options);
 void scan_give_rows(struct exec_operator *op, const struct table_row *rows, size_t count, struct batch *out);

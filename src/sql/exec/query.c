@@ -177,6 +177,7 @@ static bool prepare(struct builder *builder, const PgQuery__Node *node, const st
         return false;
     query->description = statement->description;
     query->description.point = query->plan.point && !statement->needs_snapshot;
+    if (query->plan.root != NULL) query->description.estimated_rows = query->plan.root->rows;
     if (statement->description.calls_routines) query->plan.one_scan = false;
     query->columns = builder->columns;
     query->column_count = builder->column_count;

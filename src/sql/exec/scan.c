@@ -3,6 +3,7 @@
 #include "data/data.h"
 #include "scalar/value/array.h"
 #include "sql/catalog/names/collations.h"
+#include "sql/catalog/partitions/partitions.h"
 #include "sql/exec/distribution.h"
 #include "sql/exec/extents.h"
 #include "sql/exec/inverted.h"
@@ -11,6 +12,7 @@
 #include "sql/exec/segment_rows.h"
 #include "sql/exec/used_columns.h"
 #include "sql/plan/ctid.h"
+#include "sql/storage/bulk/progress.h"
 #include "sql/storage/scan/late_columns.h"
 #include "sql/storage/scan/pruning.h"
 #include "sql/storage/segments/segment_scan.h"
@@ -31,6 +33,7 @@ struct scan_state {
     struct segment_scan *cached; /* in place of `scan` */
     struct segment_rows segment;
     const struct exec_operator *reader; /* see scan_set_reader */
+    bool counts_progress;
 };
 
 void scan_set_join_keys(struct execution *execution, const struct plan *scan, const struct value **keys, size_t count)
@@ -47,6 +50,18 @@ void scan_set_reader(const struct exec_operator *reader)
     if (reader->plan->inputs[0]->kind != PLAN_SCAN) return;
     struct exec_operator *input = exec_operator_of(reader->execution, reader->plan->inputs[0]);
     if (input->class == &scan_operator) ((struct scan_state *)input)->reader = reader;
+}
+
+bool scan_count_progress(struct execution *execution, const struct plan *plan)
+{
+    const struct scan *scan = plan->scan;
+    if (plan->kind != PLAN_SCAN || scan->relation->kind != OBJECT_TABLE || scan->key_count != 0 || scan->low != NULL ||
+        scan->high != NULL || scan->not_null || scan->term_count != 0 || scan_is_nearest(scan) ||
+        (scan->index != NULL && !scan->index->primary) ||
+        (scan->column_test_count != 0 && relation_is_partitioned(scan->relation)))
+        return false;
+    ((struct scan_state *)exec_operator_of(execution, plan))->counts_progress = true;
+    return true;
 }
 
 struct segment_rows *scan_segment_rows(struct exec_operator *op) { return &((struct scan_state *)op)->segment; }
@@ -333,6 +348,7 @@ static bool read_rows(struct scan_state *state, bool *out_ended)
     state->rows = stretch.rows;
     state->row_count = stretch.row_count;
     *out_ended = stretch.view.segment == NULL && stretch.row_count == 0;
+    if (state->counts_progress) progress_count_rows(exec_txn(op), stretch.row_count + segment_rows);
     if (op->execution->counts == NULL) return true;
     struct operator_counts *counts = &op->execution->counts[op->plan->number];
     if (op->execution->task != NULL) counts->sent_bytes += data_remote_bytes(data) - before;

@@ -353,6 +353,18 @@ enum status analyze_table(struct data_session *data, const struct sql_database *
     return st;
 }
 
+enum status analyze_count_rows(struct data_session *data, const struct sql_database *database,
+                               const struct relation *table, double *out, struct error *err)
+{
+    struct analysis analysis;
+    struct sample sample = {0};
+    enum status st = analysis_init(&analysis, data, database, table, err);
+    if (st == ST_OK) st = choose_blocks(&analysis, &sample, err);
+    if (st == ST_OK) *out = sample.rows;
+    analysis_deinit(&analysis);
+    return st;
+}
+
 enum status analyze_first_rows(struct data_session *data, const struct sql_database *database,
                                const struct relation *table, size_t rows_max, struct buf *out, struct error *err)
 {

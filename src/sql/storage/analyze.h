@@ -35,6 +35,9 @@ bool statistics_lack_pieces(const struct stored_statistics *statistics,
 /* Both append the stored form. analyze_table rests for pause_ns before each read. */
 enum status analyze_table(struct data_session *data, const struct sql_database *database, const struct relation *table,
                           uint64_t pause_ns, struct buf *out, struct error *err);
+/* About how many rows the table has, from a sample of its keys. */
+enum status analyze_count_rows(struct data_session *data, const struct sql_database *database,
+                               const struct relation *table, double *out, struct error *err);
 /* For a table that may be small: one read. If there are rows_max rows, the result has no distributions. */
 enum status analyze_first_rows(struct data_session *data, const struct sql_database *database,
                                const struct relation *table, size_t rows_max, struct buf *out, struct error *err);

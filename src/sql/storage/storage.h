@@ -42,6 +42,7 @@ struct storage_session {
     struct load_offer offer; /* until the writes are first passed on */
     struct load *load;       /* not NULL: they are being written as bulk runs (load.c) */
     struct progress_report progress;
+    const struct relation *progress_source; /* a reference to the table of progress_expect_table, or NULL */
     struct progress_reporter *reporter;
     struct copy_lines *copy_lines; /* see copy_lines.h; NULL unless COPY FROM runs */
     struct buf renewed;            /* references to the definitions that the transaction's loads have stored */

@@ -852,8 +852,9 @@ static struct column cluster_sizes_columns[] = {NULLABLE(1, project, TEXT),     
                                                 NULLABLE(5, part_of, TEXT),       NULLABLE(6, bytes, INT8)};
 
 static struct column cluster_progress_columns[] = {
-    NULLABLE(1, pid, INT4),     NULLABLE(2, datid, OID),  NULLABLE(3, datname, NAME),   NULLABLE(4, relid, OID),
-    NULLABLE(5, command, TEXT), NULLABLE(6, phase, TEXT), NULLABLE(7, rows_read, INT8), NULLABLE(8, keys_stored, INT8)};
+    NULLABLE(1, pid, INT4),       NULLABLE(2, datid, OID),        NULLABLE(3, datname, NAME),
+    NULLABLE(4, relid, OID),      NULLABLE(5, command, TEXT),     NULLABLE(6, phase, TEXT),
+    NULLABLE(7, rows_read, INT8), NULLABLE(8, keys_stored, INT8), NULLABLE(9, rows_total, INT8)};
 
 static struct column pg_stat_progress_copy_columns[] = {NULLABLE(1, pid, INT4),
                                                         NULLABLE(2, datid, OID),

@@ -422,7 +422,8 @@ bool create_table(struct ddl *ddl, const PgQuery__CreateStmt *node)
     return table != NULL && placement_apply(ddl, table, node->options, node->n_options) && ddl_store(ddl, table);
 }
 
-bool table_fill(struct ddl *ddl, const struct relation *table, struct inner_query *query, uint64_t *out_rows)
+bool table_fill(struct ddl *ddl, const struct relation *table, struct inner_query *query, double estimated_rows,
+                uint64_t *out_rows)
 {
     struct sql_txn *txn = ddl->txn;
     const struct sql_callbacks *callbacks = txn->engine->callbacks;
@@ -432,6 +433,7 @@ bool table_fill(struct ddl *ddl, const struct relation *table, struct inner_quer
     table_writer_skip(writer, ROW_STEP_NULLS_OF_DOMAINS);
     txn->storage->streaming = true;
     progress_begin(txn, PROGRESS_FILL, table, NULL);
+    progress_expect_rows(txn, estimated_rows);
     storage_offer_load(txn, table, NULL, LOAD_INTO_NEW);
     struct value *values = ARENA_ARRAY(ddl->arena, struct value, table->column_count + 1);
     bool ok;
@@ -471,7 +473,7 @@ static bool create_from_query(struct ddl *ddl, PgQuery__Node *select, const PgQu
     uint64_t rows = 0;
     ok = ok && tuning_set_options(ddl, table, into->options, into->n_options, false) &&
          placement_apply(ddl, table, into->options, into->n_options) && ddl_store(ddl, table) &&
-         (into->skip_data || table_fill(ddl, table, query, &rows));
+         (into->skip_data || table_fill(ddl, table, query, description->estimated_rows, &rows));
     if (!into->skip_data) snprintf(ddl->tag, COMMAND_TAG_BYTES, "SELECT %" PRIu64, rows);
     callbacks->inner_close(query);
     return ok;

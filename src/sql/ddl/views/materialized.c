@@ -29,7 +29,7 @@ bool materialized_view_fill(struct ddl *ddl, const struct relation *view, uint64
             ok = sql_fail(ddl->err, "42P16", "column \"%s\" of materialized view \"%s\" now has another type",
                           view->columns[i].name, view->name);
     }
-    ok = ok && table_fill(ddl, view, query, out_rows);
+    ok = ok && table_fill(ddl, view, query, description->estimated_rows, out_rows);
     if (!ok) ddl->err->position = 0; /* it is a position in the stored text, which the client did not send */
     if (query != NULL) callbacks->inner_close(query);
     return ok;

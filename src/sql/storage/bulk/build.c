@@ -80,6 +80,7 @@ bool storage_rewrite(struct sql_txn *txn, const struct relation *from, const str
     writer_set_rewriting(pass.writer);
     pass.writer->only_copies = true;
     progress_begin(txn, PROGRESS_REWRITE, to, NULL);
+    progress_expect_table(txn, from);
     storage_offer_load(txn, to, NULL, LOAD_INTO_NEW);
     bool ok = (relation_is_partitioned(from) && !relation_is_partitioned(to)) || each_row(&pass, from, copy_row, err);
     for (size_t i = 0; ok && !relation_is_partitioned(to) && i < partition_count(from); i++)
@@ -100,6 +101,7 @@ bool storage_build_index(struct sql_txn *txn, const struct relation *table, cons
 {
     struct pass pass = {.txn = txn, .table = table, .index = index};
     progress_begin(txn, PROGRESS_INDEX, table, index);
+    progress_expect_table(txn, table);
     storage_offer_load(txn, table, index, LOAD_INTO_NEW);
     bool ok = each_row(&pass, table, index_row, err);
     txn->storage->progress.has_read_all = true;
@@ -149,6 +151,7 @@ bool storage_build_index_online(struct sql_txn *txn, const struct relation *tabl
 {
     ASSERT(!index->valid); /* or readers would take half of it for the whole */
     progress_begin(txn, PROGRESS_INDEX, table, index);
+    progress_expect_table(txn, table);
     return online_pass(txn, table, index, add_missing_entries, err) || index_not_created(err);
 }
 

@@ -248,6 +248,7 @@ bool storage_build_index_beside(struct sql_txn *txn, const struct relation *tabl
     ASSERT(!index->valid && txn->run->alone);
     if (!table_attach(txn, table, &b.rows_table, err) || !catalog_new_oid(txn, &b.stream.storage_id, err)) return false;
     progress_begin(txn, PROGRESS_INDEX, table, index);
+    progress_expect_table(txn, table);
     b.writer = b.outside = data_session_fork(txn->data);
     struct load_memory memory = load_take_memory(txn);
     bool ok = load_stream_open(txn, &table->placement, &b.stream, memory.bytes, err) &&

@@ -92,5 +92,6 @@ bool move_fill(struct sql_txn *txn, const struct relation *table, struct sql_err
 {
     ASSERT(table->move.storage_id != 0);
     progress_begin(txn, PROGRESS_REWRITE, table, NULL);
+    progress_expect_table(txn, table);
     return online_pass(txn, table, NULL, copy_rows, err);
 }

@@ -755,7 +755,7 @@ bool storage_finish_statement(struct sql_txn *txn, struct sql_error *err)
     }
     if (!ok) buf_clear(&checks);
     ok = foreign_run_notes(txn, checks, false, err) && ok;
-    progress_end_statement(txn);
+    progress_finish_statement(txn);
     ok = ok && triggers_finish_statement(txn, err);
     storage->checks_now = storage->nested = false;
     storage->keys_freed = 0;

@@ -131,6 +131,7 @@ bool storage_validate_foreign(struct sql_txn *txn, const struct relation *table,
     for (size_t count = 1; ok && count > 0;) {
         const struct table_row *rows;
         ok = table_scan_next(scan, &rows, &count, err) && validate_rows(&v, rows, count, err);
+        if (ok && txn->storage->progress.command == PROGRESS_VALIDATE) progress_count_rows(txn, count);
     }
     table_scan_close(scan);
     bytes_map_deinit(&v.known);

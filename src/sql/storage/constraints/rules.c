@@ -428,16 +428,24 @@ static bool choose_columns(const struct rules *rules, struct table_scan_options 
     return true;
 }
 
+static void begin_pass(const struct rules *rules)
+{
+    progress_begin(rules->txn, PROGRESS_VALIDATE, rules->table, NULL);
+    progress_expect_table(rules->txn, rules->table);
+}
+
 static bool prove_rows(const struct rules *rules, struct sql_error *err)
 {
     struct table_scan *scan;
     struct arena scratch = {0};
     struct table_scan_options options = {rules->table};
+    begin_pass(rules);
     if (!choose_columns(rules, &options, err) || !scan_open_to_prove(rules->txn, &options, &scan, err)) return false;
     bool ok = true;
     for (size_t count = 1; ok && count > 0;) {
         const struct table_row *rows;
         ok = sql_txn_poll(rules->txn, err) && table_scan_next(scan, &rows, &count, err);
+        if (ok) progress_count_rows(rules->txn, count);
         for (size_t r = 0; ok && r < count; r++, arena_reset(&scratch))
             for (size_t i = 0; ok && i < rules->count; i++)
                 ok = test_row(rules, &rules->items[i], &rows[r], DATA_LATEST, &scratch, err);
@@ -489,9 +497,11 @@ bool rules_prove(const struct rules *rules, struct sql_error *err)
         if (rule->kind == RULE_DEFERRABLE_KEY && !test_key(rules, rule, DATA_LATEST, NULL, NULL, err)) return false;
     }
     if (reads_rows && !prove_rows(rules, err)) return false;
-    for (size_t i = 0; i < rules->count; i++)
-        if (rules->items[i].kind == RULE_FOREIGN_KEY &&
-            !storage_validate_foreign(rules->txn, table, &table->constraints[rules->items[i].position], err))
+    for (size_t i = 0; i < rules->count; i++) {
+        if (rules->items[i].kind != RULE_FOREIGN_KEY) continue;
+        begin_pass(rules);
+        if (!storage_validate_foreign(rules->txn, table, &table->constraints[rules->items[i].position], err))
             return false;
+    }
     return true;
 }

@@ -3,6 +3,8 @@
 #include "sql/storage/bulk/progress.h"
 #include "sql/system/system_internal.h"
 
+enum { ROWS_OF_A_BLOCK = 100 }; /* Cairn has no blocks, but monitors divide blocks_done by blocks_total */
+
 static bool each_report(struct system_scan *scan, void (*add)(struct system_scan *, const struct progress_report *))
 {
     struct progress_report *reports;
@@ -25,12 +27,14 @@ static void begin_row(struct system_scan *scan, const struct progress_report *re
 
 static void add_any(struct system_scan *scan, const struct progress_report *report)
 {
-    static const char *const commands[PROGRESS_COMMANDS] = {"INSERT", "COPY FROM", "fill from a query", "rewrite",
-                                                            "index build"};
+    static const char *const commands[PROGRESS_COMMANDS] = {"INSERT",  "COPY FROM",   "fill from a query",
+                                                            "rewrite", "index build", "validation",
+                                                            "UPDATE",  "DELETE",      "MERGE"};
     begin_row(scan, report, commands[report->command]);
-    row_text(scan, "phase", report->has_read_all ? "storing" : "reading");
+    row_text(scan, "phase", report->is_committing ? "committing" : report->has_read_all ? "storing" : "reading");
     row_int(scan, "rows_read", (int64_t)report->rows_read);
     row_int(scan, "keys_stored", (int64_t)report->keys_stored);
+    if (report->rows_total != 0) row_int(scan, "rows_total", (int64_t)report->rows_total);
     row_end(scan);
 }
 
@@ -52,7 +56,10 @@ static void add_index_build(struct system_scan *scan, const struct progress_repo
     row_int(scan, "index_relid", report->index_oid);
     row_text(scan, "phase",
              report->has_read_all ? "building index: loading tuples in tree" : "building index: scanning table");
-    row_int(scan, "tuples_total", report->has_read_all ? (int64_t)report->rows_read : 0);
+    uint64_t total = report->has_read_all ? report->rows_read : report->rows_total;
+    row_int(scan, "blocks_total", (int64_t)(total / ROWS_OF_A_BLOCK));
+    row_int(scan, "blocks_done", (int64_t)(report->rows_read / ROWS_OF_A_BLOCK));
+    row_int(scan, "tuples_total", (int64_t)total);
     row_int(scan, "tuples_done", (int64_t)(report->has_read_all ? report->keys_stored : report->rows_read));
     row_end(scan);
 }
