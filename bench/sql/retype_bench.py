@@ -16,7 +16,7 @@ TARGET = 1 / 1.5
 
 def retype(system: System, run: Run, nodes: int, rows: int, digests: int) -> None:
     sql = Session(system.port)
-    sql(f"""CREATE TABLE items (id int PRIMARY KEY, kind int NOT NULL, amount int NOT NULL, body text NOT NULL);
+    sql("""CREATE TABLE items (id int PRIMARY KEY, kind int NOT NULL, amount int NOT NULL, body text NOT NULL);
             CREATE INDEX ON items (kind)""")
     sql(f"""INSERT INTO items SELECT id, id % 1000, id,
                    (SELECT string_agg(encode(sha256(convert_to(id || ' ' || part, 'UTF8')), 'base64'), '')

@@ -75,13 +75,15 @@ static void release_sources(struct buf *sources)
  * with the next report. */
 static void count_sources(struct progress_reporter *reporter, struct data_session *session)
 {
-    double total = 0, rows;
+    double total = 0;
     struct error err;
-    for (size_t i = 0; i < BUF_COUNT(reporter->sources, relation_pointer); i++, total += rows)
-        if (reporter->txn == NULL ||
-            analyze_count_rows(session, reporter->database, BUF_ITEMS(reporter->sources, relation_pointer)[i], &rows,
-                               &err) != ST_OK)
+    for (size_t i = 0; i < BUF_COUNT(reporter->sources, relation_pointer); i++) {
+        const struct relation *table = BUF_ITEMS(reporter->sources, relation_pointer)[i];
+        double rows;
+        if (reporter->txn == NULL || analyze_count_rows(session, reporter->database, table, &rows, &err) != ST_OK)
             return;
+        total += rows;
+    }
     if (reporter->txn != NULL && total != 0) progress_expect_rows(reporter->txn, total);
     release_sources(&reporter->sources);
 }
