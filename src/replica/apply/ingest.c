@@ -13,8 +13,8 @@
  * If runs land in level 0 all the same, they wait while compactions are behind. The leader tells the sender that it is
  * still at work, so the load slows down and does not time out.
  *
- * The engine keeps all files open and does not merge small ones. Beyond 4,096 small files, and while the disk is full,
- * runs go through the memtable. */
+ * The engine merges the small files of runs a little later (store/engine/engine_rocks_merge.cc). Beyond 4,096 small files, and
+ * while the disk is full, runs go through the memtable. */
 #include "replica/apply/ingest.h"
 
 #include "base/mutation.h"

@@ -8,8 +8,8 @@
  *  - read_tier: 1 reads memtables and block cache only, and fails with Incomplete rather than do I/O; 2 leaves
  * memtables out when there were writes without log, so it sees what is in files, that is, what is durable.
  *    Reading from memory alone has three bugs there, and what is done about them:
- *    A get whose file is not open returns OK and an empty value (facebook/rocksdb #12443). So all files are always open
- *    (max_open_files -1), each once it is there; files are large, to be few.
+ *    A get whose file is not open returns OK and an empty value (facebook/rocksdb #12443). So RocksDB takes all files
+ *    for open (max_open_files -1), each once it is there. Their descriptors are bounded below it (share/kept_open.h).
  *    An iterator that meets a block which is not in memory remembers Incomplete, but forgets it when it then skips rows
  *    under a range tombstone by seeking (MergingIterator::SeekForPrevImpl, SeekImpl), and leaves out rows. So each step
  *    counts the look-ups in the block cache that found nothing: the iterator is not ready once there was one.
@@ -28,6 +28,7 @@
 #include "base/mem.h"
 #include "env/yielding.h"
 #include "store/engine/engine_rocks_internal.h"
+#include "store/engine/engine_rocks_merge.h"
 #include "store/engine/engine_rocks_pool.h"
 
 enum {
@@ -215,6 +216,7 @@ static void rocks_close(struct engine *base)
     atomic_store(&e->open, false);
     if (e->db != NULL) {
         rocksdb_cancel_all_background_work(e->db, 1); /* waits for those that look at db just now */
+        rocks_merger_free(e->merger);
         rocksdb_close(e->db);
     }
     if (e->batch != NULL) rocksdb_writebatch_destroy(e->batch);
@@ -649,7 +651,7 @@ static unsigned flush_rest_factor(const struct rocks *e)
  * while another compaction waits for its thread. */
 static unsigned compaction_rest_factor(const struct rocks *e)
 {
-    if (rocks_compactions_wait()) return 0;
+    if (rocks_compactions_wait() || rocks_thread_merging() == ROCKS_MERGING_BEHIND) return 0;
     if (e->given.has_clients != NULL && !e->given.has_clients(e->given.ctx)) return 0;
     if (property(e, "rocksdb.estimate-pending-compaction-bytes") > 4 * base_level_bytes(&e->given)) return 0;
     char *text = rocksdb_property_value(e->db, "rocksdb.num-files-at-level0");
@@ -885,6 +887,8 @@ static rocksdb_t *opened_db(void *ctx)
     return atomic_load(&e->open) ? e->db : NULL;
 }
 
+static bool may_merge(void *ctx) { return !atomic_load(&((struct rocks *)ctx)->held); }
+
 enum status rocks_open(struct env *env, const char *dir, const struct engine_options *options, struct engine **out,
                        struct error *err)
 {
@@ -939,6 +943,8 @@ enum status rocks_open(struct env *env, const char *dir, const struct engine_opt
     }
     follow_size(e);
     atomic_store(&e->open, true);
+    e->merger = rocks_merger_new(e->db, may_merge, e);
+    if (files_at_level(e, ROCKS_LAST_LEVEL) != 0) rocks_merger_wake(e->merger);
     *out = &e->base;
     return ST_OK;
 }

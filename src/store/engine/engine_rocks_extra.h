@@ -36,6 +36,7 @@ void rocks_use_block_files(rocksdb_options_t *options);
 void rocks_no_wait_begin(void);
 void rocks_no_reads_begin(void); /* the same, but every read is refused */
 bool rocks_no_wait_end(void);
+bool rocks_refuses_to_wait(void);   /* true between them, where it counts as a read that was refused */
 unsigned rocks_no_wait_reads(void); /* how many blocks it read between them */
 
 /* engine_rocks_encrypted.cc. Call this between rocks_use_block_files and rocks_check_blocks. */

@@ -146,4 +146,10 @@ extern "C" bool rocks_no_wait_end(void)
     return !refused;
 }
 
+extern "C" bool rocks_refuses_to_wait(void)
+{
+    refused = refused || no_wait;
+    return no_wait;
+}
+
 extern "C" unsigned rocks_no_wait_reads(void) { return reads; }

@@ -4,6 +4,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "store/engine/engine_rocks_internal.h"
+#include "store/engine/engine_rocks_merge.h"
 #include "store/engine/share/block_search.h"
 #include "store/engine/share/file_scan.h"
 #include "store/engine/share/sink.h"
@@ -33,6 +34,7 @@ struct rocks_ingest {
     struct file_scan *scan;      /* NULL before the first rocks_ingest_scan */
     struct buf finished;         /* char *: the paths of files that are complete */
     struct buf last_key;         /* of those, but not a FAR one */
+    bool pauses_merging;
 
     bool has_parts;
     struct block_search *search; /* NULL: the present part has no similar tables */
@@ -71,6 +73,7 @@ static void ingest_free(struct rocks_ingest *g)
             diag(DIAG_WARN, "engine.stale_file path=%s error=\"%s\"", path, err.text);
         mem_free(path);
     }
+    if (g->pauses_merging) rocks_merger_resume(g->e->merger);
     file_scan_free(g->scan);
     block_search_free(g->search);
     buf_deinit(&g->finished);
@@ -103,6 +106,16 @@ static enum status file_for(struct rocks_ingest *g, struct bytes key, struct ing
     buf_put_u8(&path, 0);
     f->path = (char *)path.p;
     return table_file_create(g->e->base.env, f->path, &f->writer, err);
+}
+
+/* A link to a file that is being merged would share nothing. */
+static void pause_merging(struct rocks_ingest *g)
+{
+    if (g->pauses_merging) return;
+    g->pauses_merging = true;
+    atomic_fetch_add(&g->e->hurried, 1);
+    rocks_merger_pause(g->e->merger);
+    atomic_fetch_sub(&g->e->hurried, 1);
 }
 
 /* In a higher level than the last, a compaction would soon rewrite a shared table. Sinking and making room replace files, so they come
@@ -178,6 +191,7 @@ enum status rocks_ingest_begin_part(struct engine_ingest *base, const struct ing
     ASSERT(g->has_parts || g->files[0].writer == NULL);
     enum status st = g->has_parts ? finish_rows(g, err) : rocks_flush(&g->e->base, err);
     if (st != ST_OK) return st;
+    if (part->similar.count != 0) pause_merging(g);
     struct engine_range source = {key_in_table(part->range.lo, original, &lo),
                                   key_in_table(part->range.hi, original, &hi)};
     prepare_last_level(g->e, part->range.lo, original != 0 ? &source : NULL);
@@ -211,6 +225,7 @@ static enum status begin_sharing(struct rocks_ingest *g, const struct engine_sha
     ASSERT(g->base.first.n == 0);
     enum status st = file_for(g, key_in_table(lo, sharing->rewrite.table, &start), &f, err);
     if (st == ST_OK) {
+        pause_merging(g);
         prepare_last_level(e, buf_view(&start), &(struct engine_range){lo, sharing->end});
         f->sharing = sharing_writer_new(e->base.env, f->writer, f->path, &sharing->rewrite);
         g->scan = file_scan_new(&e->base, e->db, sharing->snapshot, lo, f->sharing);
@@ -255,6 +270,7 @@ static enum status take_in(struct rocks_ingest *g, struct error *err)
     atomic_store(&e->gated, false);
     pthread_mutex_unlock(&e->gate);
     rocksdb_ingestexternalfileoptions_destroy(o);
+    if (g->base.unflushed) rocks_merger_wake(e->merger);
     return rocks_take_error(text, ST_IO, "taking in a snapshot", err);
 }
 

@@ -24,6 +24,7 @@ struct rocks {
     _Atomic uint64_t step_bytes; /* what the sizes of its compactions follow; changed under the gate */
     struct rocks_dead_files *dead;
     struct rocks_anchors *anchors;
+    struct rocks_merger *merger;
     atomic_bool reaping; /* a flush is deleting dead files */
     atomic_uint_fast64_t ingests, flushes;
     atomic_uint snapshots; /* open */

@@ -18,6 +18,7 @@
 #include <string>
 #include <vector>
 
+#include "store/engine/engine_rocks_merge.h"
 #include "store/engine/share/file_system.h"
 
 namespace
@@ -83,7 +84,7 @@ class RunEnds : public rocksdb::SstPartitionerFactory
     {
         std::vector<std::string> sorted = shared_bounds(directory, context.smallest_user_key, context.largest_user_key);
         std::lock_guard<std::mutex> guard(mutex);
-        sorted.insert(sorted.end(), ends.begin(), ends.end());
+        if (rocks_thread_merging() == ROCKS_NOT_MERGING) sorted.insert(sorted.end(), ends.begin(), ends.end());
         /* The replicas' own rows begin there, and all future tables lie just below. */
         if (context.output_level == ROCKS_LAST_LEVEL) sorted.emplace_back("\xff");
         if (sorted.empty()) return nullptr;

@@ -24,6 +24,8 @@
 #include <system_error>
 #include <vector>
 
+#include "store/engine/share/kept_open.h"
+
 namespace
 {
 using rocksdb::FileOptions;
@@ -69,7 +71,7 @@ struct OpenFile {
     ino_t inode = 0;
     uint64_t size = 0;
     string path; /* the first by which it was opened */
-    std::unique_ptr<FSRandomAccessFile> file;
+    KeptOpen descriptor;
 
     ~OpenFile()
     {
@@ -98,38 +100,77 @@ std::shared_ptr<Directory> directory_at(const string &path)
 
 std::shared_ptr<Directory> directory_of(const string &file) { return directory_at(file.substr(0, file.rfind('/'))); }
 
-/* A thousand branches of one database thus take the descriptors of its files once. */
-IOStatus open_file(const string &path, std::shared_ptr<OpenFile> *out)
+IOStatus open_stored(const string &path, std::shared_ptr<FSRandomAccessFile> *out)
+{
+    std::unique_ptr<FSRandomAccessFile> file;
+    IOStatus status = stored_files->NewRandomAccessFile(path, FileOptions(), &file, nullptr);
+    *out = std::move(file);
+    return status;
+}
+
+/* A thousand branches of one database thus take the descriptors of its files once. Without a descriptor, a deleted file's inode
+ * may have passed to another. */
+IOStatus open_file(const string &path, std::shared_ptr<OpenFile> *out, std::shared_ptr<FSRandomAccessFile> *out_file)
 {
     auto opened = std::make_shared<OpenFile>();
+    std::shared_ptr<OpenFile> known;
     struct stat facts = {};
-    IOStatus status = stored_files->NewRandomAccessFile(path, FileOptions(), &opened->file, nullptr);
+    IOStatus status = open_stored(path, out_file);
     if (status.ok()) status = stored_files->GetFileSize(path, IOOptions(), &opened->size, nullptr);
     if (status.ok() && stat(path.c_str(), &facts) != 0)
         status = IOStatus::IOError(path, std::generic_category().message(errno));
     if (!status.ok()) return status;
     std::shared_ptr<Directory> directory = directory_of(path);
-    std::lock_guard<std::mutex> guard(directory->mutex);
-    *out = directory->files[facts.st_ino].lock();
-    if (*out != nullptr) return status;
-    opened->directory = directory;
-    opened->inode = facts.st_ino;
-    opened->path = path;
-    directory->bytes += opened->size;
-    directory->files[facts.st_ino] = *out = opened;
+    {
+        std::lock_guard<std::mutex> guard(directory->mutex);
+        *out = known = directory->files[facts.st_ino].lock();
+        if (known == nullptr || known->size != opened->size) {
+            opened->directory = directory;
+            opened->inode = facts.st_ino;
+            opened->path = path;
+            directory->bytes += opened->size;
+            directory->files[facts.st_ino] = *out = opened;
+        }
+    }
+    *out_file = (*out)->descriptor.Keep(std::move(*out_file));
     return status;
 }
 
-class PlainTable : public rocksdb::FSRandomAccessFileWrapper
+/* RocksDB deletes no table that it may still read, so this one can be opened again by its name. */
+class PlainTable : public FSRandomAccessFile
 {
   public:
-    explicit PlainTable(std::shared_ptr<OpenFile> file)
-        : FSRandomAccessFileWrapper(file->file.get()), file_(std::move(file))
+    PlainTable(std::shared_ptr<OpenFile> open, string path) : open_(std::move(open)), path_(std::move(path)) {}
+
+    IOStatus Read(uint64_t offset, size_t size, const IOOptions &options, Slice *result, char *scratch,
+                  IODebugContext *debug) const override
     {
+        std::shared_ptr<FSRandomAccessFile> file = open_->descriptor.Use();
+        *result = Slice(scratch, 0);
+        if (file == nullptr && rocks_refuses_to_wait()) return IOStatus::Busy();
+        if (file == nullptr) {
+            IOStatus status = open_stored(path_, &file);
+            if (!status.ok()) return status;
+            file = open_->descriptor.Keep(std::move(file));
+        }
+        return file->Read(offset, size, options, result, scratch, debug);
+    }
+
+    IOStatus Prefetch(uint64_t offset, size_t size, const IOOptions &options, IODebugContext *debug) override
+    {
+        std::shared_ptr<FSRandomAccessFile> file = open_->descriptor.Use();
+        return file != nullptr ? file->Prefetch(offset, size, options, debug) : IOStatus::OK();
+    }
+
+    void Hint(AccessPattern pattern) override
+    {
+        std::shared_ptr<FSRandomAccessFile> file = open_->descriptor.Use();
+        if (file != nullptr) file->Hint(pattern);
     }
 
   private:
-    std::shared_ptr<OpenFile> file_;
+    std::shared_ptr<OpenFile> open_;
+    string path_;
 };
 
 class SharedTable : public FSRandomAccessFile
@@ -231,11 +272,12 @@ class SharingFileSystem : public rocksdb::FileSystemWrapper
                                  IODebugContext *) override
     {
         std::shared_ptr<OpenFile> plain;
+        std::shared_ptr<FSRandomAccessFile> file;
         stored_table *shared = nullptr;
         IOStatus status = rocks_is_shared_table(path.c_str()) ? status_of(stored_table_open(path.c_str(), &shared))
-                                                              : open_file(path, &plain);
+                                                              : open_file(path, &plain, &file);
         if (shared != nullptr) *result = std::make_unique<SharedTable>(shared, path);
-        else if (status.ok()) *result = std::make_unique<PlainTable>(plain);
+        else if (status.ok()) *result = std::make_unique<PlainTable>(plain, path);
         return status;
     }
 
@@ -294,6 +336,7 @@ uint64_t approximate_size(rocksdb::DB *db, const string &lo, const string &hi)
 
 struct rocks_file {
     std::shared_ptr<OpenFile> open;
+    std::shared_ptr<FSRandomAccessFile> file; /* it stays open, because its name may be deleted */
 };
 
 struct rocks_directory {
@@ -312,11 +355,12 @@ extern "C" void rocks_share_files(rocksdb_options_t *options)
 extern "C" char *rocks_file_open(const char *path, rocks_file **out, uint64_t *out_size)
 {
     std::shared_ptr<OpenFile> open;
-    IOStatus status = open_file(path, &open);
+    std::shared_ptr<FSRandomAccessFile> file;
+    IOStatus status = open_file(path, &open, &file);
     if (!status.ok())
         return text_of(status.IsPathNotFound() ? IOStatus::Corruption(path, "the file is missing") : status);
     *out_size = open->size;
-    *out = new rocks_file{open};
+    *out = new rocks_file{open, file};
     return nullptr;
 }
 
@@ -325,7 +369,7 @@ extern "C" void rocks_file_close(rocks_file *file) { delete file; }
 extern "C" char *rocks_file_read(rocks_file *file, uint64_t offset, size_t size, void *out)
 {
     Slice result; /* the layers below always read into `out` */
-    IOStatus status = file->open->file->Read(offset, size, IOOptions(), &result, static_cast<char *>(out), nullptr);
+    IOStatus status = file->file->Read(offset, size, IOOptions(), &result, static_cast<char *>(out), nullptr);
     return text_of(status.ok() && result.size() != size
                        ? IOStatus::Corruption(file->open->path, "the file is too short")
                        : status);
@@ -333,7 +377,7 @@ extern "C" char *rocks_file_read(rocks_file *file, uint64_t offset, size_t size,
 
 extern "C" void rocks_file_prefetch(rocks_file *file, uint64_t offset, size_t size)
 {
-    file->open->file->Prefetch(offset, size, IOOptions(), nullptr).PermitUncheckedError();
+    file->file->Prefetch(offset, size, IOOptions(), nullptr).PermitUncheckedError();
 }
 
 /* File systems allow a file 65,000 names or more. Ingesting and checkpoints each need as many again as it has. */
