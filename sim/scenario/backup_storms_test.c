@@ -6,7 +6,7 @@
  * Clients move money between strings and the fields of hashes, in all partitions, and overwrite files that describe themselves.
  * A backup may fail under faults, but one that succeeds must have a total of zero, and every transfer that was acknowledged before
  * it began, and each of the keys that never change exactly once. Nodes run the tasks, except in every third backup and in the restore
- * of every third seed. For a while there are only single transfers, so that backups skip partitions. Meanwhile the storage loses blocks,
+ * of every third seed. For a while there are only single transfers, so that backups skip partitions. Others add layers. Meanwhile the storage loses blocks,
  * and some backups are given up half way.
  *
  * Seeds from 1001 on archive instead, while archivers replace each other. What the archive gives for a second must equal the
@@ -23,6 +23,7 @@
 #include "backup/replay/replay.h"
 #include "backup/repository/block_list.h"
 #include "backup/repository/ledger.h"
+#include "backup/repository/row_set.h"
 #include "base/base64.h"
 #include "base/buf_array.h"
 #include "base/hash.h"
@@ -64,6 +65,7 @@ static struct scenario {
     bool is_quiet;            /* then the tellers make only … */
     unsigned quiet_transfers; /* … so many */
     uint64_t unread_bytes;
+    unsigned layers;      /* that were read */
     int64_t acknowledged; /* transfers */
     int64_t in_last_backup;
     uint64_t second; /* of the archive, that is restored; 0: the last backup is */
@@ -292,12 +294,21 @@ static int64_t number_of(struct bytes text)
     return number;
 }
 
-static void read_range(struct backup_run *run, const struct manifest_range *range, struct buf *out)
+static void read_range(struct backup_run *run, const struct backup_manifest *manifest, size_t index, struct buf *out)
 {
-    struct block_list_cursor cursor = {run, range};
+    struct block_list_cursor cursor = {run, &manifest->ranges[index]};
+    struct row_set replaced = {0};
+    struct buf records = {0};
     for (struct block_ref block; block_list_has_more(&cursor) && block_list_next_ref(&cursor, &block, NULL) == ST_OK;)
-        (void)repository_get_block(run, &block, out, NULL);
+        (void)repository_get_block(run, &block, &records, NULL);
+    (void)row_set_read_replacing(run, manifest, index, &replaced, NULL);
+    (void)row_set_remove_from(run, &replaced, manifest->inventory.tables[cursor.range->table].definition.by, &records,
+                              NULL, NULL);
+    buf_put_bytes(out, buf_view(&records));
+    now.layers += range_is_layer(cursor.range);
     block_list_cursor_deinit(&cursor);
+    row_set_deinit(&replaced);
+    buf_deinit(&records);
 }
 
 static void check_backup(struct backup_run *run, const char *name, int64_t acknowledged)
@@ -311,7 +322,7 @@ static void check_backup(struct backup_run *run, const char *name, int64_t ackno
     if (backup_open(run, name, &manifest) != ST_OK || backup_verify(run, &manifest) != ST_OK) FIND("%s", run->err.text);
     for (size_t i = 0; i < manifest.range_count; i++)
         if (manifest.inventory.tables[manifest.ranges[i].table].id == TABLE_DEFAULT)
-            read_range(run, &manifest.ranges[i], &content);
+            read_range(run, &manifest, i, &content);
     for (struct reader in = reader_of(buf_view(&content)); key_record_get(&in, &record);) {
         int64_t *sum = record.key.p[0] == 'c' ? &transfers : record.key.p[0] == 'k' ? &constants : &total;
         if (key_record_string(&record, &value)) *sum += number_of(value);
@@ -452,6 +463,7 @@ static void make_backups(void)
         backup_run_deinit(&run);
     }
     if (now.unread_bytes < LONG_HASH_FIELDS * LONG_HASH_VALUE_BYTES) FIND("no backup has skipped the long hash");
+    if (now.layers == 0) FIND("no backup has a layer");
 }
 
 /* ---- the first cluster, with an archive ---- */
@@ -567,7 +579,7 @@ static void check_replay(const struct snapshot *expected)
     if (st == ST_OK) st = backup_verify(&run, &replay.manifest);
     for (size_t i = 0; st == ST_OK && i < replay.manifest.range_count; i++) {
         buf_clear(&records);
-        read_range(&run, &replay.manifest.ranges[i], &records);
+        read_range(&run, &replay.manifest, i, &records);
         add_records(&found, &replay.manifest.inventory.tables[replay.manifest.ranges[i].table], buf_view(&records));
     }
     if (st != ST_OK) FIND("second %" PRIu64 ": %s", expected->second, run.err.text);
@@ -669,7 +681,7 @@ static void restore(void)
         struct restore_options options = {.resume = attempt % 2 != 0};
         run.options.address = any_address();
         run.options.bytes_per_s = now.seed % 2 != 0 ? 30000 : 0;
-        run.options.via = now.seed % 3 == 0 ? VIA_CLIENT : VIA_NODES;
+        run.options.via = now.seed % 3 == 0 || now.second != 0 ? VIA_CLIENT : VIA_NODES;
         run.options.patience_ns = 2 * NS_PER_S * (1 + attempt); /* so that some attempts give up half way */
         ASSERT(backup_open(&run, NULL, &manifest) == ST_OK);
         struct restore_time time = {now.second, .scratch = &scratch};
@@ -848,7 +860,8 @@ static void start_client(void *unused, struct env *env, struct env_loop **loops,
                                                      .batch_chunks = 3,
                                                      .prune_blocks = 40,
                                                      .segment_seconds = 5,
-                                                     .replay_bytes = 4096},
+                                                     .replay_bytes = 4096,
+                                                     .layers = 3},
                                           .place = {PLACE}};
     fiber_start(now.options.fibers, act_and_finish, NULL);
 }
@@ -915,8 +928,9 @@ static bool run_seed(uint64_t seed)
         world_free(now.world);
     }
     if (now.acknowledged < 100 && !is_of_projects) FIND("the clients did too little");
-    printf("seed %" PRIu64 ": %" PRId64 " transfers, %u failed attempts, %" PRIu64 " repeated tasks: %s\n", seed,
-           now.acknowledged, now.failed_attempts, now.repeated_tasks, now.finding[0] != 0 ? now.finding : "good");
+    printf("seed %" PRIu64 ": %" PRId64 " transfers, %u failed attempts, %" PRIu64 " repeated tasks, %u layers: %s\n",
+           seed, now.acknowledged, now.failed_attempts, now.repeated_tasks, now.layers,
+           now.finding[0] != 0 ? now.finding : "good");
     fflush(stdout);
     for (struct object *o = objects; o < objects + OBJECTS_MAX; o++) free(o->data);
     memset(objects, 0, sizeof objects);
@@ -955,7 +969,8 @@ static void planted_bugs_are_caught(void **state)
         "archive_reads_newest",          "archive_does_not_wait",        "archive_keeps_deleted_elements",
         "archive_lets_chunks_go",        "archive_shares_names",         "archive_ignores_overlaps",
         "backup_misses_prepared_writes", "backup_trusts_memos",          "archive_claims_early",
-        "archive_leaves_chunk_behind"};
+        "archive_leaves_chunk_behind",   "backup_lists_rows_once",       "backup_misses_deletions",
+        "backup_heeds_one_layer"};
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
         uint64_t seed = bugs[i][0] == 'a' ? FIRST_ARCHIVE_SEED : 1, end = seed + 2 * SEEDS;
         while (seed < end && !caught(bugs[i], run_seed, seed)) seed++;

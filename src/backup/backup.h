@@ -22,8 +22,9 @@ struct backup_limits {
     uint32_t prune_blocks;    /* likewise, while it removes old backups */
     uint32_t segment_seconds; /* of the archive, at most */
     uint64_t replay_bytes;    /* of memory for the changes that a restore takes from the archive */
+    uint32_t layers;          /* over one range, at most */
 };
-#define BACKUP_LIMITS ((struct backup_limits){256u << 10, 32u << 20, 256, 4096, 1u << 20, 300, 64u << 20})
+#define BACKUP_LIMITS ((struct backup_limits){256u << 10, 32u << 20, 256, 4096, 1u << 20, 300, 64u << 20, 16})
 
 /* The storage as nodes are told of it. All borrowed. */
 struct backup_place {

@@ -89,6 +89,7 @@ struct table_reader {
     struct point until;
     struct buf position; /* empty at the end */
     struct buf page;
+    uint64_t page_bytes; /* 0: the default */
 };
 /* Reads an ordered table from one key to another, inclusive. It may also give neighbours. */
 struct table_reader table_reader_between(const struct inventory_table *table, hlc_t moment, struct bytes first,
@@ -192,9 +193,12 @@ bool repair_parse_report(const char *name, struct block_ref *out);
 bool repair_reported_blocks(struct backup_run *run);
 void repair_after_full_backup(struct backup_run *run);
 
-/* ---- create_chunks.c ---- */
+/* ---- create_tables.c, create_chunks.c ---- */
 
 struct memos;
+/* Copies the tables as they were at the moment of run->cluster, and gives `out` its ranges, also after an error. */
+enum status copy_tables(struct memos *memos, const struct backup_manifest *previous, enum put_mode mode,
+                        uint32_t cluster_version, struct backup_manifest *out);
 /* Copies the chunks that files had at the moment of run->cluster, and lists them in `out`. */
 enum status copy_chunks(struct memos *memos, const struct manifest_range *previous, enum put_mode mode,
                         struct backup_manifest *out);

@@ -184,7 +184,8 @@ enum status table_reader_next(struct backup_run *run, struct table_reader *reade
     buf_put_varint(&body, reader->table->rows);
     buf_put_varint(&body, reader->moment);
     buf_put_varint(&body, reader->keys_only);
-    buf_put_varint(&body, reader->keys_only ? 4096 : 4 * (uint64_t)run->options.limits.block_bytes);
+    uint64_t default_bytes = reader->keys_only ? 4096 : 4 * (uint64_t)run->options.limits.block_bytes;
+    buf_put_varint(&body, reader->page_bytes != 0 ? reader->page_bytes : default_bytes);
     point_put(&reader->until, &body);
     buf_put_bytes(&body, buf_view(&reader->position));
     enum status st = run_call(run, "export", &body, &reader->page, err);

@@ -20,6 +20,7 @@
 #include "replica/serve/proofs.h"
 #include "replica/serve/written_keys.h"
 #include "replica/shared/permits.h"
+#include "replica/txn/changed_rows.h"
 #include "replica/txn/recent_writes.h"
 #include "replica/txn/txn_leader.h"
 #include "table/place.h"
@@ -173,6 +174,7 @@ void replica_put_applied(struct replica *r)
     rows_put_brief(r->host->rows, buf_view(&key), buf_view(&value));
     buf_deinit(&key);
     buf_deinit(&value);
+    changed_rows_save(r);
     uint64_t session;
     void *unused;
     if (r->queues == NULL) return;
@@ -266,6 +268,7 @@ void replica_free(struct replica *r)
     txn_leader_forget_roster(r);
     recent_writes_end(r);
     written_keys_end(r);
+    changed_rows_free(r);
     replica_long_abandon(r);
     split_lost_leadership(r);
     near_free(r);

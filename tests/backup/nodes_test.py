@@ -5,6 +5,7 @@ import json
 import os
 import random
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -101,9 +102,11 @@ def back_up_while_a_node_dies(cluster, place):
 
 
 def who_copies_makes_no_difference(node, place):
-    """The client and the nodes cut the same blocks, wherever their tasks end."""
+    """The client and the nodes cut the same blocks, wherever their tasks end. Without memos they read everything."""
+    shutil.rmtree(place / "memos")
     cairn(node, "backup", "create", "--to", place, "--keep", "1", "--via", "nodes", "--rate", "40MiB")
     before = blocks(place)
+    shutil.rmtree(place / "memos")
     assert "by " not in cairn(node, "backup", "create", "--to", place, "--via", "client", "--rate", "0")
     added = sum(size for name, size in blocks(place).items() if name not in before)
     assert added < sum(before.values()) / 10, (added, sum(before.values()))

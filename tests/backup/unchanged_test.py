@@ -38,12 +38,12 @@ def uploaded():
             if method == "PUT" and re.search("/blocks/[0-9a-f]{64}", name) and len(store.objects.get(name, b"")) > 9000]
 
 
-def only_written_partitions_are_read():
+def only_written_keys_are_read():
     assert create() > TABLE_BYTES
     assert create() < NOTHING and not uploaded()
     for write in (["SET", 7, "new"], ["DEL", 8], ["PEXPIRE", 9, 10**9]):
         keys_client(node, "large").execute_command(*write)
-        assert TABLE_BYTES / PARTITIONS / 2 < create() < TABLE_BYTES / 2, write
+        assert create() < NOTHING, write
     assert create() < NOTHING
     assert content(restore("--table", "large")) == content("large")
     assert len(store.names("vault/shop/memos/")) == 1
@@ -59,7 +59,7 @@ def a_restart_changes_nothing():
     node.kill()
     node.start()
     node.wait_ready()
-    assert create() < TABLE_BYTES / 2
+    assert create() < NOTHING
     assert content(restore("--table", "large")) == content("large")
 
 
@@ -139,7 +139,7 @@ with Cluster(sys.argv[1], 0) as cluster:
     for number in range(KEYS):
         client.set(number, random.Random(number).randbytes(VALUE_BYTES))
     a_failed_backup_is_resumed()
-    only_written_partitions_are_read()
+    only_written_keys_are_read()
     a_restart_changes_nothing()
     an_expired_key_is_left_out()
     loads_and_range_deletions_are_noticed()

@@ -45,8 +45,10 @@ def write_backup(binary: str) -> int:
         found(cluster)
         version = int(cluster.nodes[0].status()["cluster_version"])
         set_up(cluster, all_workloads())
+        create = "cairn backup create --address $address --to backup --keep 1"
+        must_run(cluster.nodes[0], create)  # so that the saved one has layers
         reads = run_round(cluster, all_workloads(), "saved")
-        must_run(cluster.nodes[0], "cairn backup create --address $address --to backup")
+        must_run(cluster.nodes[0], create)
         save(cluster, f"version-{version}", reads)
     return version
 

@@ -2,12 +2,10 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "backup/create/memos.h"
 #include "backup/protocol.h"
-#include "backup/repository/block_list.h"
 #include "backup/repository/ledger.h"
 #include "backup/repository/listed_blocks.h"
 #include "backup/schedule/policy.h"
 #include "backup/task/task.h"
-#include "base/mutation.h"
 
 #define RENEW_EVERY_NS (BACKUP_HOLD_NS / 10)
 enum { MOMENTS_MAX = 3, LISTED_BLOCKS_MIN = 32 /* fewer are asked for with fewer requests than a listing takes */ };
@@ -20,6 +18,7 @@ struct creation {
 
     bool has_new_key; /* so it must share no block with the previous backup */
     enum put_mode mode;
+    uint32_t cluster_version;
     struct memos memos;
     struct backup_manifest previous;
     struct backup_manifest made; /* its inventory is the run's */
@@ -81,156 +80,6 @@ static void release_hold(struct creation *c, hlc_t finished)
         run_note(c->run, "the cluster could not be told that the backup is complete: %s", err.text);
 }
 
-/* ---- tables ---- */
-
-/* One for each partition at the backup's moment. */
-static void list_ranges(struct creation *c)
-{
-    const struct inventory *inventory = &c->run->cluster;
-    struct buf ranges = {0};
-    for (uint32_t i = 0; i < inventory->table_count; i++) {
-        struct manifest_range range = {.table = i};
-        struct point end;
-        place_all(inventory->tables[i].definition.by, &range.lo, &end);
-        for (struct reader in = reader_of(inventory->tables[i].boundaries); !point_equal(&range.lo, &end);
-             range.lo = reader_left(&in) != 0 ? point_get(&in) : end)
-            buf_put(&ranges, &range, sizeof range);
-    }
-    c->made.ranges = (void *)ranges.p;
-    c->made.range_count = ranges.n / sizeof *c->made.ranges;
-}
-
-static struct point end_of_range(const struct creation *c, size_t index)
-{
-    const struct manifest_range *range = &c->made.ranges[index];
-    struct point first, end;
-    if (index + 1 < c->made.range_count && range[1].table == range->table) return range[1].lo;
-    place_all(c->run->cluster.tables[range->table].definition.by, &first, &end);
-    return end;
-}
-
-/* The previous backup's range that began at the same point. NULL: there is none, or the tasks can't use a forecast. */
-static const struct manifest_range *range_to_forecast(const struct creation *c, const struct manifest_range *range)
-{
-    const struct backup_run *run = c->run;
-    if (run->listed_blocks.n == 0 || run->task_node_count == 0) return NULL;
-    for (size_t i = 0; i < c->previous.range_count; i++) {
-        const struct manifest_range *before = &c->previous.ranges[i];
-        if (c->previous.inventory.tables[before->table].id == run->cluster.tables[range->table].id &&
-            point_equal(&before->lo, &range->lo))
-            return before;
-    }
-    return NULL;
-}
-
-/* Lists the blocks that a task has stored, and takes the cursor at which the next one goes on. It lowers *expiry_ms, unless that is NULL. */
-static enum status take_copied(struct task_call *call, struct block_list_writer *index, struct forecast *forecast,
-                               struct copy_cursor *out, uint64_t *expiry_ms, struct error *err)
-{
-    struct reader blocks = reader_of(reader_lp(&call->result));
-    enum status st = ST_OK;
-    *out = copy_cursor_get(&call->result);
-    uint64_t earliest_ms = expiry_ms != NULL ? reader_varint(&call->result) : 0;
-    if (expiry_ms != NULL) *expiry_ms = MIN(*expiry_ms, earliest_ms);
-    if (!reader_done(&call->result)) return dispatch_cut_short(err);
-    forecast_advance(forecast, bytes_of(blocks.p, reader_left(&blocks)));
-    if (MUTATION("backup_skips_moved_task") && call->repeats != 0) return ST_OK;
-    while (st == ST_OK && reader_left(&blocks) != 0) {
-        struct table_block block = table_block_get(&blocks);
-        st = blocks.failed ? dispatch_cut_short(err) : block_list_add_block(index, &block, err);
-    }
-    return st;
-}
-
-static enum status read_range(struct creation *c, size_t number, uint64_t *expiry_ms, struct error *err)
-{
-    struct manifest_range *range = &c->made.ranges[number];
-    const struct inventory_table *table = &c->run->cluster.tables[range->table];
-    struct point at = range->lo, until = end_of_range(c, number);
-    struct task_call call = {TASK_COPY_RANGE, .table = table->id, .at = &at};
-    struct block_list_writer index = {c->run, range};
-    struct forecast forecast = {{c->run, range_to_forecast(c, range)}};
-    struct buf start = {0};
-    enum status st = ST_OK;
-    export_position_put(&(struct export_position){range->lo}, &start);
-    for (struct copy_cursor cursor = {buf_view(&start)}; st == ST_OK && cursor.position.n != 0 && !c->run->failed;) {
-        struct reader position = reader_of(cursor.position);
-        at = point_get(&position);
-        buf_put_u8(&call.body, (uint8_t)(c->mode | (expiry_ms != NULL ? COPY_TELLS_EXPIRY : 0)));
-        buf_put_varint(&call.body, table->id);
-        buf_put_varint(&call.body, table->rows);
-        buf_put_lp(&call.body, bytes_str(table->definition.name));
-        buf_put_varint(&call.body, c->run->cluster.moment);
-        point_put(&until, &call.body);
-        copy_cursor_put(&cursor, &call.body);
-        forecast_put(&forecast, &call.body);
-        st = dispatch_task(c->run, &call, err);
-        if (st == ST_OK) st = take_copied(&call, &index, &forecast, &cursor, expiry_ms, err);
-    }
-    if (st == ST_OK && !c->run->failed) st = block_list_finish(&index, err);
-    block_list_writer_deinit(&index);
-    forecast_deinit(&forecast);
-    task_call_deinit(&call);
-    buf_deinit(&start);
-    return st;
-}
-
-/* Replicas of a multi-master table have no common state, and a table with primary replication shows writes before it has applied them. */
-static bool has_stamps(const struct table_definition *table)
-{
-    return table->by.kind != EVERYWHERE && definition_replication(table) != REPLICATION_PRIMARY;
-}
-
-/* Sets range->stamp and clears range->moment, if the stamp is known. */
-static enum status ask_stamp(struct creation *c, struct stamped_range *range, struct error *err)
-{
-    struct buf body = {0}, answer = {0};
-    buf_put_varint(&body, range->table->id);
-    buf_put_varint(&body, range->table->rows);
-    buf_put_varint(&body, c->run->cluster.moment);
-    buf_put_varint(&body, true); /* keys only, and one byte of them */
-    buf_put_varint(&body, 1);
-    point_put(&range->until, &body);
-    export_position_put(&(struct export_position){range->lo}, &body);
-    enum status st = run_call(c->run, "stamp", &body, &answer, err);
-    struct reader in = reader_of(buf_view(&answer));
-    hlc_t stamp = reader_varint(&in);
-    if (st == ST_OK && reader_done(&in)) {
-        range->stamp = stamp;
-        range->moment = 0;
-    }
-    buf_deinit(&answer);
-    return st == ST_OK ? ST_OK : error_prefix(err, st, "table '%s': ", range->table->definition.name);
-}
-
-/* A range that has been written since the moment has lost the stamp that it had then. So a backup that may be resumed leaves two memos. */
-static enum status copy_range(void *ctx, size_t number, struct error *err)
-{
-    struct creation *c = ctx;
-    struct backup_run *run = c->run;
-    struct manifest_range *tree = &c->made.ranges[number];
-    struct stamped_range then = {&run->cluster.tables[tree->table], tree->lo, end_of_range(c, number),
-                                 .moment = run->cluster.moment};
-    struct stamped_range range = then;
-    uint64_t expiry_ms = UINT64_MAX;
-    bool has_memos = c->memos.is_on;
-    enum status st = has_memos && has_stamps(&range.table->definition) ? ask_stamp(c, &range, err) : ST_OK;
-    if (st != ST_OK) return st;
-    if (memos_reuse_range(&c->memos, &range, tree) ||
-        (range.moment == 0 && memos_reuse_range(&c->memos, &then, tree))) {
-        run->progress.keys += tree->keys;
-        run->progress.bytes += tree->bytes;
-        run->progress.unread_bytes += tree->bytes;
-    } else {
-        st = read_range(c, number, has_memos ? &expiry_ms : NULL, err);
-        if (st != ST_OK || run->failed) return st;
-        if (has_memos && range.moment == 0) memos_add_range(&c->memos, &range, tree, expiry_ms);
-        if (has_memos && is_scheduled(c)) memos_add_range(&c->memos, &then, tree, UINT64_MAX);
-    }
-    run->progress.done++;
-    return ST_OK;
-}
-
 /* ---- the whole ---- */
 
 static enum status write_manifest(struct creation *c)
@@ -263,10 +112,8 @@ static bool take_unfinished_moment(struct creation *c)
 static enum status copy_cluster(struct creation *c)
 {
     struct backup_run *run = c->run;
-    list_ranges(c);
     memos_start_saving(&c->memos);
-    run_begin_stage(run, "copying tables", c->made.range_count);
-    enum status st = run_parallel(run, c->made.range_count, copy_range, c);
+    enum status st = copy_tables(&c->memos, &c->previous, c->mode, c->cluster_version, &c->made);
     if (st == ST_OK)
         st = copy_chunks(&c->memos, c->has_new_key ? &(struct manifest_range){0} : &c->previous.chunks, c->mode,
                          &c->made);
@@ -372,7 +219,7 @@ enum status backup_create(struct backup_run *run, struct create_options options,
     struct creation c = {run, .main = fiber_current(), .mode = options.full ? PUT_ALWAYS : PUT_IF_ABSENT,
                          .memos = {run}};
     enum status st = run_call_inventory(run, "inventory", &(struct buf){0});
-    if (st == ST_OK) st = run_ask_version(run, &(uint32_t){0});
+    if (st == ST_OK) st = run_ask_version(run, &c.cluster_version);
     run->progress.has_used_other_key = false;
     if (st == ST_OK) st = repository_read_previous(run, &c.previous);
     c.has_new_key = run->progress.has_used_other_key;

@@ -1,8 +1,9 @@
 /* memos.c - what earlier backups have copied.
  * SPDX-License-Identifier: Apache-2.0
  *
- *   object:   "CAIRNMM1" | the cluster's id | memos, to the end | SHA-256 of all that precedes it
- *   a range:  subject lp ('r' | table | rows | lo | until | stamp | moment) | earliest expiry | blocks | keys | bytes | root lp
+ *   object:   "CAIRNMM2" | the cluster's id | memos, to the end | SHA-256 of all that precedes it
+ *   a range:  subject lp ('r' | table | rows | lo) | its copy lp
+ *   a copy:   until | moment | stamp | earliest expiry | the first layer's ms | trees, to the end
  *   a chunk:  subject lp ('c' | blob id | index) | its block
  *   a moment: subject lp ('m') | the inventory lp
  * Other numbers are varints. */
@@ -11,12 +12,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "backup/repository/block_list.h"
 #include "base/buf_array.h"
-#include "base/mutation.h"
 #include "blob/digest.h"
 
-#define MAGIC        BYTES_LIT("CAIRNMM1")
+#define MAGIC        BYTES_LIT("CAIRNMM2")
 #define FINAL_SUFFIX "-all"
 #define SAVE_NS_MIN  NS_PER_S
 enum { OF_RANGE = 'r', OF_CHUNK = 'c', OF_MOMENT = 'm' };
@@ -24,15 +23,12 @@ enum { SAVE_FRACTION = 20 }; /* a kill loses the work of this part of the time s
 
 /* ---- encodings ---- */
 
-static void put_range_subject(const struct stamped_range *range, struct buf *out)
+static void put_range_subject(const struct inventory_table *table, const struct point *lo, struct buf *out)
 {
     buf_put_u8(out, OF_RANGE);
-    buf_put_varint(out, range->table->id);
-    buf_put_varint(out, range->table->rows);
-    point_put(&range->lo, out);
-    point_put(&range->until, out);
-    buf_put_varint(out, range->stamp);
-    buf_put_varint(out, range->moment);
+    buf_put_varint(out, table->id);
+    buf_put_varint(out, table->rows);
+    point_put(lo, out);
 }
 
 static void put_chunk_subject(struct chunk_id id, struct buf *out)
@@ -42,43 +38,54 @@ static void put_chunk_subject(struct chunk_id id, struct buf *out)
     buf_put_varint(out, id.index);
 }
 
-static void put_range(const struct stamped_range *range, const struct manifest_range *tree, uint64_t expiry_ms,
-                      struct buf *out)
+static void put_copy(const struct range_copy *copy, struct buf *out)
 {
-    struct buf subject = {0};
-    put_range_subject(range, &subject);
-    buf_put_lp(out, buf_view(&subject));
-    buf_put_varint(out, expiry_ms);
-    buf_put_varint(out, tree->blocks);
-    buf_put_varint(out, tree->keys);
-    buf_put_varint(out, tree->bytes);
-    buf_put_lp(out, buf_view(&tree->root));
-    buf_deinit(&subject);
+    point_put(&copy->range.until, out);
+    buf_put_varint(out, copy->moment);
+    buf_put_varint(out, copy->stamp);
+    buf_put_varint(out, copy->expiry_ms);
+    buf_put_varint(out, copy->layered_ms);
+    for (size_t i = 0; i < copy->tree_count; i++) range_tree_put(&copy->trees[i], out);
+}
+
+bool range_copy_decode(struct bytes encoded, struct range_copy *out)
+{
+    struct reader in = reader_of(encoded);
+    *out = (struct range_copy){{.until = point_get(&in)}};
+    out->moment = reader_varint(&in);
+    out->stamp = reader_varint(&in);
+    out->expiry_ms = reader_varint(&in);
+    out->layered_ms = reader_varint(&in);
+    do {
+        struct manifest_range tree = {0};
+        range_tree_get(&in, &tree);
+        if (range_is_layer(&tree) != (out->tree_count != 0)) in.failed = true;
+        range_copy_add_tree(out, &tree);
+    } while (!in.failed && reader_left(&in) != 0);
+    if (in.failed) range_copy_deinit(out);
+    return !in.failed;
 }
 
 bool copy_memo_get(struct reader *in, struct copy_memo *out)
 {
-    struct reader entries;
-    unsigned height;
     if (reader_left(in) == 0) return false;
     *out = (struct copy_memo){reader_lp(in)};
     uint8_t kind = out->subject.n != 0 ? out->subject.p[0] : 0;
-    if (kind == OF_CHUNK) {
-        out->block = block_ref_get(in);
-        return !in->failed;
-    }
-    if (kind == OF_MOMENT) {
-        out->inventory = reader_lp(in);
-        return !in->failed;
-    }
-    out->expiry_ms = reader_varint(in);
-    out->blocks = reader_varint(in);
-    out->keys = reader_varint(in);
-    out->bytes = reader_varint(in);
-    out->root = reader_lp(in);
-    if (kind != OF_RANGE || (out->blocks == 0 ? out->root.n != 0 : !index_node_open(out->root, &height, &entries)))
-        in->failed = true;
+    if (kind == OF_CHUNK) out->block = block_ref_get(in);
+    else if (kind == OF_MOMENT) out->inventory = reader_lp(in);
+    else if (kind == OF_RANGE) out->copy = reader_lp(in);
+    else in->failed = true;
     return !in->failed;
+}
+
+static uint64_t count_blocks(const struct copy_memo *memo)
+{
+    struct range_copy copy;
+    uint64_t blocks = 0;
+    if (!range_copy_decode(memo->copy, &copy)) return memo->subject.p[0] == OF_CHUNK;
+    for (size_t i = 0; i < copy.tree_count; i++) blocks += copy.trees[i].blocks;
+    range_copy_deinit(&copy);
+    return blocks;
 }
 
 /* ---- loading ---- */
@@ -113,7 +120,7 @@ static void load_object(struct memos *r, const char *name)
             bytes_map_add(&r->known, memo.subject, encoded);
         }
         *encoded = bytes_of(start, (size_t)(in.p - start));
-        r->known_blocks += memo.subject.p[0] == OF_CHUNK ? 1 : memo.blocks;
+        r->known_blocks += count_blocks(&memo);
     }
 }
 
@@ -265,42 +272,32 @@ void memos_add_moment(struct memos *r)
     buf_put_lp(&r->unsaved, buf_view(&r->run->cluster.encoded));
 }
 
-/* It reads the nodes of the tree, so a damaged one is noticed too. Blocks that were reported as damaged have been removed by now. */
-static bool storage_has_tree(struct backup_run *run, const struct manifest_range *tree)
-{
-    struct block_list_cursor cursor = {run, tree};
-    struct block_ref block;
-    struct error ignored;
-    bool has_all = true;
-    while (has_all && block_list_has_more(&cursor))
-        has_all = !run_must_stop(run) && block_list_next_ref(&cursor, &block, &ignored) == ST_OK &&
-                  (repository_has_block(run, &block) || MUTATION("backup_trusts_memos"));
-    block_list_cursor_deinit(&cursor);
-    return has_all;
-}
-
-bool memos_reuse_range(struct memos *r, const struct stamped_range *range, struct manifest_range *tree)
+bool memos_find_range(const struct memos *r, const struct inventory_table *table, const struct point *lo,
+                      struct range_copy *out)
 {
     struct buf subject = {0};
     struct copy_memo memo;
-    put_range_subject(range, &subject);
-    if (!find(r, &subject, &memo) || memo.expiry_ms <= hlc_ms(r->run->cluster.moment)) return false;
-    struct manifest_range found = {tree->table, tree->lo, memo.blocks, memo.keys, memo.bytes};
-    buf_put_bytes(&found.root, memo.root);
-    if (!storage_has_tree(r->run, &found)) {
-        buf_deinit(&found.root);
-        return false;
-    }
-    *tree = found;
-    if (range->moment == 0) put_range(range, tree, memo.expiry_ms, &r->ranges);
-    return true;
+    put_range_subject(table, lo, &subject);
+    if (!find(r, &subject, &memo) || !range_copy_decode(memo.copy, out)) return false;
+    out->range.table = table;
+    out->range.lo = *lo;
+    if (point_interval(lo, &out->range.until)) return true;
+    range_copy_deinit(out);
+    return false;
 }
 
-void memos_add_range(struct memos *r, const struct stamped_range *range, const struct manifest_range *tree,
-                     uint64_t expiry_ms)
+void memos_add_range(struct memos *r, const struct range_copy *copy)
 {
-    if (range->moment == 0) put_range(range, tree, expiry_ms, &r->ranges);
-    put_range(range, tree, expiry_ms, &r->unsaved);
+    struct buf part = {0};
+    size_t start = r->ranges.n;
+    if (!r->is_on) return;
+    put_range_subject(copy->range.table, &copy->range.lo, &part);
+    buf_put_lp(&r->ranges, buf_view(&part));
+    buf_clear(&part);
+    put_copy(copy, &part);
+    buf_put_lp(&r->ranges, buf_view(&part));
+    buf_put(&r->unsaved, r->ranges.p + start, r->ranges.n - start);
+    buf_deinit(&part);
 }
 
 bool memos_find_chunk(const struct memos *r, struct chunk_id id, struct block_ref *out)

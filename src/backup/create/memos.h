@@ -1,18 +1,18 @@
 /* memos.h - what earlier backups have copied, so that this one need not read it again.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    a *memo* says which tree of blocks a range of a table gave while it had some stamp (replica/txn/write_stamp.h), or which
+ * Purpose:    a *memo* says which trees of blocks a range of a table gave at some moment (range_copy.h), or which
  *             block a chunk gave. That stays true for good, whether or not the backup that wrote it was finished. It does not say that
  *             the blocks still exist, so whoever uses one looks for them first.
  * Objects:    while a backup runs, it writes its new memos to memos/MOMENT-NUMBER. Once it has its manifest, it writes those of all
  *             its ranges to memos/MOMENT-all, and removes the other objects. The manifest has those of the chunks. No restore
  *             needs any of these objects, so one that is missing, damaged or of another key only costs reads.
- * Memory:     about 150 bytes for each memo. No further object is loaded once there are limits.prune_blocks.
+ * Memory:     about 150 bytes for each tree or chunk. No further object is loaded once there are limits.prune_blocks.
  * Threading:  fibers. */
 #ifndef CAIRN_BACKUP_CREATE_MEMOS_H
 #define CAIRN_BACKUP_CREATE_MEMOS_H
 
-#include "backup/backup_internal.h"
+#include "backup/create/range_copy.h"
 #include "base/arena.h"
 #include "base/bytes_map.h"
 
@@ -47,19 +47,10 @@ void memos_deinit(struct memos *r);
 struct bytes memos_find_moment(const struct memos *r);
 void memos_add_moment(struct memos *r); /* that of run->cluster */
 
-/* A range of a table in one state. */
-struct stamped_range {
-    const struct inventory_table *table;
-    struct point lo, until;
-    hlc_t stamp;
-    hlc_t moment; /* not 0: its stamp is not known, so the memo holds only for a backup of this moment */
-};
-/* Gives `tree` its totals and its root, if there is a memo, none of its keys has expired by the moment of run->cluster, and the
- * storage has all its blocks. */
-bool memos_reuse_range(struct memos *r, const struct stamped_range *range, struct manifest_range *tree);
-/* `expiry_ms` is the earliest of its keys; UINT64_MAX: none expires. */
-void memos_add_range(struct memos *r, const struct stamped_range *range, const struct manifest_range *tree,
-                     uint64_t expiry_ms);
+/* The last copy that a backup has made of a range that begins at this point. The caller looks for its blocks. */
+bool memos_find_range(const struct memos *r, const struct inventory_table *table, const struct point *lo,
+                      struct range_copy *out);
+void memos_add_range(struct memos *r, const struct range_copy *copy);
 
 /* The caller looks for the block. */
 bool memos_find_chunk(const struct memos *r, struct chunk_id id, struct block_ref *out);
@@ -68,11 +59,11 @@ void memos_add_chunk(struct memos *r, struct chunk_id id, const struct block_ref
 /* One memo as it is stored. It borrows. */
 struct copy_memo {
     struct bytes subject;
-    struct block_ref block;                  /* of a chunk */
-    uint64_t expiry_ms, blocks, keys, bytes; /* these and the root: of a range */
-    struct bytes root;
+    struct block_ref block; /* of a chunk */
+    struct bytes copy;      /* of a range */
     struct bytes inventory; /* of a moment */
 };
-bool copy_memo_get(struct reader *in, struct copy_memo *out); /* as txn_item_get */
+bool copy_memo_get(struct reader *in, struct copy_memo *out);         /* as txn_item_get */
+bool range_copy_decode(struct bytes encoded, struct range_copy *out); /* but for its table and lo. False: it is empty */
 
 #endif

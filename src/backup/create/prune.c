@@ -11,6 +11,7 @@
 
 #include "backup/backup_internal.h"
 #include "backup/repository/block_list.h"
+#include "backup/repository/seen_trees.h"
 #include "backup/repository/segment.h"
 #include "base/hex.h"
 #include "blob/digest.h"
@@ -42,11 +43,13 @@ static void note_needed(void *ctx, const struct block_ref *block)
     if (p->digits == 0 || front >> (64 - 4 * p->digits) == p->pass) buf_put(&p->needed, &front, sizeof front);
 }
 
-static enum status walk_range(struct pruning *p, const struct manifest_range *range)
+static enum status walk_range(struct pruning *p, const struct seen_trees *seen, const struct manifest_range *range)
 {
     struct block_list_cursor cursor = {p->run, range, note_needed, p};
     struct block_ref block;
     enum status st = ST_OK;
+    if (range_is_layer(range)) note_needed(p, &range->replaced);
+    if (seen_trees_have(seen, range)) return ST_OK;
     while (st == ST_OK && block_list_has_more(&cursor))
         if ((st = block_list_next_ref(&cursor, &block, &p->run->err)) == ST_OK) note_needed(p, &block);
     block_list_cursor_deinit(&cursor);
@@ -56,14 +59,16 @@ static enum status walk_range(struct pruning *p, const struct manifest_range *ra
 static enum status find_needed(struct pruning *p)
 {
     enum status st = ST_OK;
+    struct seen_trees seen = {0};
     buf_clear(&p->needed);
     for (size_t at = 0; st == ST_OK && at < p->kept.n; at += BACKUP_NAME_BYTES) {
         struct backup_manifest manifest;
         st = backup_open(p->run, name_at(&p->kept, at), &manifest);
-        for (size_t i = 0; st == ST_OK && i < manifest.range_count; i++) st = walk_range(p, &manifest.ranges[i]);
-        if (st == ST_OK) st = walk_range(p, &manifest.chunks);
-        backup_manifest_deinit(&manifest);
+        for (size_t i = 0; st == ST_OK && i < manifest.range_count; i++) st = walk_range(p, &seen, &manifest.ranges[i]);
+        if (st == ST_OK) st = walk_range(p, &seen, &manifest.chunks);
+        seen_trees_take(&seen, &manifest);
     }
+    seen_trees_deinit(&seen);
     if (p->needed.n != 0) qsort(p->needed.p, p->needed.n / sizeof(uint64_t), sizeof(uint64_t), compare_numbers);
     return st;
 }
@@ -97,15 +102,16 @@ static enum status remove_other_blocks(struct pruning *p)
 
 static enum status choose_digits(struct pruning *p)
 {
+    struct seen_trees seen = {0};
     uint64_t blocks = 0;
     enum status st = ST_OK;
     for (size_t at = 0; st == ST_OK && at < p->kept.n; at += BACKUP_NAME_BYTES) {
         struct backup_manifest manifest;
         st = backup_open(p->run, name_at(&p->kept, at), &manifest);
-        for (size_t i = 0; i < manifest.range_count; i++) blocks += manifest.ranges[i].blocks;
-        blocks += manifest.chunks.blocks;
-        backup_manifest_deinit(&manifest);
+        blocks += seen_trees_count_other_blocks(&seen, &manifest);
+        seen_trees_take(&seen, &manifest);
     }
+    seen_trees_deinit(&seen);
     while (p->digits < DIGITS_MAX && blocks >> 4 * p->digits > p->run->options.limits.prune_blocks) p->digits++;
     return st;
 }

@@ -5,6 +5,7 @@
  *   1. The archive's changes go into a sort (replay_sort.h), and their keys into a Bloom filter.
  *   2. The backup's records go into the sort if the filter has their key. The others stay, and a block of only such is shared.
  *   3. The sort gives what each key has become, which is written unless it was erased later.
+ * The backup's layers stay layers, so a shared block may have keys that they replace. Those never go into the sort.
  * So memory is fixed, and a restore still writes each key once. A false hit of the filter only sends a key through the sort.
  *
  * Blobs go the same way. A changed one is a head whose value is the address of its home and its chunks, and the chunks that a blob
@@ -12,6 +13,7 @@
 #include "backup/replay/replay.h"
 #include "backup/replay/replay_sort.h"
 #include "backup/repository/block_list.h"
+#include "backup/repository/row_set.h"
 #include "base/hash.h"
 #include "base/mem.h"
 
@@ -47,6 +49,7 @@ struct table_replay {
     struct replay_sort sort;
     uint8_t *filter;
     size_t filter_bytes;
+    struct manifest_range *rewritten; /* for each range of the backup */
 };
 
 static enum status damaged(struct replay *replay)
@@ -238,11 +241,10 @@ static void add_range(struct backup_manifest *manifest, const struct manifest_ra
     manifest->ranges[manifest->range_count++] = *range;
 }
 
-static enum status writer_finish(struct range_writer *w, struct replay *replay, enum status st, struct error *err)
+static enum status writer_finish(struct range_writer *w, enum status st, struct error *err)
 {
     if (st == ST_OK) st = end_block(w, false, err);
     if (st == ST_OK) st = block_list_finish(&w->list, err);
-    add_range(&replay->manifest, &w->range);
     block_list_writer_deinit(&w->list);
     buf_deinit(&w->records);
     buf_deinit(&w->elements);
@@ -253,16 +255,19 @@ static enum status writer_finish(struct range_writer *w, struct replay *replay, 
 
 /* A block without a changed key is shared. A key that continues in it has then not changed either, so it was written as it is. */
 static enum status rewrite_block(struct table_replay *all, struct range_writer *w, const struct replayed_table *t,
-                                 const struct table_block *block, struct bytes records, struct error *err)
+                                 const struct row_set *replaced, const struct table_block *block, struct buf *records,
+                                 struct error *err)
 {
     struct key_record record;
     enum status st = ST_OK;
-    if (is_untouched(all, t, records)) {
+    if (is_untouched(all, t, buf_view(records))) {
         st = end_block(w, false, err);
         return st == ST_OK ? block_list_add_block(&w->list, block, err) : st;
     }
     if (w->records.n == 0) w->open.continues |= block->continues;
-    for (struct reader in = reader_of(records); st == ST_OK && key_record_get(&in, &record);) {
+    st = row_set_remove_from(w->list.run, replaced, all->replay->manifest.inventory.tables[t->index].definition.by,
+                             records, NULL, err);
+    for (struct reader in = reader_of(buf_view(records)); st == ST_OK && key_record_get(&in, &record);) {
         if (is_erased(t, record.key, 0)) continue;
         st = may_have_changed(all, t, record.key) ? sort_record(all, (struct piece){t->index, PIECE_HEAD}, &record, err)
                                                   : write_record(w, &record, err);
@@ -270,28 +275,54 @@ static enum status rewrite_block(struct table_replay *all, struct range_writer *
     return st;
 }
 
+/* NULL: the range has no part in the replay. */
+static struct replayed_table *table_of_range(const struct table_replay *all, const struct manifest_range *range)
+{
+    struct replayed_table *t = map_get(&all->tables, all->replay->base.inventory.tables[range->table].id);
+    return t != NULL && t->emptied_by == 0 ? t : NULL;
+}
+
 static enum status rewrite_range(void *ctx, size_t index, struct error *err)
 {
     struct table_replay *all = ctx;
     struct replay *replay = all->replay;
     const struct manifest_range *range = &replay->base.ranges[index];
-    struct replayed_table *t = map_get(&all->tables, replay->base.inventory.tables[range->table].id);
+    struct replayed_table *t = table_of_range(all, range);
     struct block_list_cursor cursor = {replay->run, range};
     struct range_writer writer;
     struct buf records = {0};
-    enum status st = ST_OK;
-    if (t == NULL || t->emptied_by != 0) return ST_OK;
+    struct row_set replaced = {0};
+    if (t == NULL) return ST_OK;
+    enum status st = t->number != 0 ? row_set_read_replacing(replay->run, &replay->base, index, &replaced, err) : ST_OK;
     writer_init(&writer, replay, t, range->lo);
+    writer.range.replaced = range->replaced;
     for (struct table_block block; st == ST_OK && !replay->run->failed && block_list_has_more(&cursor);) {
         buf_clear(&records);
         st = block_list_next_block(&cursor, &block, err);
         if (st == ST_OK && t->number != 0) st = repository_get_block(replay->run, &block.block, &records, err);
-        if (st == ST_OK) st = rewrite_block(all, &writer, t, &block, buf_view(&records), err);
+        if (st == ST_OK) st = rewrite_block(all, &writer, t, &replaced, &block, &records, err);
     }
     replay->run->progress.done++;
     block_list_cursor_deinit(&cursor);
     buf_deinit(&records);
-    return writer_finish(&writer, replay, st, err);
+    row_set_deinit(&replaced);
+    st = writer_finish(&writer, st, err);
+    all->rewritten[index] = writer.range;
+    return st;
+}
+
+/* They keep their order, by which layers follow what they replace. */
+static enum status rewrite_ranges(struct table_replay *all)
+{
+    struct replay *replay = all->replay;
+    size_t count = replay->base.range_count;
+    all->rewritten = mem_zalloc((count + 1) * sizeof *all->rewritten);
+    run_begin_stage(replay->run, "applying the archive", count);
+    enum status st = run_parallel(replay->run, count, rewrite_range, all);
+    for (size_t i = 0; i < count; i++)
+        if (table_of_range(all, &replay->base.ranges[i]) != NULL) add_range(&replay->manifest, &all->rewritten[i]);
+    mem_free(all->rewritten);
+    return st;
 }
 
 static enum status rewrite_chunks(struct table_replay *all)
@@ -373,7 +404,9 @@ static enum status merge_table(struct merge *m)
     writer_init(&writer, replay, t, lo);
     while (st == ST_OK && m->piece != NULL && m->piece->table == t->index && !m->piece->is_of_blob)
         st = merge_key(m, &writer, t);
-    return writer_finish(&writer, replay, st, &replay->run->err);
+    st = writer_finish(&writer, st, &replay->run->err);
+    add_range(&replay->manifest, &writer.range);
+    return st;
 }
 
 static enum status merge_chunks(struct merge *m)
@@ -476,8 +509,7 @@ enum status replay_tables(struct replay *replay, const bool *wanted)
     all.filter = mem_zalloc(all.filter_bytes);
     replay_sort_init(&all.sort, run, replay->scratch->location, memory_bytes - all.filter_bytes);
     if (st == ST_OK) st = replay_each_batch(replay, note_batch, &all);
-    run_begin_stage(run, "applying the archive", replay->base.range_count);
-    if (st == ST_OK) st = run_parallel(run, replay->base.range_count, rewrite_range, &all);
+    if (st == ST_OK) st = rewrite_ranges(&all);
     if (st == ST_OK && all.files != NULL) st = rewrite_chunks(&all);
     if (st == ST_OK) st = merge_all(&all);
     if (st == ST_OK && all.files != NULL) st = block_list_finish(&all.chunks, &run->err);

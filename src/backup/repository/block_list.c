@@ -68,6 +68,17 @@ enum status block_list_add_block(struct block_list_writer *w, const struct table
     return add_entry(w, &entry, block->block.size, err);
 }
 
+enum status block_list_add_blocks(struct block_list_writer *w, struct bytes encoded, struct error *err)
+{
+    enum status st = ST_OK;
+    for (struct reader in = reader_of(encoded); st == ST_OK && reader_left(&in) != 0;) {
+        struct table_block block = table_block_get(&in);
+        st = in.failed ? error_set(err, ST_CORRUPT, "a list of blocks is cut short")
+                       : block_list_add_block(w, &block, err);
+    }
+    return st;
+}
+
 enum status block_list_add_chunk(struct block_list_writer *w, const struct chunk_block *chunk, struct error *err)
 {
     struct buf entry = {0};

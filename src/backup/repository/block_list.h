@@ -20,6 +20,7 @@ struct block_list_writer {
     unsigned height;
 };
 enum status block_list_add_block(struct block_list_writer *w, const struct table_block *block, struct error *err);
+enum status block_list_add_blocks(struct block_list_writer *w, struct bytes encoded, struct error *err);
 enum status block_list_add_chunk(struct block_list_writer *w, const struct chunk_block *chunk, struct error *err);
 enum status block_list_finish(struct block_list_writer *w, struct error *err);
 void block_list_writer_deinit(struct block_list_writer *w);

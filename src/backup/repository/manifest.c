@@ -5,6 +5,7 @@
  *   format 2:    count, ranges | the tree of the chunks
  *   range:       table | lo | tree
  *   tree:        blocks | keys | bytes | root lp
+ *   format 3:    as format 2, but each range goes on: is a layer u8 | if so: its set's hash (32) | size | replaced keys
  *   table block: hash (32) | size | keys | continues u8
  *   chunk:       hash (32) | size | blob id (16) | index | data slots u8 | parity slots u8
  *   format 1:    count, table blocks, each with its table after its size | count, chunks
@@ -19,6 +20,7 @@
 #include "backup/protocol.h"
 #include "base/mem.h"
 #include "blob/digest.h"
+#include "model/txn/txn_stamp.h"
 
 #define MAGIC BYTES_LIT("CAIRNBAK")
 enum { FLAT_RANGE_BLOCKS = 256 }; /* a flat manifest is read as ranges of about so many blocks */
@@ -146,7 +148,7 @@ static void decode_flat(struct reader *in, struct backup_manifest *out)
     buf_deinit(&entry);
 }
 
-/* ---- format 2 ---- */
+/* ---- formats 2 and 3 ---- */
 
 static void put_tree(const struct manifest_range *range, struct buf *out)
 {
@@ -156,13 +158,22 @@ static void put_tree(const struct manifest_range *range, struct buf *out)
     buf_put_lp(out, buf_view(&range->root));
 }
 
-static void encode_trees(const struct backup_manifest *manifest, struct buf *out)
+void range_tree_put(const struct manifest_range *range, struct buf *out)
+{
+    put_tree(range, out);
+    buf_put_u8(out, range_is_layer(range));
+    if (!range_is_layer(range)) return;
+    block_ref_put(&range->replaced, out);
+    buf_put_varint(out, range->replaced_keys);
+}
+
+static void encode_trees(const struct backup_manifest *manifest, enum manifest_format format, struct buf *out)
 {
     buf_put_varint(out, manifest->range_count);
     for (size_t i = 0; i < manifest->range_count; i++) {
         buf_put_varint(out, manifest->ranges[i].table);
         point_put(&manifest->ranges[i].lo, out);
-        put_tree(&manifest->ranges[i], out);
+        (format == MANIFEST_LAYERS ? range_tree_put : put_tree)(&manifest->ranges[i], out);
     }
     put_tree(&manifest->chunks, out);
 }
@@ -179,15 +190,25 @@ static void take_tree(struct reader *in, struct manifest_range *out)
     if (out->blocks == 0 ? root.n != 0 : !index_node_open(root, &height, &entries)) in->failed = true;
 }
 
-static void decode_trees(struct reader *in, struct backup_manifest *out)
+void range_tree_get(struct reader *in, struct manifest_range *out)
+{
+    take_tree(in, out);
+    if (reader_u8(in) == 0) return;
+    out->replaced = block_ref_get(in);
+    out->replaced_keys = reader_varint(in);
+    if (out->replaced.size == 0 || out->replaced.size > CHANGED_SPANS_BYTES_MAX) in->failed = true;
+}
+
+static void decode_trees(struct reader *in, enum manifest_format format, struct backup_manifest *out)
 {
     struct buf ranges = {0};
     for (uint64_t left = reader_varint(in); left != 0 && !in->failed; left--) {
         uint64_t table = reader_varint(in);
         struct manifest_range *range = add_range(&ranges, table, out);
         range->lo = point_get(in);
-        take_tree(in, range);
-        in->failed = in->failed || table >= out->inventory.table_count;
+        (format == MANIFEST_LAYERS ? range_tree_get : take_tree)(in, range);
+        bool has_base = range != out->ranges && range[-1].table == range->table;
+        in->failed = in->failed || table >= out->inventory.table_count || (range_is_layer(range) && !has_base);
     }
     take_tree(in, &out->chunks);
 }
@@ -197,10 +218,11 @@ static void decode_trees(struct reader *in, struct backup_manifest *out)
 void backup_manifest_encode(const struct backup_manifest *manifest, struct buf *out)
 {
     ASSERT(out->n == 0);
+    enum manifest_format format = backup_manifest_has_layers(manifest) ? MANIFEST_LAYERS : MANIFEST_TREES;
     buf_put_bytes(out, MAGIC);
-    buf_put_u8(out, MANIFEST_TREES);
+    buf_put_u8(out, (uint8_t)format);
     buf_put_lp(out, buf_view(&manifest->inventory.encoded));
-    encode_trees(manifest, out);
+    encode_trees(manifest, format, out);
     struct digest_value checksum = digest_of(DIGEST_SHA256, buf_view(out));
     buf_put_bytes(out, digest_view(&checksum));
 }
@@ -216,14 +238,28 @@ enum status backup_manifest_decode(struct bytes encoded, struct backup_manifest 
     if (memcmp(checksum.bytes, encoded.p + covered.n, BLOCK_HASH_BYTES) != 0)
         return error_set(err, ST_CORRUPT, "its manifest fails its checksum");
     uint8_t format = reader_u8(&in);
-    if (format != MANIFEST_FLAT && format != MANIFEST_TREES)
+    if (format < MANIFEST_FLAT || format > MANIFEST_LAYERS)
         return error_set(err, ST_VERSION, "it was made by a later version of Cairn");
     if (!inventory_decode(reader_lp(&in), &out->inventory)) in.failed = true;
     else if (format == MANIFEST_FLAT) decode_flat(&in, out);
-    else decode_trees(&in, out);
+    else decode_trees(&in, format, out);
     if (reader_done(&in)) return ST_OK;
     backup_manifest_deinit(out);
     return error_set(err, ST_CORRUPT, "its manifest can't be decoded");
+}
+
+uint64_t ranges_count_keys(const struct manifest_range *ranges, size_t count)
+{
+    uint64_t keys = 0;
+    for (size_t i = 0; i < count; i++) keys += ranges[i].keys - ranges[i].replaced_keys;
+    return keys;
+}
+
+bool backup_manifest_has_layers(const struct backup_manifest *manifest)
+{
+    for (size_t i = 0; i < manifest->range_count; i++)
+        if (range_is_layer(&manifest->ranges[i])) return true;
+    return false;
 }
 
 uint64_t backup_manifest_blocks(const struct backup_manifest *manifest)

@@ -4,6 +4,7 @@
 #include "backup/repository/block_list.h"
 #include "backup/restore/restore_internal.h"
 #include "blob/digest.h"
+#include "model/txn/txn_stamp.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -31,6 +32,7 @@ static void check_same(const struct manifest_range *a, const struct manifest_ran
     ASSERT(a->table == b->table && point_equal(&a->lo, &b->lo));
     ASSERT(a->blocks == b->blocks && a->keys == b->keys && a->bytes == b->bytes);
     ASSERT(bytes_equal(buf_view(&a->root), buf_view(&b->root)));
+    ASSERT(a->replaced.size == b->replaced.size && a->replaced_keys == b->replaced_keys);
 }
 
 static void decode_manifest(enum manifest_format format, struct bytes inventory, struct bytes rest)
@@ -83,7 +85,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct buf inventory = {0};
     struct key_record record;
     put_inventory_of_one_table(&inventory);
-    for (enum manifest_format format = MANIFEST_FLAT; format <= MANIFEST_TREES; format++) {
+    for (enum manifest_format format = MANIFEST_FLAT; format <= MANIFEST_LAYERS; format++) {
         decode_manifest(format, (struct bytes){0}, input);
         decode_manifest(format, buf_view(&inventory), input);
     }
@@ -93,6 +95,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct reader in = reader_of(input);
     (void)import_target_get(&in, &(struct import_target){0});
     for (in = reader_of(input); key_record_get(&in, &record);) ASSERT(key_record_type(&record) != NULL);
+    in = reader_of(input);
+    for (struct row_span span; row_span_get(&in, &span);) ASSERT(span.lo.n != 0);
     struct buf dropped_tables = {0};
     (void)inventory_decode_dropped(input, &dropped_tables);
     buf_deinit(&dropped_tables);

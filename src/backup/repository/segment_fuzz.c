@@ -102,8 +102,11 @@ static void parse_report(struct bytes input)
 static void decode_memos(struct bytes input)
 {
     struct copy_memo memo;
-    for (struct reader in = reader_of(input); copy_memo_get(&in, &memo);)
-        ASSERT(memo.subject.n != 0 && (memo.blocks == 0) == (memo.root.n == 0));
+    struct range_copy copy;
+    for (struct reader in = reader_of(input); copy_memo_get(&in, &memo);) ASSERT(memo.subject.n != 0);
+    if (range_copy_decode(input, &copy)) ASSERT(copy.tree_count != 0 && !range_is_layer(&copy.trees[0]));
+    for (size_t i = 0; i < copy.tree_count; i++) ASSERT((copy.trees[i].blocks == 0) == (copy.trees[i].root.n == 0));
+    range_copy_deinit(&copy);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -52,6 +52,12 @@ static enum status check_backup(struct restore *r)
 {
     char name[BACKUP_NAME_BYTES];
     backup_name(r->manifest->inventory.moment, name);
+    if (r->cluster_version < FEATURE_RANGE_STAMPS && backup_manifest_has_layers(r->manifest)) {
+        if (r->run->options.via == VIA_NODES)
+            return cluster_version_require(r->cluster_version, FEATURE_RANGE_STAMPS, "--via nodes, with this backup",
+                                           &r->run->err);
+        r->run->options.via = VIA_CLIENT;
+    }
     enum status st = dispatch_begin(r->run, &(struct storage_name){MANIFESTS, name});
     if (st == ST_OK) st = check_blocks(r->run, r->manifest, (struct block_choice){has_table, has_chunk, r});
     r->run->progress.bytes = 0;

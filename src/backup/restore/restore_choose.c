@@ -7,6 +7,7 @@
 #include "backup/protocol.h"
 #include "backup/replay/replay.h"
 #include "backup/repository/block_list.h"
+#include "backup/repository/row_set.h"
 #include "backup/restore/restore_internal.h"
 #include "backup/restore/restored_roles.h"
 #include "base/mem.h"
@@ -58,29 +59,51 @@ static enum status replay_if_needed(struct restore *r, const char *name)
     return st;
 }
 
+struct record_walk {
+    enum status (*each)(struct restore *r, void *ctx, const struct key_record *record, bool *stop);
+    void *ctx;
+    bool has_stopped;
+};
+
+static enum status walk_records(struct restore *r, size_t index, struct record_walk *walk)
+{
+    struct block_list_cursor cursor = {r->run, &r->manifest->ranges[index]};
+    struct partitioner by = r->manifest->inventory.tables[cursor.range->table].definition.by;
+    struct row_set replaced = {0};
+    struct buf content = {0};
+    struct key_record record;
+    struct error *err = &r->run->err;
+    enum status st = row_set_read_replacing(r->run, r->manifest, index, &replaced, err);
+    bool stop = false, ignored;
+    for (struct block_ref block; st == ST_OK && !stop && block_list_has_more(&cursor);) {
+        buf_clear(&content);
+        st = block_list_next_ref(&cursor, &block, err);
+        if (st == ST_OK) st = repository_get_block(r->run, &block, &content, err);
+        if (st == ST_OK) st = row_set_remove_from(r->run, &replaced, by, &content, NULL, err);
+        for (struct reader in = reader_of(buf_view(&content)); st == ST_OK && !stop && key_record_get(&in, &record);)
+            st = walk->each(r, walk->ctx, &record,
+                            r->replay == NULL ? &stop : &ignored); /* the archive's are in no order */
+    }
+    walk->has_stopped = walk->has_stopped || stop;
+    block_list_cursor_deinit(&cursor);
+    row_set_deinit(&replaced);
+    buf_deinit(&content);
+    return st;
+}
+
+/* After a stop, the layers of the same partition may still have smaller keys. */
 enum status restore_each_record(struct restore *r, const char *table,
                                 enum status (*each)(struct restore *r, void *ctx, const struct key_record *record,
                                                     bool *stop),
                                 void *ctx)
 {
-    struct buf content = {0};
-    struct key_record record;
+    struct record_walk walk = {each, ctx};
     enum status st = replay_if_needed(r, table);
-    bool stop = false, ignored;
-    for (size_t i = 0; st == ST_OK && !stop && i < r->manifest->range_count; i++) {
-        struct block_list_cursor cursor = {r->run, &r->manifest->ranges[i]};
-        if (strcmp(restore_local_name(r, cursor.range->table), table) != 0) continue;
-        for (struct block_ref block; st == ST_OK && !stop && block_list_has_more(&cursor);) {
-            buf_clear(&content);
-            st = block_list_next_ref(&cursor, &block, &r->run->err);
-            if (st == ST_OK) st = repository_get_block(r->run, &block, &content, &r->run->err);
-            for (struct reader in = reader_of(buf_view(&content));
-                 st == ST_OK && !stop && key_record_get(&in, &record);)
-                st = each(r, ctx, &record, r->replay == NULL ? &stop : &ignored); /* the archive's are in no order */
-        }
-        block_list_cursor_deinit(&cursor);
+    for (size_t i = 0; st == ST_OK && i < r->manifest->range_count; i++) {
+        const struct manifest_range *range = &r->manifest->ranges[i];
+        if (walk.has_stopped && !range_is_layer(range)) break;
+        if (strcmp(restore_local_name(r, range->table), table) == 0) st = walk_records(r, i, &walk);
     }
-    buf_deinit(&content);
     return st;
 }
 

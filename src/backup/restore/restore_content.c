@@ -1,8 +1,10 @@
 /* restore_content.c - walks the lists of a backup's chunks and blocks, and has them written into the cluster by tasks.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "backup/repository/block_list.h"
+#include "backup/repository/row_set.h"
 #include "backup/restore/restore_internal.h"
 #include "backup/task/task.h"
+#include "base/buf_array.h"
 #include "base/mem.h"
 
 enum { BLOBS_PER_REQUEST = 1000, LANES_PER_RANGE = 3 };
@@ -121,16 +123,32 @@ static enum status take_blocks(struct range_feed *feed, bool whole_keys, struct 
     return st;
 }
 
+/* Returns the kind of the range's tasks. */
+static enum task_kind put_header(const struct restore *r, const struct manifest_range *range,
+                                 const struct import_target *target, struct buf *out)
+{
+    struct buf sets = {0}, encoded = {0};
+    replacing_sets(r->manifest, (size_t)(range - r->manifest->ranges), &sets);
+    enum task_kind kind = sets.n != 0 ? TASK_RESTORE_OTHERS : TASK_RESTORE_RANGE;
+    for (size_t i = 0; i < BUF_COUNT(sets, struct block_ref); i++)
+        block_ref_put(&BUF_ITEMS(sets, struct block_ref)[i], &encoded);
+    if (kind == TASK_RESTORE_OTHERS) buf_put_lp(out, buf_view(&encoded));
+    import_target_put(target, out);
+    buf_deinit(&sets);
+    buf_deinit(&encoded);
+    return kind;
+}
+
 /* The records of a key must arrive in order, so a lane whose blocks end within a key keeps its turn until the key is complete. */
-static enum status drain_feed(struct range_feed *feed, const struct import_target *target, const char *name,
+static enum status drain_feed(const struct restore *r, struct range_feed *feed, const struct import_target *target,
                               struct error *err)
 {
-    struct backup_run *run = feed->cursor.run;
-    struct task_call call = {TASK_RESTORE_RANGE, .table = target->table, .at = &feed->cursor.range->lo};
+    struct backup_run *run = r->run;
+    const struct manifest_range *range = feed->cursor.range;
     struct buf header = {0}, blocks = {0};
+    struct task_call call = {put_header(r, range, target, &header), .table = target->table, .at = &range->lo};
     bool has_turn = false;
     enum status st;
-    import_target_put(target, &header);
     do {
         buf_clear(&blocks);
         if (!has_turn) turn_take(&feed->turns);
@@ -141,7 +159,7 @@ static enum status drain_feed(struct range_feed *feed, const struct import_targe
             st = dispatch_blocks(run, &call, buf_view(&header), (void *)blocks.p, blocks.n / sizeof feed->next, err);
     } while (st == ST_OK && blocks.n != 0);
     if (st != ST_OK) { /* before another lane can write the rest of the key */
-        error_prefix(err, st, "table '%s': ", name);
+        error_prefix(err, st, "table '%s': ", r->tables[range->table].name);
         run_fail(run, st, err);
     }
     if (has_turn) turn_give(&feed->turns);
@@ -160,23 +178,31 @@ static enum status restore_range(void *ctx, size_t index, struct error *err)
     uint32_t table = feed->cursor.range->table;
     if (!feed->has_next && !block_list_has_more(&feed->cursor)) return ST_OK;
     struct import_target target = restore_target(r, table);
-    return drain_feed(feed, &target, r->tables[table].name, err);
+    return drain_feed(r, feed, &target, err);
 }
 
-enum status restore_ranges(struct restore *r)
+static enum status restore_trees(struct restore *r, bool are_layers)
 {
     const struct backup_manifest *manifest = r->manifest;
     struct range_feeds all = {r, mem_zalloc((manifest->range_count + 1) * sizeof *all.feeds)};
-    uint64_t blocks = 0;
     for (size_t i = 0; i < manifest->range_count; i++) {
         const struct manifest_range *range = &manifest->ranges[i];
-        if (!r->tables[range->table].chosen) continue;
-        all.feeds[all.count++].cursor = (struct block_list_cursor){r->run, range};
-        blocks += range->blocks;
+        if (r->tables[range->table].chosen && range_is_layer(range) == are_layers)
+            all.feeds[all.count++].cursor = (struct block_list_cursor){r->run, range};
     }
-    run_begin_stage(r->run, "restoring tables", blocks);
     enum status st = run_parallel(r->run, all.count * LANES_PER_RANGE, restore_range, &all);
     for (size_t i = 0; i < all.count; i++) block_list_cursor_deinit(&all.feeds[i].cursor);
     mem_free(all.feeds);
     return st;
+}
+
+/* Layers come last. Their keys are scattered, so the runs of the first trees would no longer fall into gaps. */
+enum status restore_ranges(struct restore *r)
+{
+    uint64_t blocks = 0;
+    for (size_t i = 0; i < r->manifest->range_count; i++)
+        if (r->tables[r->manifest->ranges[i].table].chosen) blocks += r->manifest->ranges[i].blocks;
+    run_begin_stage(r->run, "restoring tables", blocks);
+    enum status st = restore_trees(r, false);
+    return st == ST_OK ? restore_trees(r, true) : st;
 }

@@ -95,7 +95,7 @@ const char *restore_local_name(const struct restore *r, uint32_t table);
 enum status restore_choose(struct restore *r);
 /* With a replay: has the chosen tables replayed. */
 enum status restore_replay_chosen(struct restore *r);
-/* Calls `each` for the records of a table of the backup. It may set *stop if it needs no greater keys. */
+/* Calls `each` for the records of a table of the backup, whose keys may not rise. It may set *stop if it needs no greater keys. */
 enum status restore_each_record(struct restore *r, const char *table,
                                 enum status (*each)(struct restore *r, void *ctx, const struct key_record *record,
                                                     bool *stop),

@@ -17,7 +17,9 @@ enum status task_execute(struct backup_run *run, struct bytes request, struct bu
                                                           [TASK_COPY_CHUNK] = task_copy_chunk,
                                                           [TASK_CHECK] = task_check,
                                                           [TASK_RESTORE_RANGE] = task_restore_range,
-                                                          [TASK_RESTORE_CHUNK] = task_restore_chunk};
+                                                          [TASK_RESTORE_CHUNK] = task_restore_chunk,
+                                                          [TASK_COPY_ROWS] = task_copy_rows,
+                                                          [TASK_RESTORE_OTHERS] = task_restore_others};
     struct task t = {run, reader_of(request), .err = err, .began_ns = run_now_ns(run)};
     uint64_t kind = reader_varint(&t.in), block_bytes = reader_varint(&t.in);
     t.bytes_max = reader_varint(&t.in);

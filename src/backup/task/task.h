@@ -12,14 +12,26 @@
  *   CHECK           table blocks                                               how many were checked
  *   RESTORE_RANGE   struct import_target, table blocks                         how many were restored
  *   RESTORE_CHUNK   a chunk, with the id and layout that it gets               -
+ *   COPY_ROWS       as COPY_RANGE up to its cursor; lo, the table's kind and   how many spans are done; as COPY_RANGE
+ *                   argument, whether no more spans follow u8, spans
+ *   RESTORE_OTHERS  the blocks of sets of keys lp; as RESTORE_RANGE            as RESTORE_RANGE, which leaves out those keys
  *
- * A request begins with its kind, the bytes of a block and the bytes of a task. An answer begins with struct task_counts. */
+ * A request begins with its kind, the bytes of a block and the bytes of a task. An answer begins with struct task_counts.
+ * The last two kinds are from cluster version 7. */
 #ifndef CAIRN_BACKUP_TASK_TASK_H
 #define CAIRN_BACKUP_TASK_TASK_H
 
 #include "backup/backup_internal.h"
 
-enum task_kind { TASK_COPY_RANGE, TASK_COPY_CHUNK, TASK_CHECK, TASK_RESTORE_RANGE, TASK_RESTORE_CHUNK };
+enum task_kind {
+    TASK_COPY_RANGE,
+    TASK_COPY_CHUNK,
+    TASK_CHECK,
+    TASK_RESTORE_RANGE,
+    TASK_RESTORE_CHUNK,
+    TASK_COPY_ROWS,
+    TASK_RESTORE_OTHERS
+};
 
 enum {
     TASK_BLOCKS_AT_ONCE = 8, /* that one task reads from the storage or writes to it */
@@ -50,20 +62,28 @@ bool task_is_spent(const struct task *t);
 enum status task_malformed(struct task *t);
 
 enum status task_copy_range(struct task *t);
+enum status task_copy_rows(struct task *t);
 enum status task_copy_chunk(struct task *t);
 enum status task_check(struct task *t);
 enum status task_restore_range(struct task *t);
+enum status task_restore_others(struct task *t);
 enum status task_restore_chunk(struct task *t);
 
 /* Where the copy of a range goes on. A task ends between pages, and blocks end elsewhere, so the records that follow the last
  * whole block travel with the position: the blocks then do not depend on where tasks end. */
 struct copy_cursor {
-    struct bytes position; /* empty: the range is complete */
+    struct bytes
+        position; /* empty: the range is complete. In COPY_ROWS: where the first span goes on; empty: at its start */
     struct bytes records;
     bool continues; /* as in the table block that they begin */
 };
-void copy_cursor_put(const struct copy_cursor *cursor, struct buf *out);
-struct copy_cursor copy_cursor_get(struct reader *in);
+/* The request of a COPY_RANGE or COPY_ROWS, up to its cursor. */
+void copy_request_put(enum put_mode mode, const struct inventory_table *table, hlc_t moment, const struct point *until,
+                      const struct copy_cursor *cursor, struct buf *out);
+/* Takes the table blocks that it has stored, and the next cursor; both borrow from the call. It lowers *expiry_ms. */
+struct task_call;
+enum status copy_answer_take(struct task_call *call, struct bytes *out_blocks, struct copy_cursor *out_cursor,
+                             uint64_t *expiry_ms, struct error *err);
 
 /* ---- dispatch.c: handing them out ---- */
 

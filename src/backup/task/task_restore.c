@@ -11,8 +11,10 @@
  * whole. A key that exists is skipped. A request can therefore be repeated, and a late duplicate harms nothing. The
  * salt is kept in the catalog until the restore ends, which is what `--resume` relies on. While it is there, nodes
  * delete no expired documents or items, whose index entries may be yet to come. */
+#include "backup/repository/row_set.h"
 #include "backup/restore/restore_internal.h"
 #include "backup/task/task.h"
+#include "base/buf_array.h"
 
 /* A group of short strings makes one bulk run, which each replica stores as a file. */
 enum { GROUP_AVERAGE_BLOCKS = 36, GROUP_BLOCKS_MAX = 64 };
@@ -71,11 +73,14 @@ enum status task_check(struct task *t)
     return st;
 }
 
-static enum status import_group(struct task *t, struct translator *translator, const struct block_group *group)
+static enum status import_group(struct task *t, struct translator *translator, const struct row_set *left_out,
+                                struct block_group *group)
 {
     const struct import_target *target = translator->target;
     struct buf body = {0};
-    enum status st = ST_OK;
+    uint64_t left_out_keys = 0;
+    enum status st = row_set_remove_from(t->run, left_out, target->source, &group->records, &left_out_keys, t->err);
+    if (st != ST_OK) return st;
     buf_put_varint(&body, target->table);
     buf_put_varint(&body, target->source.kind);
     buf_put_varint(&body, target->source.argument);
@@ -86,6 +91,7 @@ static enum status import_group(struct task *t, struct translator *translator, c
     } else {
         buf_put_bytes(&body, buf_view(&group->records));
         for (size_t i = 0; i < group->count; i++) translator->keys += group->blocks[i].keys;
+        translator->keys -= left_out_keys;
     }
     t->counts.bytes += body.n - header;
     if (st == ST_OK && body.n != header) st = run_call(t->run, "import", &body, NULL, t->err);
@@ -93,7 +99,7 @@ static enum status import_group(struct task *t, struct translator *translator, c
     return st;
 }
 
-enum status task_restore_range(struct task *t)
+static enum status restore_blocks(struct task *t, const struct row_set *left_out)
 {
     struct import_target target;
     struct translator translator = {t->run, &target};
@@ -103,7 +109,7 @@ enum status task_restore_range(struct task *t)
     /* It does not end while the translator holds the first part of a value. */
     for (bool more = true; st == ST_OK && more;) {
         st = read_group(t, &group);
-        if (st == ST_OK) st = import_group(t, &translator, &group);
+        if (st == ST_OK) st = import_group(t, &translator, left_out, &group);
         done += group.count;
         more = reader_left(&t->in) != 0 && (!task_is_spent(t) || translator.long_value.n != 0);
     }
@@ -111,6 +117,29 @@ enum status task_restore_range(struct task *t)
     buf_put_varint(&t->out, done);
     translator_deinit(&translator);
     buf_deinit(&group.records);
+    return st;
+}
+
+enum status task_restore_range(struct task *t) { return restore_blocks(t, &(struct row_set){0}); }
+
+enum status task_restore_others(struct task *t)
+{
+    struct row_set left_out = {0};
+    struct buf sets = {0};
+    uint64_t bytes = 0;
+    struct reader in = reader_of(reader_lp(&t->in));
+    while (!in.failed && reader_left(&in) != 0) {
+        struct block_ref set = block_ref_get(&in);
+        buf_put(&sets, &set, sizeof set);
+        bytes += set.size;
+    }
+    enum status st = in.failed || bytes > CHANGED_SPANS_BYTES_MAX ? task_malformed(t) : ST_OK;
+    if (st == ST_OK)
+        st = row_set_read(t->run, BUF_ITEMS(sets, struct block_ref), BUF_COUNT(sets, struct block_ref), &left_out,
+                          t->err);
+    if (st == ST_OK) st = restore_blocks(t, &left_out);
+    row_set_deinit(&left_out);
+    buf_deinit(&sets);
     return st;
 }
 

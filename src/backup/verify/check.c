@@ -23,6 +23,7 @@ struct block_check {
     struct block_choice choice;
     struct damage *damage; /* NULL: the first damage ends the check */
     struct block_list_cursor cursor;
+    bool owes_set;     /* the cursor is of a layer, whose set of keys comes first */
     size_t next_range; /* range_count stands for the chunks */
     struct turns turns;
 };
@@ -36,13 +37,14 @@ static bool has_table(const struct block_check *c, uint32_t table)
 static bool find_more(struct block_check *c)
 {
     const struct backup_manifest *manifest = c->manifest;
-    while (c->cursor.range == NULL || !block_list_has_more(&c->cursor)) {
+    while (c->cursor.range == NULL || !(c->owes_set || block_list_has_more(&c->cursor))) {
         if (c->next_range > manifest->range_count) return false;
         size_t next = c->next_range++;
         if (next < manifest->range_count && !has_table(c, manifest->ranges[next].table)) continue;
         const struct manifest_range *range = next < manifest->range_count ? &manifest->ranges[next] : &manifest->chunks;
         block_list_cursor_deinit(&c->cursor);
         c->cursor = (struct block_list_cursor){c->run, range};
+        c->owes_set = range_is_layer(range);
     }
     return true;
 }
@@ -60,7 +62,11 @@ static enum status take_blocks(struct block_check *c, struct buf *out, struct er
         struct table_block block = {0};
         struct chunk_block chunk = {0};
         bool is_chunk = c->cursor.range == &c->manifest->chunks;
-        st = is_chunk ? block_list_next_chunk(&c->cursor, &chunk, err) : block_list_next_block(&c->cursor, &block, err);
+        if (c->owes_set) block.block = c->cursor.range->replaced;
+        else
+            st = is_chunk ? block_list_next_chunk(&c->cursor, &chunk, err)
+                          : block_list_next_block(&c->cursor, &block, err);
+        c->owes_set = false;
         if (st == ST_CORRUPT && c->damage != NULL) { /* a node of the index: on to the next range */
             note_damage(c->damage, err);
             c->damage->blocks++;
@@ -124,7 +130,8 @@ static enum status run_check(struct block_check c)
     const struct backup_manifest *manifest = c.manifest;
     uint64_t total = manifest->chunks.blocks;
     for (size_t i = 0; i < manifest->range_count; i++)
-        if (has_table(&c, manifest->ranges[i].table)) total += manifest->ranges[i].blocks;
+        if (has_table(&c, manifest->ranges[i].table))
+            total += manifest->ranges[i].blocks + range_is_layer(&manifest->ranges[i]);
     run_begin_stage(run, "checking", total);
     enum status st = run_parallel(run, run_lanes(run), check_until_done, &c);
     block_list_cursor_deinit(&c.cursor);

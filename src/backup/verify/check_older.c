@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Reading all backups could take as many times longer than reading one as there are backups. So each verification reads every
- * manifest and index node, and looks all blocks up in a listing, which finds what is missing. Of the blocks that the newest backup
+ * manifest and every distinct tree's index nodes, and looks all blocks up in a listing, which finds what is missing. Of the blocks that the newest backup
  * lacks it reads some *shares*, which their hashes define, and the next verification goes on with the next share. Backups share
  * their blocks, so once the verified one is damaged, all shares are read.
  *
@@ -16,6 +16,7 @@
 #include <stdlib.h>
 
 #include "backup/repository/block_list.h"
+#include "backup/repository/seen_trees.h"
 #include "backup/task/task.h"
 #include "backup/verify/findings.h"
 #include "base/buf_array.h"
@@ -41,6 +42,7 @@ struct older_check {
     struct buf batch;    /* struct block_ref: to be read */
     struct error damage; /* of the backup that is being checked */
     bool lacks_report;
+    struct seen_trees whole; /* of the last backup in which this pass has found no damage */
 };
 
 static int compare_fronts(const void *a, const void *b)
@@ -134,19 +136,25 @@ static void note_read(void *ctx, const struct block_ref *block)
     if (listed != NULL) listed->is_read = true;
 }
 
+static enum status check_block(struct older_check *c, const struct block_ref *block, bool is_newest)
+{
+    if (!is_in_pass(c, block)) return ST_OK;
+    const struct listed_block *listed = find_listed(c, block);
+    if (is_newest) note_read(c, block);
+    else if (listed == NULL || (!listed->is_read && (listed->is_reported || has_turn(c, block))))
+        buf_put(&c->batch, block, sizeof *block);
+    return BUF_COUNT(c->batch, struct block_ref) == TASK_BLOCKS_MAX ? read_batch(c) : ST_OK;
+}
+
 static enum status check_range(struct older_check *c, const struct manifest_range *range, bool is_newest)
 {
     struct block_list_cursor cursor = {c->run, range, note_read, c};
     struct block_ref block;
-    enum status st = ST_OK;
+    enum status st = range_is_layer(range) ? check_block(c, &range->replaced, is_newest) : ST_OK;
+    if (seen_trees_have(&c->whole, range)) return st;
     while (st == ST_OK && c->damage.status == ST_OK && block_list_has_more(&cursor)) {
         st = run_must_stop(c->run) ? ST_STOPPED : block_list_next_ref(&cursor, &block, &c->run->err);
-        if (st != ST_OK || !is_in_pass(c, &block)) continue;
-        const struct listed_block *listed = find_listed(c, &block);
-        if (is_newest) note_read(c, &block);
-        else if (listed == NULL || (!listed->is_read && (listed->is_reported || has_turn(c, &block))))
-            buf_put(&c->batch, &block, sizeof block);
-        if (BUF_COUNT(c->batch, struct block_ref) == TASK_BLOCKS_MAX) st = read_batch(c);
+        if (st == ST_OK) st = check_block(c, &block, is_newest);
     }
     block_list_cursor_deinit(&cursor);
     return st;
@@ -180,6 +188,7 @@ static enum status check_backup(struct older_check *c, size_t index, bool is_new
         st = check_range(c, &manifest.ranges[i], is_newest);
     if (st == ST_OK) st = check_range(c, &manifest.chunks, is_newest);
     if (st == ST_OK) st = read_batch(c);
+    if (st == ST_OK && c->damage.status == ST_OK) seen_trees_take(&c->whole, &manifest);
     backup_manifest_deinit(&manifest);
     if (st == ST_NOT_FOUND) return ST_OK; /* it was removed meanwhile */
     /* A sealed manifest that has lost its beginning looks like one with another key. */
@@ -188,21 +197,22 @@ static enum status check_backup(struct older_check *c, size_t index, bool is_new
     return judge_damage(c, index);
 }
 
-/* It can only be guessed from the manifests how many blocks they share, so this assumes that they share none. */
+/* It can only be guessed from the manifests how many blocks different trees share, so this assumes that they share none. */
 static enum status choose_digits(struct older_check *c)
 {
-    size_t count = c->names->n / BACKUP_NAME_BYTES;
-    enum status st = ST_NOT_FOUND;
+    struct seen_trees seen = {0};
+    enum status st = ST_OK;
     uint64_t blocks = 0;
-    for (size_t i = count; st != ST_OK && i-- != 0;) {
-        struct backup_manifest newest;
-        st = backup_open(c->run, backup_name_at(c->names, i), &newest);
-        blocks = backup_manifest_blocks(&newest) * count;
-        backup_manifest_deinit(&newest);
-        if (st != ST_OK && st != ST_NOT_FOUND && st != ST_CORRUPT && st != ST_DENIED && st != ST_VERSION) return st;
+    for (size_t i = 0; st == ST_OK && i < c->names->n / BACKUP_NAME_BYTES; i++) {
+        struct backup_manifest manifest;
+        st = backup_open(c->run, backup_name_at(c->names, i), &manifest);
+        blocks += seen_trees_count_other_blocks(&seen, &manifest);
+        seen_trees_take(&seen, &manifest);
+        if (st == ST_NOT_FOUND || st == ST_CORRUPT || st == ST_DENIED || st == ST_VERSION) st = ST_OK;
     }
+    seen_trees_deinit(&seen);
     while (c->digits < DIGITS_MAX && blocks >> 4 * c->digits > c->run->options.limits.prune_blocks) c->digits++;
-    return ST_OK;
+    return st;
 }
 
 enum status check_older_backups(struct backup_run *run, const char *verified, struct findings *findings)
@@ -223,6 +233,7 @@ enum status check_older_backups(struct backup_run *run, const char *verified, st
         if (st == ST_OK && verified != NULL) st = check_backup(&c, older, true);
         if (c.shares == 0) choose_shares(&c);
         for (size_t i = older; st == ST_OK && i != 0; i--) st = check_backup(&c, i - 1, false);
+        seen_trees_deinit(&c.whole);
     }
     for (size_t i = 0; i < older && !findings->has_whole_backup; i++)
         findings->has_whole_backup = !findings_have_backup(findings, ms_of_name(backup_name_at(&names, i)));

@@ -273,12 +273,9 @@ static void print_projects(const struct inventory *inventory)
 
 static void print_backup(const char *name, const struct backup_manifest *manifest)
 {
-    uint64_t keys = 0, table_bytes = 0;
+    uint64_t keys = ranges_count_keys(manifest->ranges, manifest->range_count), table_bytes = 0;
     char texts[3][32];
-    for (size_t i = 0; i < manifest->range_count; i++) {
-        keys += manifest->ranges[i].keys;
-        table_bytes += manifest->ranges[i].bytes;
-    }
+    for (size_t i = 0; i < manifest->range_count; i++) table_bytes += manifest->ranges[i].bytes;
     printf("%-20s  %5zu  %15s  %10s  %10s\n", name, manifest->inventory.node_count, cli_thousands(keys, texts[0]),
            cli_bytes(table_bytes, texts[1]), cli_bytes(manifest->chunks.bytes, texts[2]));
     print_projects(&manifest->inventory);

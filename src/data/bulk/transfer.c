@@ -167,15 +167,55 @@ enum status data_export(struct data_session *s, const struct data_export *reques
     return call_export(s, request, request->keys_only ? TXN_FLAG_KEYS_ONLY : 0, out, err);
 }
 
+/* Another replica may lead by now, or the pages may be gone. Then the changes are not known. */
+static enum status read_change_pages(struct data_session *s, struct data_export request, const struct point *at,
+                                     const struct change_pages *pages, struct buf *out, struct error *err)
+{
+    struct buf question = {0}, position = {0};
+    buf_put_u8(&question, STAMP_ASKS_PAGES);
+    change_pages_put(pages, &question);
+    export_position_put(&(struct export_position){*at, .element = buf_view(&question)}, &position);
+    request.position = buf_view(&position);
+    enum status st = call_export(s, &request, TXN_EXPORT_STAMP, out, err);
+    buf_deinit(&question);
+    buf_deinit(&position);
+    return st;
+}
+
+static enum status put_changes(struct data_session *s, const struct data_export *request, const struct point *at,
+                               struct reader answer, struct buf *out, struct error *err)
+{
+    hlc_t stamp = reader_varint(&answer);
+    uint64_t keys = reader_varint(&answer);
+    if (answer.failed) return ST_OK;
+    buf_put_varint(out, stamp);
+    buf_put_varint(out, keys);
+    struct change_pages pages = change_pages_get(&answer);
+    size_t known_at = out->n;
+    enum status st = ST_OK;
+    if (answer.failed) return ST_OK;
+    if (pages.first == pages.end) buf_put_u8(out, 1);
+    else st = read_change_pages(s, *request, at, &pages, out, err);
+    if (out->n != known_at) buf_put_bytes(out, reader_bytes(&answer, reader_left(&answer)));
+    return st;
+}
+
 enum status data_export_stamp(struct data_session *s, const struct data_export *request, struct buf *out,
                               struct error *err)
 {
     struct buf answer = {0};
+    struct export_position from;
+    struct reader position = reader_of(request->position);
+    bool has_question = export_position_get(&position, &from) && from.element.n != 0;
     enum status st = call_export(s, request, TXN_EXPORT_STAMP, &answer, err);
     struct reader in = reader_of(buf_view(&answer));
     bool has_whole_range = reader_u8(&in) != 0;
-    hlc_t stamp = reader_varint(&in);
-    if (has_whole_range && reader_done(&in) && stamp <= request->ts) buf_put_varint(out, stamp);
+    if (has_whole_range && has_question) {
+        st = put_changes(s, request, &from.at, in, out, err);
+    } else if (has_whole_range) {
+        hlc_t stamp = reader_varint(&in);
+        if (reader_done(&in) && stamp <= request->ts) buf_put_varint(out, stamp);
+    }
     buf_deinit(&answer);
     return st;
 }

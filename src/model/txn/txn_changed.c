@@ -245,7 +245,7 @@ enum status txn_op_changed(struct txn_run *run)
     e.ts = reader_varint(&kv->body);
     uint64_t bytes_max = reader_varint(&kv->body);
     struct bytes resume = reader_lp(&kv->body);
-    if (kv->body.failed || e.since >= e.ts || bytes_max == 0) return txn_malformed(run);
+    if (kv->body.failed || e.since > e.ts || bytes_max == 0) return txn_malformed(run);
     if (e.view->ts < e.ts) return ST_LOCKED;
     if (!txn_has_history(e.view, e.since)) return txn_verdict(run, VERDICT_TOO_OLD, 0);
     if (e.view->budget != NULL) return ST_TOO_LARGE; /* always a worker's job */

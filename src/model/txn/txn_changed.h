@@ -8,7 +8,8 @@
  *   CHANGED  since, read_ts, bytes_max, resume lp, changed keys        keys that are done       resume lp, key changes
  *
  * It only reads, and the caller must know that all commits up to read_ts have been written. It stops at the first key that lies in
- * another partition. `resume` is empty, or says where the first key that is not done goes on. */
+ * another partition. `resume` is empty, or says where the first key that is not done goes on. From cluster version 7, `since`
+ * may be read_ts, for a caller that takes every key as replaced. */
 #ifndef CAIRN_MODEL_TXN_CHANGED_H
 #define CAIRN_MODEL_TXN_CHANGED_H
 

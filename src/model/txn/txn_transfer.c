@@ -400,8 +400,8 @@ enum status txn_op_export(struct txn_run *run)
                      !(run->header.flags & TXN_EXPORT_STAMP);
     if (read_ts != 0 && !was_empty && !txn_has_history(view, read_ts)) return txn_verdict(run, VERDICT_TOO_OLD, 0);
     if (run->header.flags & TXN_EXPORT_STAMP) {
-        if (has_whole_range && view->counters->handover.state == HANDOVER_NONE) buf_put_u8(&run->rest, 1);
-        return ST_OK;
+        bool can_tell = has_whole_range && view->counters->handover.state == HANDOVER_NONE;
+        return can_tell ? txn_stamp_answer(view, from.element, &run->rest) : ST_OK;
     }
     if (view->budget != NULL) return ST_TOO_LARGE; /* always a worker's job */
 

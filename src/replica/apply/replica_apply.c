@@ -45,9 +45,10 @@ struct applying {
     uint64_t duplicates, forgotten;
     bool from_clients;
     hlc_t last_ts;
-    uint64_t *budget;       /* op_view's; NULL: anything may be gone through */
-    struct op_parts *parts; /* op_view's, if the entry has one op */
-    struct op_view *source; /* op_view's */
+    uint64_t *budget;         /* op_view's; NULL: anything may be gone through */
+    struct op_parts *parts;   /* op_view's, if the entry has one op */
+    struct op_view *source;   /* op_view's */
+    struct row_span ingested; /* as in struct applied_writes */
 };
 
 static void undo(struct applying *a)
@@ -248,7 +249,8 @@ static void commit_ops(struct applying *a, const struct entry *e)
     if (a->counters.last_delete != r->counters.last_delete) note_deletes(r, a->stage, a->counters.last_delete);
     if (a->counters.last_delete != r->counters.last_delete && a->stage->ranges.n != 0) host_flush_erased(r->host);
     if (r->counters.expires > 0 && replica_leads(r)) tell_expired(r, a->stage, a->last_ts);
-    write_stamp_note(r, a->stage, a->last_ts);
+    write_stamp_note(r, &(struct applied_writes){a->stage, a->ingested, e->term, e->ts, a->last_ts,
+                                                 a->counters.retention_ms == TXN_HELD_RETENTION_MS});
     if (r->is_watched) recent_writes_note(r, a->stage, a->last_ts);
     if (written_keys_are_listed(r)) written_keys_note(r, a->stage, a->ops, a->ran);
     stage_commit(a->stage);
@@ -431,10 +433,11 @@ static void long_end(struct long_run *o)
     permit_suspend(r);
     if (st == ST_OK && ingest_commit(&o->ingest, r->host->rows)) {
         queues(r)->ingested_index = e->index;
+        o->a.ingested = (struct row_span){buf_view(&o->ingest.lo), buf_view(&o->ingest.hi)};
         recent_writes_lose(r, buf_view(&o->ingest.lo), buf_view(&o->ingest.hi));
     }
     if (st == ST_OK && o->clone != NULL) clone_commit(o->clone, r);
-    if (st == ST_OK && long_ingests(o)) r->write_stamp = o->a.last_ts;
+    if (st == ST_OK && o->clone != NULL) r->write_stamp = o->a.last_ts;
     if (st == ST_OK && long_ingests(o)) written_keys_lose(r);
     if (st == ST_OK && long_ingests(o)) await_look_again(r); /* those rows are not in the stage */
     if (st == ST_OK) commit_ops(&o->a, e);

@@ -294,6 +294,7 @@ struct host {
     struct engine *engine;
     struct rows *rows;
     struct stage stage;
+    struct map changed_rows;   /* by the address of a replica: its list (txn/changed_rows.h) */
     struct list applied;       /* replicas whose applied row is to be put */
     uint64_t wrote_rows_ns;    /* when dirty rows were last given to the engine */
     bool engine_busy;          /* … and it refused them */

@@ -19,6 +19,7 @@
 #include "base/mutation.h"
 #include "replica/host/host_internal.h"
 #include "replica/repair/loss.h"
+#include "replica/txn/changed_rows.h"
 #include "replica/txn/node_time.h"
 #include "replica/txn/recent_writes.h"
 #include "replica/txn/txn_leader.h"
@@ -40,7 +41,7 @@ struct opening {
     /* what the worker read */
     enum status status;
     struct error err;
-    struct buf applied, fence;
+    struct buf applied, fence, changed_rows;
     struct buf windows; /* lp key, lp row, … */
     uint64_t bytes;
     /* entries after the applied index */
@@ -88,6 +89,7 @@ static void read_rows(struct env_job *job)
     if (o->status != ST_OK || o->applied.n == 0) return;
     o->status = read_windows(o);
     if (o->status == ST_OK) o->status = read_row(o, SYSTEM_FENCE, &o->fence);
+    if (o->status == ST_OK) o->status = read_row(o, SYSTEM_CHANGED_ROWS, &o->changed_rows);
     o->bytes = host_range_bytes(o->host->engine, o->spec.table, &o->spec.lo, &o->spec.hi);
 }
 
@@ -99,6 +101,7 @@ static void opening_free(struct opening *o)
 {
     buf_deinit(&o->applied);
     buf_deinit(&o->fence);
+    buf_deinit(&o->changed_rows);
     buf_deinit(&o->windows);
     mem_free(o->first_config);
     mem_free(o);
@@ -160,6 +163,7 @@ static enum status load_state(struct opening *o)
     if (st != ST_OK) return st;
     r->durable_applied = r->applied;
     r->bytes = o->bytes;
+    changed_rows_load(r, buf_view(&o->changed_rows));
     st = load_windows(o);
     if (st == ST_OK && o->fence.n != 0) rebuild_load(r, buf_view(&o->fence));
     return st;

@@ -29,6 +29,7 @@
 #include "base/mutation.h"
 #include "model/catalog/catalog.h"
 #include "replica/host/host_internal.h"
+#include "replica/txn/changed_rows.h"
 #include "replica/txn/txn_leader.h"
 #include "table/place.h"
 
@@ -331,7 +332,7 @@ static void unite(struct replica *r, const struct entry *e, struct replica *righ
 {
     uint64_t session;
     unite_counters(&r->counters, &right->counters, e->ts);
-    r->write_stamp = e->ts;
+    changed_rows_merge(r, right, e->ts);
     recent_deletes_unlisted(&r->host->deletes, right->counters.last_delete); /* it may have been read from the disk */
     if (!MUTATION("merge_without_windows")) windows_unite(&r->windows, &right->windows, e->ts);
     for (size_t i = 0; windows_each(&r->windows, &i, &session);) map_set(&queues(r)->windows_dirty, session, r);
@@ -350,6 +351,7 @@ static void take_over(struct replica *r, const struct entry *e, const struct mer
     ASSERT(right == NULL || point_equal(&right->lo, &m->lo));
     if (right != NULL) unite(r, e, right);
     else host_delete_rows(r, &m->lo, &m->hi);
+    r->write_stamp = e->ts;
     r->hi = m->hi;
     keep_point(&r->shape.mark, &(struct point){0});
     r->shape.plan_epoch = r->shape.gained = m->epoch;

@@ -39,6 +39,7 @@
 #include "replica/reshape/unpack.h"
 #include "replica/serve/written_keys.h"
 #include "replica/shared/permits.h"
+#include "replica/txn/changed_rows.h"
 #include "replica/txn/recent_writes.h"
 #include "replica/txn/txn_leader.h"
 #include "table/place.h"
@@ -519,6 +520,7 @@ static enum status make_child(struct replica *r, const struct entry *e, const st
     ASSERT(point_equal(&child->lo, &r->hi) && point_equal(&child->hi, hi));
     ASSERT(child->applied_ts >= e->ts); /* it stamps above all that its parent served */
     txn_leader_split(r, child);
+    changed_rows_split(r, child, e->ts);
     recent_writes_split(r, child);
     if (replica_leads(r)) {
         child->splitting.born_ns = host_now(h);

@@ -17,10 +17,22 @@ static bool changes_keys(const struct stage *stage)
     return stage->ranges.n != 0;
 }
 
-void write_stamp_note(struct replica *r, const struct stage *stage, hlc_t ts)
+void write_stamp_note(struct replica *r, const struct applied_writes *writes)
 {
     if (MUTATION("backup_misses_prepared_writes") && r->counters.transactions != 0) return;
-    if (changes_keys(stage)) r->write_stamp = ts;
+    hlc_t stamp = writes->ingested.lo.n != 0 || changes_keys(writes->stage) ? writes->last_ts : r->write_stamp;
+    changed_rows_note(r, writes, stamp);
+    r->write_stamp = stamp;
+}
+
+static void answer_question(const struct replica *r, struct bytes question, struct buf *out)
+{
+    struct reader in = reader_of(question);
+    bool asks_changes = reader_u8(&in) == STAMP_ASKS_CHANGES;
+    hlc_t since = reader_varint(&in);
+    hlc_t earlier_stamp = reader_varint(&in);
+    if (question.n == 0) buf_put_varint(out, r->write_stamp);
+    else if (asks_changes && reader_done(&in)) changed_rows_answer(r, since, earlier_stamp, out);
 }
 
 void write_stamp_answer(struct replica *r, const struct op *op, struct buf *result, size_t result_at)
@@ -28,13 +40,17 @@ void write_stamp_answer(struct replica *r, const struct op *op, struct buf *resu
     struct reader body = reader_of(op->body);
     struct txn_header header;
     struct txn_answer answer;
+    struct export_position from;
     struct buf rest = {0};
     if (!txn_header_get(&body, &header) || !(header.flags & TXN_EXPORT_STAMP) || ahead_active(r) ||
         !txn_answer_get(bytes_of(result->p + result_at, result->n - result_at), &answer) ||
         answer.verdict != VERDICT_OK || answer.rest.n != 1)
         return;
+    (void)reader_varint(&body); /* read_ts */
+    (void)reader_varint(&body); /* bytes_max */
+    if (!export_position_get(&body, &from)) return;
     buf_put_bytes(&rest, answer.rest);
-    buf_put_varint(&rest, r->write_stamp);
+    answer_question(r, from.element, &rest);
     result->n = result_at;
     txn_answer_put(VERDICT_OK, answer.number, buf_view(&rest), result);
     buf_deinit(&rest);

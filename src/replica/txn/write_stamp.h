@@ -10,12 +10,10 @@
 #ifndef CAIRN_REPLICA_WRITE_STAMP_H
 #define CAIRN_REPLICA_WRITE_STAMP_H
 
-#include "replica/apply/stage.h"
+#include "replica/txn/changed_rows.h"
 
-struct replica;
-
-/* For each entry, before its stage is committed. `ts` is that of its last op. */
-void write_stamp_note(struct replica *r, const struct stage *stage, hlc_t ts);
+/* For each entry with ops. It also keeps the replica's list of changed rows. */
+void write_stamp_note(struct replica *r, const struct applied_writes *writes);
 /* Completes the result of a TXN_OP_EXPORT that has just run on the leader's applied rows. It begins at result_at. */
 void write_stamp_answer(struct replica *r, const struct op *op, struct buf *result, size_t result_at);
 

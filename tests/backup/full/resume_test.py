@@ -17,7 +17,7 @@ from schedule_client import runner  # noqa: E402
 PLACE = "s3://vault"
 VALUES = [random.Random(number).randbytes(20_000) for number in range(800)]
 TABLE_BYTES = sum(map(len, VALUES))
-NO_EXPIRY = b"\xff" * 9 + b"\x01"  # in each of the two memos of a partition
+NO_EXPIRY = b"\xff" * 9 + b"\x01"  # in the memo of each partition
 
 
 def stored_bytes():
@@ -69,7 +69,7 @@ with cluster:
     wait_until(is_stalled.is_set, "the backup is near its end")
     for number in range(len(VALUES)):
         client.set(number, "later")
-    wait_until(lambda: sum(store.objects[name].count(NO_EXPIRY) for name in store.names("vault/memos/")) >= 2 * 12,
+    wait_until(lambda: sum(store.objects[name].count(NO_EXPIRY) for name in store.names("vault/memos/")) >= 12,
                "it has saved its memos")
     dead = runner(cluster.nodes)
     dead.kill()
