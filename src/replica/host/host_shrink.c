@@ -17,6 +17,7 @@
 #define BUSY_PASSES_APART_NS (600 * NS_PER_S)
 #define UNASKED_NS           (10 * NS_PER_S)
 #define LAG_PATIENCE_NS      (10 * NS_PER_S)
+#define SETTLE_NS            (5 * NS_PER_S)
 #define RETRY_NS             (100 * NS_PER_MS)
 #define ENGINE_BYTES_MIN     (UINT64_C(8) << 20) /* a smaller one gets no pass */
 enum { ORDERS_MAX = 64 };
@@ -26,7 +27,7 @@ struct order {
     uint64_t id;
     uint32_t rows;
     struct buf ranges; /* struct row_ranges */
-    uint64_t asked_ns, due_ns, lag;
+    uint64_t asked_ns, due_ns, settles_until_ns, lag;
     bool needs_all_room; /* so it takes turns with the other stores, and with host_reclaim.c */
     struct shrink_outcome outcome;
 };
@@ -117,6 +118,16 @@ static void run_work(struct env_job *job)
 
 static void start_next(struct host_shrinker *s, uint64_t now_ns);
 
+/* The order's flush may have started a compaction of its tombstones, which takes room until it ends. Under writes there is always one. */
+static bool awaits_compactions(struct host *h, struct order *order, uint64_t now_ns)
+{
+    struct engine_stats engine;
+    engine_stats(h->engine, &engine);
+    if (order->settles_until_ns == 0) order->settles_until_ns = now_ns + SETTLE_NS;
+    return now_ns < order->settles_until_ns &&
+           (engine.compactions_running != 0 || (engine.compaction_due && !h->space.reclaim.held));
+}
+
 static void run_done(struct env_job *job)
 {
     struct host_shrinker *s = CONTAINER_OF(job, struct host_shrinker, job);
@@ -142,6 +153,7 @@ static void run_done(struct env_job *job)
         bool lacked_room = st == ST_DISK_FULL && !s->gives_way;
         order->outcome.is_done = st == ST_DISK_FULL ? lacked_room && order->needs_all_room : st != ST_BUSY;
         order->needs_all_room |= lacked_room;
+        if (st == ST_OK && awaits_compactions(h, order, now_ns)) order->outcome.is_done = false;
         order->due_ns = now_ns + RETRY_NS;
     } else {
         s->ended_ns = now_ns;
@@ -154,12 +166,13 @@ static void run_done(struct env_job *job)
 static void start_run(struct host_shrinker *s, struct order *order)
 {
     struct host *h = s->host;
+    if (order != NULL) host_write_rows(h);
+    if (order != NULL && h->engine_busy && !space_is_full(h)) return; /* the deletes may not be in the engine yet */
     if (order != NULL && order->needs_all_room) {
         if (atomic_exchange(&h->options.disk->reclaiming, true)) return;
         h->options.disk->hurried = false;
     }
     if (s->worker == NULL) s->worker = env_worker_new(h->env, "shrink", 1);
-    if (order != NULL) host_write_rows(h);
     s->is_running = true;
     s->gives_way = false;
     s->order = order;
