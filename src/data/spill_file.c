@@ -46,6 +46,8 @@ void spill_file_count_for(struct spill_file *file, const struct data_session *s)
     file->allowance->references++;
 }
 
+bool spill_session_frees_space(const struct data_session *s) { return s->frees_space; }
+
 void spill_allowance_unref(struct spill_allowance *allowance)
 {
     if (allowance != NULL && --allowance->references == 0) mem_free(allowance);
@@ -149,6 +151,27 @@ static enum status append(struct spill_place place, struct spill_file *file, str
     return st;
 }
 
+static void truncate_job(void *ctx)
+{
+    struct file_job *job = ctx;
+    job->status = env_file_truncate(*job->file, job->offset, job->err);
+}
+
+/* If the disk fails, the bytes go on counting until the file is closed. */
+void spill_file_cut(struct spill_place place, struct spill_file *file, uint64_t offset, uint64_t kept_bytes)
+{
+    struct error ignored;
+    ASSERT(kept_bytes <= offset && kept_bytes <= file->bytes - file->cut_bytes);
+    uint64_t freed = file->bytes - file->cut_bytes - kept_bytes;
+    if (freed == 0 || run_job(truncate_job, &(struct file_job){place, &file->file, offset, .err = &ignored}) != ST_OK)
+        return;
+    struct env_worker *away = fiber_return_to_loop();
+    file->cut_bytes += freed;
+    if (file->allowance != NULL) file->allowance->bytes -= freed;
+    if (place.data != NULL) place.data->account->spill_bytes -= freed;
+    fiber_leave_loop(away);
+}
+
 static void close_job(void *file) { env_file_close(file); }
 
 struct closing {
@@ -173,7 +196,7 @@ void spill_file_close(struct spill_place place, struct spill_file *file)
 {
     struct closing closing = {place.worker, file->file};
     struct spill_allowance *allowance = file->allowance;
-    uint64_t bytes = file->bytes;
+    uint64_t bytes = file->bytes - file->cut_bytes;
     *file = (struct spill_file){0};
     if (closing.file == NULL && bytes == 0) {
         spill_allowance_unref(allowance);

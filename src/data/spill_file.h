@@ -34,12 +34,14 @@ struct spill_file {
     struct env_file *file;
     uint64_t bytes;
     struct spill_allowance *allowance; /* NULL: it counts for no session */
+    uint64_t cut_bytes;                /* of `bytes`: holes, which count against no limit */
 };
 
 /* A limit on the files of one session together, as SQL's temp_file_limit. UINT64_MAX is none. */
 void data_set_spill_limit(struct data_session *s, uint64_t bytes);
 /* If the file is empty and the session has a limit, the file counts for that until it is closed. It may outlive the session. */
 void spill_file_count_for(struct spill_file *file, const struct data_session *s);
+bool spill_session_frees_space(const struct data_session *s);  /* for spill_place.adds_data */
 void spill_allowance_unref(struct spill_allowance *allowance); /* NULL is fine */
 
 struct spill_block {
@@ -53,6 +55,8 @@ enum status spill_file_write(struct spill_place place, struct spill_file *file, 
 /* `out` holds block.bytes. */
 enum status spill_file_read(struct spill_place place, const struct spill_file *file, struct spill_block block,
                             void *out, struct error *err);
+/* Frees all from `offset` on, and waits for the disk. The blocks before it have `kept_bytes`. Later blocks follow a hole. */
+void spill_file_cut(struct spill_place place, struct spill_file *file, uint64_t offset, uint64_t kept_bytes);
 void spill_file_close(struct spill_place place,
                       struct spill_file *file); /* waits for the disk only without place.data */
 

@@ -105,9 +105,6 @@ KINDS = [
      "RESET ALL"),
     ("earlier settings", "BEGIN", looped("SET a.b = '" + "x" * 60000 + "'", 10**6), "ROLLBACK"),
     ("uncommitted tables", "BEGIN", each(f"CREATE TABLE t{{}} ({COLUMNS})", 1), "ROLLBACK"),
-    ("deferred checks", "BEGIN; CREATE TABLE p (a text PRIMARY KEY);"
-     "CREATE TABLE c (a text REFERENCES p DEFERRABLE INITIALLY DEFERRED)",
-     each("INSERT INTO c SELECT repeat('x', 1000) || g FROM generate_series(1, 2000) g", 1), "ROLLBACK"),
     ("temporary tables", None, each(f"CREATE TEMPORARY TABLE t{{}} ({COLUMNS})", 1), "DISCARD TEMP"),
 ]
 # One session can't fill a project with these, as their numbers have limits too.

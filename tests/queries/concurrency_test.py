@@ -106,8 +106,8 @@ def check_limits(port):
 
     endless = "WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r) SELECT count(*) FROM r"
     rows(cairn, "SET cairn.statement_memory = '4MB'")
-    for sql in (endless, "SELECT cardinality(array_agg(g)) FROM generate_series(1, 1000000) g"):
-        assert ask(cairn, sql).sqlstate == "53200", sql
+    assert ask(cairn, "SELECT cardinality(array_agg(g)) FROM generate_series(1, 1000000) g").sqlstate == "53200"
+    assert ask(cairn, f"SET LOCAL temp_file_limit = '1MB'; {endless}").sqlstate == "53400"
     # These spill: with readers that take turns, without columns, and again for each outer row.
     wide = "WITH w AS MATERIALIZED (SELECT g, repeat(g::text, 200) v, NULL n FROM generate_series(1, {}) g)"
     assert rows(cairn, wide.format(10000) + """SELECT count(*), sum(CASE WHEN g % 1000 = 1 THEN

@@ -49,8 +49,8 @@ TOO_DEEP = [
     "INSERT INTO ping VALUES (1)",
     "DO $$ BEGIN " + "BEGIN " * 20000 + "END; " * 20000 + "END $$",
 ]
-TOO_LARGE = [
-    "DO $$ DECLARE s text := 'x'; BEGIN LOOP s := s || s; END LOOP; END $$",
+TOO_LARGE = "DO $$ DECLARE s text := 'x'; BEGIN LOOP s := s || s; END LOOP; END $$"
+TOO_MANY_ROWS = [
     "SELECT count(*) FROM flood()",
     "DO $$ DECLARE r record; BEGIN FOR r IN SELECT repeat('x', 999) || generate_series(1, 100000000) "
     "LOOP END LOOP; END $$",
@@ -103,8 +103,10 @@ def check_bounds(node):
     expect(session, "RESET statement_timeout; SET cairn.statement_memory = '8MB'", None)
     for statement in TOO_DEEP:
         assert run(session, statement) == "54001", statement[:60]
-    for statement in TOO_LARGE:
-        expect(session, statement, "53200")
+    expect(session, TOO_LARGE, "53200")
+    expect(session, "SET temp_file_limit = '8MB'", None)
+    for statement in TOO_MANY_ROWS:
+        expect(session, statement, "53400")
     with ThreadPoolExecutor() as pool:  # the node has one thread for both sessions
         looping = pool.submit(run, session, ENDLESS[0])
         cancel = f"SELECT pg_cancel_backend({session.get_backend_pid()})"

@@ -110,7 +110,7 @@ STATEMENTS = [
     ("DO $$ BEGIN CASE 1 " + "WHEN 2 THEN NULL; " * 20000 + "ELSE NULL; END CASE; END $$", "00000"),
     ("DO $$ DECLARE " + "".join(f"v{i} int; " for i in range(9900)) + "BEGIN END $$", "00000"),
     ("SET LOCAL cairn.statement_memory = '8MB'; DO $$ DECLARE c refcursor; BEGIN FOR i IN 1..60 LOOP c := NULL; "
-     "OPEN c FOR SELECT repeat('a', 500000); END LOOP; END $$", "53200"),
+     "OPEN c FOR SELECT repeat('a', 500000); END LOOP; END $$", "00000"),
     # Sets whose first row takes a pass over a large text, and sets of many large rows.
     ("SELECT json_object_keys(('{\"a\": [' || repeat('[],', 15000000) || '0]}')::json)", "00000"),
     ("SELECT count(*) FROM json_array_elements_text(('[\"' || repeat('\\u00e9', 8000000) || '\"]')::json)", "00000"),

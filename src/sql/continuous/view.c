@@ -282,7 +282,7 @@ static bool work_epoch(struct epoch *epoch)
 {
     struct dataflow *flow = &epoch->flow;
     struct attempt_mark mark = mark_attempt(epoch->txn);
-    size_t deferred_bytes = epoch->txn->storage->deferred_triggers.n;
+    uint64_t deferred_bytes = epoch->txn->storage->deferred_triggers.bytes;
     epoch->may_spread = epoch->may_spread && team_is_possible(epoch->txn);
     for (unsigned lost_teams = 0; !attempt_epoch(epoch); flow_close(flow)) {
         if (!flow->wants_tasks && (flow->team == NULL || !team_has_lost_member(flow->team))) return false;
@@ -294,7 +294,7 @@ static bool work_epoch(struct epoch *epoch)
     team_end(flow->team);
     flow->team = NULL;
     /* The commit would fire it with other rights than the owner's. */
-    return epoch->txn->storage->deferred_triggers.n <= deferred_bytes ||
+    return epoch->txn->storage->deferred_triggers.bytes <= deferred_bytes ||
            sql_fail(epoch->err, "42501", "a function in a continuous view can't fire a deferred trigger");
 }
 

@@ -111,7 +111,9 @@ bool ddl_touch(struct ddl *ddl, uint32_t oid)
 
 bool ddl_check_nothing_pending(struct ddl *ddl, const struct relation *table, const char *verb)
 {
-    return !storage_has_deferred(ddl->txn, table->oid) ||
+    bool is_pending;
+    if (!storage_has_deferred(ddl->txn, table->oid, &is_pending, ddl->err)) return false;
+    return !is_pending ||
            sql_fail(ddl->err, "55006", "cannot %s \"%s\" because it has pending trigger events", verb, table->name);
 }
 

@@ -12,7 +12,7 @@
 #include "sql/catalog/txn/model_readers.h"
 #include "sql/catalog/txn/txn.h"
 #include "sql/exec/distribution.h"
-#include "sql/exec/operator.h"
+#include "sql/exec/kept_rows.h"
 #include "sql/exec/query_sample.h"
 #include "sql/exec/reach.h"
 #include "sql/parse/tokens.h"
@@ -38,8 +38,8 @@ struct query_cursor {
     bool has_begun;
     const struct value **columns;
     /* A statement that changes rows, or EXPLAIN, runs to its end first; then these rows are given. */
-    struct row_table *results;
-    size_t position;
+    struct kept_rows results;
+    struct kept_reader reader;
     uint64_t rows_left; /* of those that the caller will read */
     struct arena scratch;
 };
@@ -332,14 +332,14 @@ struct query_cursor *query_open(struct sql_txn *txn, struct query *query, const 
 void query_limit(struct query_cursor *cursor, uint64_t rows_max) { cursor->rows_left = rows_max; }
 
 /* Keeps the rows in `results` unless that is NULL. */
-static bool run_to_end(struct query_cursor *cursor, struct row_table *results)
+static bool run_to_end(struct query_cursor *cursor, struct kept_rows *results)
 {
     struct execution *execution = &cursor->execution;
     const struct query *query = cursor->query;
     struct batch batch;
     do {
         if (!exec_pull(execution, query->plan.root, BATCH_ROWS, &batch)) return false;
-        if (results != NULL && !row_table_add_batch(results, &batch, query->plan.result_slots)) return false;
+        if (results != NULL && !kept_rows_add_batch(results, &batch, query->plan.result_slots)) return false;
     } while (batch.count != 0);
     for (size_t i = 0; i < query->statement.modifying_cte_count; i++)
         if (!exec_finish_cte(execution, query->statement.modifying_ctes[i])) return false;
@@ -379,7 +379,7 @@ static bool explain(struct query_cursor *cursor, struct sql_error *err)
     for (size_t start = 0, end = 0; ok && end < text.n; end++) {
         if (text.p[end] != '\n') continue;
         struct value line = value_bytes(bytes_of(text.p + start, end - start));
-        row_table_add(cursor->results, &line, 0);
+        row_table_add(cursor->results.table, &line, 0);
         start = end + 1;
     }
     buf_deinit(&text);
@@ -421,19 +421,21 @@ bool query_next(struct query_cursor *cursor, struct query_batch *out, struct sql
     execution->evaluator.context.error = err;
     if (!cursor->has_begun && !inlining_check_execute(execution_txn(execution), &query->inlining, err)) return false;
     cursor->has_begun = true;
-    if (cursor->results == NULL && (description->kind != QUERY_SELECT || query->statement.modifying_cte_count != 0)) {
-        cursor->results = row_table_new(execution, description->column_count, 0);
+    if (cursor->results.table == NULL &&
+        (description->kind != QUERY_SELECT || query->statement.modifying_cte_count != 0)) {
+        cursor->results = kept_rows_new(execution, NULL, description->column_count);
         bool ok = description->kind == QUERY_EXPLAIN
                       ? explain(cursor, err)
-                      : run_to_end(cursor, description->returns_rows ? cursor->results : NULL);
+                      : run_to_end(cursor, description->returns_rows ? &cursor->results : NULL);
         if (!ok) return false;
     }
     struct batch batch = {cursor->columns};
-    if (cursor->results != NULL) {
+    if (cursor->results.table != NULL) {
         arena_reset(&cursor->scratch);
-        if (cursor->position < cursor->results->count)
-            row_table_give(cursor->results, description->column_count, &cursor->position, BATCH_ROWS, &cursor->scratch,
-                           &batch);
+        if (cursor->reader.position < kept_rows_count(&cursor->results) &&
+            !kept_rows_give(&cursor->results, &cursor->reader, description->column_count, BATCH_ROWS, &cursor->scratch,
+                            &batch))
+            return false;
     } else if (cursor->rows_left != 0) {
         if (!exec_pull(execution, query->plan.root, MIN(cursor->rows_left, BATCH_ROWS), &batch)) return false;
         cursor->rows_left -= batch.count;
@@ -449,6 +451,8 @@ uint64_t query_rows_changed(const struct query_cursor *cursor) { return cursor->
 void query_close(struct query_cursor *cursor)
 {
     if (cursor == NULL) return;
+    row_spool_clear(&cursor->results.spool);
+    kept_reader_clear(&cursor->reader);
     execution_deinit(&cursor->execution);
     arena_deinit(&cursor->scratch);
     arena_deinit(&cursor->arena);

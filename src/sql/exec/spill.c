@@ -2,6 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/exec/spill.h"
 
+#include "rowset/record_spool.h"
+
 enum { BLOCK_BYTES_MIN = 4 << 10, BLOCK_BYTES_MAX = 128 << 10, BLOCKS_IN_BUDGET = 512, MERGED_AT_ONCE = 48 };
 
 struct data *exec_data(struct exec_operator *op) { return data_of(exec_runtime(op)->data); }
@@ -12,19 +14,6 @@ static struct spill_file *counted(struct exec_operator *op, struct spill_file *f
 {
     spill_file_count_for(file, exec_runtime(op)->data);
     return file;
-}
-
-static bool file_ok(enum status st, const struct error *cause, struct sql_error *err)
-{
-    switch (st) {
-    case ST_OK: return true;
-    case ST_DISK_FULL: return sql_fail(err, "53100", "%s", cause->text);
-    case ST_QUOTA: return sql_fail(err, "53400", "%s", cause->text);
-    case ST_STOPPED: return sql_fail(err, "57P01", "%s", cause->text);
-    case ST_TOO_LARGE: return sql_fail(err, "54000", "%s", cause->text);
-    case ST_CORRUPT: return sql_fail(err, "XX001", "%s", cause->text);
-    default: return sql_fail(err, "58030", "%s", cause->text);
-    }
 }
 
 static size_t block_bytes(const struct exec_operator *op)
@@ -43,7 +32,7 @@ bool spill_write(struct data *data, struct spill_file *file, struct bytes bytes,
                  struct sql_error *err)
 {
     struct error cause;
-    return file_ok(spill_file_write(data_spill_place(data), file, bytes, out, &cause), &cause, err);
+    return spill_ok(spill_file_write(data_spill_place(data), file, bytes, out, &cause), &cause, err);
 }
 
 bool spill_read(struct data *data, const struct spill_file *file, struct spill_block block, struct buf *out,
@@ -52,7 +41,7 @@ bool spill_read(struct data *data, const struct spill_file *file, struct spill_b
     struct error cause;
     buf_clear(out);
     buf_reserve(out, block.bytes);
-    if (!file_ok(spill_file_read(data_spill_place(data), file, block, out->p, &cause), &cause, err)) return false;
+    if (!spill_ok(spill_file_read(data_spill_place(data), file, block, out->p, &cause), &cause, err)) return false;
     out->n = block.bytes;
     return true;
 }
@@ -70,8 +59,8 @@ bool row_run_add(struct exec_operator *op, struct spill_file *file, struct row_r
         struct error cause;
         count_spilled(op, run->stored.text.n);
         spill_run_end_block(&run->stored, false);
-        if (!file_ok(spill_run_write(spill_place_of(op), counted(op, file), &run->stored, &cause), &cause,
-                     exec_error(op)))
+        if (!spill_ok(spill_run_write(spill_place_of(op), counted(op, file), &run->stored, &cause), &cause,
+                      exec_error(op)))
             return false;
     }
     return evaluator_work(exec_evaluator(op), 1);
@@ -81,14 +70,14 @@ bool row_run_finish(struct exec_operator *op, struct spill_file *file, struct ro
 {
     struct error cause;
     count_spilled(op, run->stored.text.n);
-    return file_ok(spill_run_finish(spill_place_of(op), counted(op, file), &run->stored, false, &cause), &cause,
-                   exec_error(op));
+    return spill_ok(spill_run_finish(spill_place_of(op), counted(op, file), &run->stored, false, &cause), &cause,
+                    exec_error(op));
 }
 
 bool row_run_load(struct exec_operator *op, struct spill_file *file, struct row_run *run)
 {
     struct error cause;
-    return file_ok(spill_run_read(spill_place_of(op), file, &run->stored, &cause), &cause, exec_error(op));
+    return spill_ok(spill_run_read(spill_place_of(op), file, &run->stored, &cause), &cause, exec_error(op));
 }
 
 /* ---- sorting ---- */
@@ -110,7 +99,7 @@ static int compare_rows(const void *runs, const void *a, const void *b)
 
 static bool runs_failed(struct row_sorter *sorter)
 {
-    return file_ok(sorter->runs.error.status, &sorter->runs.error, exec_error(sorter->op));
+    return spill_ok(sorter->runs.error.status, &sorter->runs.error, exec_error(sorter->op));
 }
 
 static void count_runs(struct row_sorter *sorter)

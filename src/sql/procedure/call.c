@@ -9,9 +9,12 @@
 #include "sql/catalog/roles/effective_role.h"
 #include "sql/catalog/roles/privileges.h"
 #include "sql/catalog/settings/setting_rights.h"
+#include "sql/catalog/txn/spool_owner.h"
+#include "sql/exec/row_spool.h"
 #include "sql/procedure/frame_internal.h"
 #include "sql/procedure/parser_internal.h"
 #include "sql/procedure/runner.h"
+#include "sql/storage/write/transition_table.h"
 
 enum { ROUTINE_STACK_BYTES = 256 << 10 /* what one statement may need */ };
 
@@ -115,31 +118,23 @@ static struct compiled *compile(struct sql_txn *txn, const struct relation *obje
     return compiled;
 }
 
-static bool produce_transition(struct sql_txn *txn, bool is_new, struct arena *arena, struct virtual_rows *rows,
-                               struct sql_error *err)
+static bool produce_transition(struct sql_txn *txn, bool is_new, struct virtual_rows *rows, struct sql_error *err)
 {
-    const struct trigger_call *call = txn->routines->top->trigger;
-    ASSERT(call != NULL); /* only the trigger's own statements find the table, and they end before it does */
-    struct value *row = ARENA_ARRAY(arena, struct value, call->table->column_count + 1);
-    struct sql_context context = sql_txn_local_context(txn, arena, err);
-    for (struct reader in = reader_of(is_new ? call->new_rows : call->old_rows); !reader_done(&in);) {
-        for (size_t i = 0; i < call->table->column_count; i++)
-            if (!value_decode(arena, call->table->columns[i].type, &in, &row[i]))
-                return sql_fail(err, "XX000", "a transition table is malformed");
-        virtual_rows_add(rows, row);
-        if (!sql_work(&context, 64 * call->table->column_count)) return false;
-    }
+    const struct trigger_call *call = txn->routines->top != NULL ? txn->routines->top->trigger : NULL;
+    if (call == NULL)
+        return sql_fail(err, "55000", "a cursor can't begin to read a transition table outside its trigger");
+    transition_table_produce(is_new ? call->new_rows : call->old_rows, rows);
     return true;
 }
 
 static bool produce_old(struct sql_txn *txn, struct arena *arena, struct virtual_rows *rows, struct sql_error *err)
 {
-    return produce_transition(txn, false, arena, rows, err);
+    return produce_transition(txn, false, rows, err);
 }
 
 static bool produce_new(struct sql_txn *txn, struct arena *arena, struct virtual_rows *rows, struct sql_error *err)
 {
-    return produce_transition(txn, true, arena, rows, err);
+    return produce_transition(txn, true, rows, err);
 }
 
 static void attach_table(struct compiled *compiled, const struct trigger_call *call)
@@ -190,6 +185,20 @@ static struct compiled *find_compiled(struct sql_txn *txn, uint32_t oid, const s
 
 /* ---- results ---- */
 
+/* Each row is one value, which may be a record. */
+struct returned_set {
+    struct row_spool rows;
+    struct spool_reader reader;
+};
+
+static void returned_set_free(void *returned)
+{
+    struct returned_set *set = returned;
+    row_spool_clear(&set->rows);
+    spool_reader_clear(&set->reader);
+    mem_free(set);
+}
+
 static bool check_result_row(struct routine_frame *frame, struct typed_value value)
 {
     const struct layout *layout = frame->result_type.layout;
@@ -208,20 +217,15 @@ static bool check_result_row(struct routine_frame *frame, struct typed_value val
 
 bool frame_add_result(struct routine_frame *frame, struct typed_value value)
 {
-    struct arena *arena = &frame->result_memory;
     if (frame->result_type.type == TYPE_VOID) {
         if (value.type != TYPE_VOID) value.value = value_string("");
     } else if (!check_result_row(frame, value) || !frame_convert(frame, value, frame->result_type, &value.value)) {
         return false;
     }
-    if (!frame->compiled->routine->returns_set) {
-        frame->result = value_copy(arena, value.value);
-        return true;
-    }
-    frame->results = arena_grow(arena, frame->results, frame->result_count, sizeof value.value);
-    frame->results[frame->result_count++] = value_copy(arena, value.value);
-    return arena->bytes <= frame->txn->settings->query.memory_bytes_max ||
-           sql_fail(frame->err, "53200", "the rows that a function returns do not fit into cairn.statement_memory");
+    if (frame->set != NULL)
+        return row_spool_add(&frame->set->rows, &value.value, runtime_spool_owner(&frame->txn->runtime), frame->err);
+    frame->result = value_copy(&frame->result_memory, value.value);
+    return true;
 }
 
 bool frame_add_result_row(struct routine_frame *frame, const struct portal *portal, const struct value *row)
@@ -468,10 +472,9 @@ static bool compute_set(struct call *call, const struct value *arguments, struct
 {
     struct routine_frame *frame = begin_call(call);
     if (frame == NULL) return false;
+    state->data = frame->set = mem_copy(&(struct returned_set){.rows.width = 1}, sizeof *frame->set);
+    arena_on_release(call->state_arena, returned_set_free, frame->set);
     bool ok = pass_arguments(frame, call->argument_types, arguments) && frame_run_body(frame);
-    state->data = frame->results;
-    state->current.i = (int64_t)frame->result_count;
-    arena_adopt(call->state_arena, &frame->result_memory);
     frame_pop(frame, NULL, NULL);
     return ok;
 }
@@ -494,13 +497,17 @@ static bool routine_call(struct call *call, const struct value *arguments, struc
     return compute_in_scope(call, arguments, NULL, out) && sql_work(call->context, 256);
 }
 
-/* The whole set is computed for its first row. state->current.i is its size. */
+/* The whole set is computed for its first row. */
 static bool routine_next(struct call *call, const struct value *arguments, struct set_state *state, struct value *row)
 {
     if (state->position == 0 && !compute_in_scope(call, arguments, state, NULL)) return false;
-    state->done = state->position == state->current.i;
+    struct returned_set *set = state->data;
+    const struct value *spooled;
+    state->done = (uint64_t)state->position == set->rows.count;
     if (state->done) return true;
-    struct value result = ((struct value *)state->data)[state->position++];
+    if (!row_spool_read(&set->rows, &set->reader, (uint64_t)state->position++, &spooled, call->context->error))
+        return false;
+    struct value result = *spooled;
     const struct function_column *columns = call->function->columns;
     if (columns == NULL) *row = result;
     for (size_t i = 0; columns != NULL && columns[i].name != NULL; i++)

@@ -95,8 +95,8 @@ struct routine_frame {
 
     struct full_type result_type;
     struct arena result_memory;
-    struct value result, *results; /* the latter of a set */
-    size_t result_count;
+    struct value result;
+    struct returned_set *set; /* of a function that returns one */
 };
 
 struct routine_session {

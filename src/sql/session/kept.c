@@ -55,7 +55,8 @@ size_t kept_transaction_bytes(struct sql_session *session)
                                                          struct catalog_change)[kept->changes.count];
         kept->changes.bytes += change->stored.cap + (change->object != NULL ? object_bytes(change->object) : 0);
     }
-    return kept->changes.bytes + storage->deferred.n + storage->deferred_triggers.n + storage->timings.n +
+    return kept->changes.bytes + record_spool_memory_bytes(&storage->deferred) +
+           record_spool_memory_bytes(&storage->deferred_triggers) + storage->waiting_triggers.n + storage->timings.n +
            storage->key_changes.n;
 }
 
@@ -168,8 +169,14 @@ bool session_may_keep(struct sql_session *session, enum kept_kind kind, size_t m
 /* The node's own sessions end their transactions without waiting for anybody. */
 bool kept_check_transaction(struct sql_session *session, size_t bytes_before, struct sql_error *err)
 {
-    return kept_transaction_bytes(session) <= bytes_before || *session->client == 0 ||
-           session_may_keep(session, KEPT_TRANSACTION, 0, err);
+    struct sql_txn *txn = session->txn;
+    size_t bytes = kept_transaction_bytes(session);
+    if (bytes <= bytes_before || *session->client == 0) return true;
+    if (kept_rows_should_spill(session, bytes) &&
+        (!record_spool_spill(&txn->storage->deferred, txn->data, err) ||
+         !record_spool_spill(&txn->storage->deferred_triggers, txn->data, err)))
+        return false;
+    return session_may_keep(session, KEPT_TRANSACTION, 0, err);
 }
 
 bool kept_rows_should_spill(const struct sql_session *session, size_t bytes)
@@ -195,21 +202,9 @@ bool kept_run_utility(struct sql_session *session, struct portal *portal, struct
                                                  session_may_keep(session, KEPT_TEMPORARY, 0, err));
 }
 
-/* A rollback to a savepoint only shortens these. */
-static void shrink(struct buf *buf)
-{
-    if (buf->cap <= MODEST_BYTES || buf->n > buf->cap / 4) return;
-    struct buf smaller = {0};
-    buf_put_bytes(&smaller, buf_view(buf));
-    buf_deinit(buf);
-    *buf = smaller;
-}
-
 /* The unnamed statement and portal are a statement's working memory, which has other bounds. But they stay until the next ones come. */
 void kept_settle(struct sql_session *session)
 {
-    shrink(&session->txn->storage->deferred);
-    shrink(&session->txn->storage->deferred_triggers);
     measure_all(session);
     if (has_room(session, KEPT_UNNAMED, 0)) return;
     sql_session_close_statement(session, "");

@@ -1,13 +1,14 @@
 /* portal.c - a statement with its parameters, and the reading of its rows.
  * SPDX-License-Identifier: Apache-2.0
  *
- * A portal streams its rows from the executor. It stores the rest of them in memory when it must outlive its snapshot:
+ * A portal streams its rows from the executor. It stores the rest of them, in memory and then in a spool, when it must outlive its snapshot:
  * when another statement runs, when its transaction commits, or when it may be read backward. One that is parked
  * does not (parked_portal.h). */
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "data/memory_pressure.h"
 #include "data/txn/first_read.h"
 #include "data/txn/snapshot.h"
 #include "data/txn/writers.h"
@@ -43,6 +44,8 @@ static struct portal *portal_of(struct link *link)
 }
 
 static size_t row_width(const struct portal *portal) { return portal->shape.column_count + portal->key_count; }
+
+static size_t portal_stored_bytes(const struct portal *portal) { return portal->arena.bytes + portal->rows.n; }
 
 struct portal *portal_find(struct sql_session *session, const char *name)
 {
@@ -130,8 +133,8 @@ static size_t portal_bytes(const struct portal *portal)
     if (portal->statement->source != portal->kept_source && portal->kept_source != NULL)
         bytes += source_bytes(portal->statement->source); /* that of the statement that it EXECUTEs */
     if (spilled != NULL)
-        bytes += spilled->spool.pages.cap + spilled->spool.open.cap + spilled->spool.open_offsets.cap +
-                 spilled->reader.text.cap + spilled->reader.values.cap;
+        bytes += record_spool_memory_bytes(&spilled->spool.records) + spilled->reader.records.page.cap +
+                 spilled->reader.row.cap;
     return bytes;
 }
 
@@ -517,16 +520,14 @@ void portal_add_row(struct portal *portal, const struct value *values)
     portal->stored_count++;
 }
 
-uint64_t portal_stored_bytes(const struct portal *portal)
-{
-    return portal->arena.bytes + portal->rows.n + (portal->spilled != NULL ? portal->spilled->spool.bytes : 0);
-}
-
 /* A cursor may stay for hours, so most of the budget is left to what can't spill. The budget does not count `rows`, so that alone has
  * a lower bound. The first row always stays, as SELECT INTO uses it after it has looked for a second. */
 static bool must_spill(const struct sql_session *session, const struct portal *portal)
 {
     if (portal->stored_count == 0 || portal_stored_bytes(portal) < UNSPILLED_BYTES) return false;
+    if (portal_stored_bytes(portal) > session->settings.query.memory_bytes_max / 8 ||
+        data_memory_is_short(data_of(session->txn->data)))
+        return true;
     if (link_linked(&portal->link) && kept_rows_should_spill(session, portal_stored_bytes(portal))) return true;
     for (const struct arena_budget *budget = portal->arena.budget; budget != NULL; budget = budget->parent)
         if (budget->bytes > budget->bytes_max / 4 || portal->rows.n > budget->bytes_max / 64) return true;
@@ -544,27 +545,20 @@ bool portal_keep_row(struct sql_session *session, struct portal *portal, const s
     }
     if (portal->spilled == NULL) {
         portal->spilled = mem_zalloc(sizeof *portal->spilled);
-        portal->spilled->spool = (struct row_spool){data_of(session->txn->data), row_width(portal)};
+        portal->spilled->spool = (struct row_spool){row_width(portal)};
     }
     portal->stored_count++;
-    spill_file_count_for(&portal->spilled->spool.file, session->txn->data);
-    return row_spool_add(&portal->spilled->spool, values, err);
+    return row_spool_add(&portal->spilled->spool, values, (struct spool_owner){session->txn->data}, err);
 }
 
-/* The session's cursors share one limit, and what they keep in memory also counts against the node's budget. */
+/* What stays in memory counts for the session, and against the node's budget. */
 static bool check_stored_bytes(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
-    size_t bytes = portal_stored_bytes(portal), bytes_max = session->settings.query.memory_bytes_max;
-    for (struct link *link = list_first(&session->portals); link != NULL && portal->rows.n > 0;
-         link = list_next(&session->portals, link))
-        if (portal_of(link) != portal) bytes += portal_stored_bytes(portal_of(link));
-    if (bytes > bytes_max)
-        return sql_fail(err, "53200",
-                        "the rows that cursors or a RETURNING clause must keep do not fit into cairn.statement_memory");
     if (!portal_check_kept(session, portal, err)) return false;
     if (portal->spilled != NULL) return true;
     return arena_check(
-        &(struct arena){.bytes = portal->arena.bytes, .bytes_max = bytes_max, .budget = portal->arena.budget}, 0, err);
+        &(struct arena){.bytes = portal->arena.bytes, .bytes_max = SIZE_MAX / 2, .budget = portal->arena.budget}, 0,
+        err);
 }
 
 static bool store_batch(struct sql_session *session, struct portal *portal, struct sql_error *err)

@@ -312,10 +312,9 @@ bool portal_plan_to_run(struct sql_session *session, struct portal *portal, bool
                         struct sql_error *err);
 bool portal_start(struct sql_session *session, struct portal *portal, struct sql_error *err); /* up to its first rows */
 void portal_rewind(struct portal *portal);                                                    /* to PORTAL_READY */
-/* As portal_add_row, for any number of rows: it spills while the node's memory is short. */
+/* As portal_add_row, for any number of rows: those that memory has no room for go to a spool. */
 bool portal_keep_row(struct sql_session *session, struct portal *portal, const struct value *values,
                      struct sql_error *err);
-uint64_t portal_stored_bytes(const struct portal *portal);                                    /* in memory or not */
 bool portal_store(struct sql_session *session, struct portal *portal, struct sql_error *err); /* reads all other rows */
 void portal_add_row(struct portal *portal, const struct value *values);
 /* Moves by one row. portal->row is NULL beyond either end. */

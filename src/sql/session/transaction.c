@@ -24,6 +24,7 @@
 #include "sql/session/snapshots.h"
 #include "sql/storage/bulk/past.h"
 #include "sql/storage/rows/following.h"
+#include "sql/storage/write/triggers.h"
 
 enum { SAVEPOINTS_MAX = 100000 };
 
@@ -221,10 +222,10 @@ struct savepoint transaction_mark(struct sql_session *session)
 {
     return (struct savepoint){.data = txn_active(session->txn->data) ? txn_savepoint(session->txn->data) : 0,
                               .catalog = catalog_mark(session->txn),
-                              .deferred_bytes = session->txn->storage->deferred.n,
+                              .deferred_bytes = session->txn->storage->deferred.bytes,
                               .listen_bytes = session->listen_requests.n,
                               .descriptors_opened = descriptors_mark(session),
-                              .deferred_trigger_bytes = session->txn->storage->deferred_triggers.n,
+                              .deferred_trigger_bytes = session->txn->storage->deferred_triggers.bytes,
                               .timing_bytes = session->txn->storage->timings.n,
                               .key_change_bytes = session->txn->storage->key_changes.n,
                               .settings_undo = session->settings.undo_count,
@@ -235,16 +236,15 @@ void transaction_roll_back(struct sql_session *session, const struct savepoint *
 {
     if (txn_active(session->txn->data)) txn_rollback_to(session->txn->data, mark->data);
     storage_discard_statement(session->txn);
-    session->txn->storage->deferred.n = MIN(session->txn->storage->deferred.n, mark->deferred_bytes);
     if (!MUTATION("notification_outlives_savepoint"))
         session->listen_requests.n = MIN(session->listen_requests.n, mark->listen_bytes);
-    session->txn->storage->deferred_triggers.n = MIN(session->txn->storage->deferred_triggers.n,
-                                                     mark->deferred_trigger_bytes);
     session->txn->storage->timings.n = MIN(session->txn->storage->timings.n, mark->timing_bytes);
     session->txn->storage->key_changes.n = MIN(session->txn->storage->key_changes.n, mark->key_change_bytes);
     catalog_roll_back(session->txn, mark->catalog);
     descriptors_close_since(session, mark->descriptors_opened);
     sql_settings_roll_back(&session->settings, mark->settings_undo);
+    record_spool_cut(&session->txn->storage->deferred, mark->deferred_bytes);
+    triggers_cut_deferred(session->txn->storage, mark->deferred_trigger_bytes);
 }
 
 struct savepoint transaction_savepoint(struct sql_session *session)

@@ -344,10 +344,7 @@ static bool move(struct sql_session *session, struct portal *cursor, bool forwar
         cursor->rows_wanted = count - *out_moved;
         if (!portal_step(session, cursor, forward, err)) return false;
         if (cursor->row == NULL) break;
-        if (into == NULL) continue;
-        if (!portal_keep_row(session, into, cursor->row, err)) return false;
-        if (portal_stored_bytes(into) > session->settings.query.memory_bytes_max)
-            return sql_fail(err, "53200", "the rows of one FETCH do not fit into cairn.statement_memory");
+        if (into != NULL && !portal_keep_row(session, into, cursor->row, err)) return false;
     }
     return true;
 }

@@ -7,6 +7,7 @@
 
 #include "base/bytes_map.h"
 #include "data/data.h"
+#include "rowset/record_spool.h"
 #include "scalar/value/value.h"
 #include "sql/catalog/placement/write_sample.h"
 #include "sql/storage/bulk/progress.h"
@@ -55,13 +56,14 @@ struct storage_session {
     struct buf drawn_keys; /* unique keys from sequences, which routines saw before they were checked (pending.c) */
     uint64_t rows_removed, rows_deleted; /* by the transaction. An update removes its old row too */
     struct statement_triggers *triggers; /* see triggers.c; NULL: it has met none */
-    struct buf deferred_triggers;
+    struct record_spool deferred_triggers;
+    struct buf waiting_triggers; /* which of those have yet to fire; see triggers.c */
     unsigned
         actions; /* of foreign keys that are running. pg_trigger_depth counts them, as they are triggers in PostgreSQL */
     unsigned suspended; /* statements that wait for this one */
 
     /* Foreign keys to check (foreign.c): at the end of the statement, and at the end of the transaction. */
-    struct buf checks, deferred;
+    struct record_spool checks, deferred;
     struct buf timings;   /* each SET CONSTRAINTS, so that a savepoint can take it back */
     struct buf counts;    /* rows changed in each table, for the statistics */
     struct buf placed;    /* of struct placed_storage: the placed tables that the transaction has used */
@@ -101,7 +103,7 @@ void storage_blame_drawn_key(struct sql_txn *txn, struct sql_error *err);
 bool storage_check_deferred(struct sql_txn *txn, struct sql_error *err); /* before the commit */
 /* SET CONSTRAINTS. Oid 0 is all of them. */
 bool storage_set_timing(struct sql_txn *txn, uint32_t constraint_oid, bool deferred, struct sql_error *err);
-bool storage_has_deferred(struct sql_txn *txn, uint32_t table_oid);
+bool storage_has_deferred(struct sql_txn *txn, uint32_t table_oid, bool *out, struct sql_error *err);
 void storage_end_transaction(struct sql_txn *txn, bool committed);
 struct storage_session *storage_session_new(void);
 void storage_session_free(struct storage_session *storage);

@@ -98,6 +98,9 @@ bool pending_was_passed_on(struct sql_txn *txn, struct bytes key, bool *out, str
 bool pending_is_deleted(struct sql_txn *txn, struct bytes key, bool *out, struct sql_error *err);
 bool pending_has_writes(const struct storage_session *storage);
 void pending_clear(struct storage_session *storage);
+/* As spool_cursor_next. In a long spool it lets others run, and notices a cancel. */
+bool storage_next_record(struct sql_txn *txn, struct spool_cursor *reader, const struct record_spool *spool,
+                         struct bytes *out, struct sql_error *err);
 
 /* ---- build.c ---- */
 

@@ -135,10 +135,10 @@ struct trigger *trigger_named(const struct relation *table, const char *name); /
 struct trigger_call {
     const struct relation *table;
     const struct trigger *trigger;
-    unsigned event;                        /* TRIGGER_INSERT, and so on */
-    const struct value *old_row, *new_row; /* NULL where there is none */
-    struct bytes old_rows, new_rows;       /* the transition tables: value_encode of each column of each row */
-    const bool *assigned;                  /* before a row's UPDATE: the columns in SET, or NULL if unknown */
+    unsigned event;                               /* TRIGGER_INSERT, and so on */
+    const struct value *old_row, *new_row;        /* NULL where there is none */
+    struct transition_table *old_rows, *new_rows; /* NULL: no rows */
+    const bool *assigned;                         /* before a row's UPDATE: the columns in SET, or NULL if unknown */
 };
 
 /* What runs routines. sql/procedure fills it. */

@@ -26,21 +26,23 @@
 #include "sql/catalog/partitions/partitions.h"
 #include "sql/catalog/placement/placement.h"
 #include "sql/catalog/schema_lease.h"
+#include "sql/catalog/txn/spool_owner.h"
 #include "sql/catalog/txn/usage.h"
 #include "sql/storage/constraints/across.h"
 #include "sql/storage/constraints/exclusion.h"
 #include "sql/storage/constraints/foreign_internal.h"
 #include "sql/storage/write/triggers.h"
 
-/* In a buffer it is followed by the values in the parent's types: the key, and after an update the new key. */
+/* In its record it is followed by the values in the parent's types: the key, and after an update the new key. */
 struct note {
-    uint32_t child_oid, constraint_oid, kind, size;
+    uint32_t child_oid, constraint_oid, kind;
 };
 
 struct timing {
     uint32_t constraint_oid;
     bool deferred;
-    size_t checked_bytes; /* the deferred notes up to here have passed a SET CONSTRAINTS, this one or an earlier one */
+    uint64_t
+        checked_bytes; /* the deferred notes up to here have passed a SET CONSTRAINTS, this one or an earlier one */
 };
 
 bool foreign_reference_of(struct sql_txn *txn, const struct relation *child, const struct constraint *constraint,
@@ -99,17 +101,28 @@ static bool child_key(struct sql_txn *txn, const struct reference *reference, co
 
 /* ---- noting ---- */
 
-void foreign_put_note(struct buf *notes, const struct reference *reference, enum note_kind kind,
-                      const struct value *key, const struct value *new_key)
+static struct buf *begin_note(struct record_spool *notes, struct note note)
 {
-    size_t start = notes->n;
-    buf_extend(notes, sizeof(struct note));
-    for (size_t i = 0; i < reference->count; i++) value_encode(reference->parent_types[i], key[i], notes);
+    struct buf *record = record_spool_begin(notes);
+    buf_put(record, &note, sizeof note);
+    return record;
+}
+
+static bool add_note(struct sql_txn *txn, struct record_spool *notes, struct note note, struct bytes values,
+                     struct sql_error *err)
+{
+    buf_put_bytes(begin_note(notes, note), values);
+    return record_spool_end(notes, runtime_spool_owner(&txn->runtime), err);
+}
+
+bool foreign_put_note(struct sql_txn *txn, struct record_spool *notes, const struct reference *reference,
+                      enum note_kind kind, const struct value *key, const struct value *new_key, struct sql_error *err)
+{
+    struct buf *record = begin_note(notes, (struct note){reference->child->oid, reference->constraint->oid, kind});
+    for (size_t i = 0; i < reference->count; i++) value_encode(reference->parent_types[i], key[i], record);
     for (size_t i = 0; new_key != NULL && i < reference->count; i++)
-        value_encode(reference->parent_types[i], new_key[i], notes);
-    struct note note = {reference->child->oid, reference->constraint->oid, kind,
-                        (uint32_t)(notes->n - start - sizeof note)};
-    memcpy(notes->p + start, &note, sizeof note);
+        value_encode(reference->parent_types[i], new_key[i], record);
+    return record_spool_end(notes, runtime_spool_owner(&txn->runtime), err);
 }
 
 static bool same_columns(const struct relation *table, const int *columns, size_t count, const struct value *a,
@@ -121,13 +134,13 @@ static bool same_columns(const struct relation *table, const int *columns, size_
 }
 
 bool foreign_note_child(struct sql_txn *txn, const struct reference *reference, const struct value *row,
-                        struct buf *notes, struct sql_error *err)
+                        struct record_spool *notes, struct sql_error *err)
 {
     struct value key[INDEX_KEYS_MAX];
     size_t nulls;
     struct arena scratch = {0};
     bool ok = child_key(txn, reference, row, &scratch, key, &nulls, err);
-    if (ok && nulls == 0) foreign_put_note(notes, reference, NOTE_CHILD_ADDED, key, NULL);
+    if (ok && nulls == 0) ok = foreign_put_note(txn, notes, reference, NOTE_CHILD_ADDED, key, NULL, err);
     arena_deinit(&scratch);
     if (!ok || nulls == 0 || nulls == reference->count || !reference->constraint->match_full) return ok;
     sql_error_set(err, "23503", "insert or update on table \"%s\" violates foreign key constraint \"%s\"",
@@ -150,21 +163,22 @@ static bool same_spelling(const struct reference *reference, const struct value 
     return same;
 }
 
-static void note_parent(const struct reference *reference, const struct value *old_row, const struct value *new_row,
-                        struct buf *notes)
+static bool note_parent(struct sql_txn *txn, const struct reference *reference, const struct value *old_row,
+                        const struct value *new_row, struct sql_error *err)
 {
     struct value key[INDEX_KEYS_MAX], new_key[INDEX_KEYS_MAX];
     if (new_row != NULL &&
         same_columns(reference->parent, reference->parent_columns, reference->count, old_row, new_row) &&
         (reference->constraint->on_update != FOREIGN_CASCADE || same_spelling(reference, old_row, new_row)))
-        return;
+        return true;
     for (size_t i = 0; i < reference->count; i++) {
         key[i] = old_row[reference->parent_columns[i]];
-        if (key[i].null) return;
+        if (key[i].null) return true;
         if (new_row != NULL) new_key[i] = new_row[reference->parent_columns[i]];
     }
-    foreign_put_note(notes, reference, new_row != NULL ? NOTE_PARENT_UPDATED : NOTE_PARENT_DELETED, key,
-                     new_row != NULL ? new_key : NULL);
+    return foreign_put_note(txn, &txn->storage->checks, reference,
+                            new_row != NULL ? NOTE_PARENT_UPDATED : NOTE_PARENT_DELETED, key,
+                            new_row != NULL ? new_key : NULL, err);
 }
 
 /* `moves_out`: an update has taken the row out of the parent, which is a partition with partitions of its own. */
@@ -186,7 +200,7 @@ static bool note_for_children(struct sql_txn *txn, const struct relation *parent
                     err, "0A000",
                     "moving a row out of \"%s\" is not supported, as it would run the ON DELETE action of foreign key \"%s\"",
                     parent->name, child->constraints[i].name);
-            note_parent(&reference, old_row, new_row, &txn->storage->checks);
+            if (!note_parent(txn, &reference, old_row, new_row, err)) return false;
         }
     }
     return true;
@@ -222,7 +236,6 @@ bool foreign_keys_enabled(const struct sql_txn *txn, const struct relation *tabl
 bool foreign_note_change(struct sql_txn *txn, const struct relation *table, const struct value *old_values,
                          const struct value *new_values, struct row_move move, struct sql_error *err)
 {
-    struct buf *notes = &txn->storage->checks;
     struct reference reference;
     bool enabled = foreign_keys_enabled(txn, table);
     for (size_t i = 0; new_values != NULL && i < table->constraint_count; i++) {
@@ -234,32 +247,24 @@ bool foreign_note_change(struct sql_txn *txn, const struct relation *table, cons
             same_columns(table, constraint->columns, constraint->column_count, old_values, new_values))
             continue;
         if (!foreign_reference_of(txn, table, constraint, &reference)) return sql_txn_stale(txn, err);
-        if (!foreign_note_child(txn, &reference, new_values, notes, err)) return false;
+        if (!foreign_note_child(txn, &reference, new_values, &txn->storage->checks, err)) return false;
     }
-    if (enabled && old_values != NULL && !note_at_all_levels(txn, table, old_values, new_values, move, err))
-        return false;
-    if (notes->n + txn->storage->deferred.n <= txn->settings->query.memory_bytes_max) return true;
-    return sql_fail(err, "53200", "the foreign keys that wait to be checked do not fit into cairn.statement_memory");
+    return !enabled || old_values == NULL || note_at_all_levels(txn, table, old_values, new_values, move, err);
 }
 
 bool foreign_note_exclusions(struct sql_txn *txn, const struct relation *table, const struct table_row *old,
                              const struct table_row *row, struct sql_error *err)
 {
-    struct buf *notes = &txn->storage->checks;
     for (const struct constraint *constraint = table->constraints;
          constraint < table->constraints + table->constraint_count; constraint++) {
         bool needed = false;
         if (constraint->kind == CONSTRAINT_EXCLUSION &&
             !exclusion_needs_check(txn, table, constraint, old, row, &needed, err))
             return false;
-        if (!needed) continue;
-        struct note note = {table->oid, constraint->oid, NOTE_CHILD_ADDED, (uint32_t)row->key.n};
-        buf_put(notes, &note, sizeof note);
-        buf_put_bytes(notes, row->key);
+        struct note note = {table->oid, constraint->oid, NOTE_CHILD_ADDED};
+        if (needed && !add_note(txn, &txn->storage->checks, note, row->key, err)) return false;
     }
-    if (notes->n + txn->storage->deferred.n <= txn->settings->query.memory_bytes_max) return true;
-    return sql_fail(err, "53200",
-                    "the rows that wait for an exclusion constraint do not fit into cairn.statement_memory");
+    return true;
 }
 
 /* ---- batches of keys ---- */
@@ -573,26 +578,55 @@ static bool run_batch(struct batch *batch, struct sql_error *err)
 
 /* ---- running the notes ---- */
 
-static bool next_note(struct reader *in, struct note *out, struct bytes *out_values)
+/* A pass over the notes of a spool, which must not change meanwhile. */
+struct note_pass {
+    struct sql_txn *txn;
+    const struct record_spool *notes;
+    struct sql_error *err;
+    struct spool_cursor reader;
+    bool has_failed; /* whoever makes the pass may set this too, which ends it */
+    struct note note;
+    struct bytes values;
+};
+
+static bool next_note(struct note_pass *pass)
 {
-    if (reader_left(in) == 0) return false;
-    reader_take(in, out, sizeof *out);
-    *out_values = reader_bytes(in, out->size);
+    struct bytes record;
+    if (pass->has_failed || !spool_cursor_has_next(&pass->reader, pass->notes)) return false;
+    pass->has_failed = !storage_next_record(pass->txn, &pass->reader, pass->notes, &record, pass->err);
+    if (pass->has_failed) return false;
+    memcpy(&pass->note, record.p, sizeof pass->note);
+    pass->values = bytes_of(record.p + sizeof pass->note, record.n - sizeof pass->note);
     return true;
 }
 
-static void copy_note(struct buf *to, const struct note *note, struct bytes values)
+static bool end_pass(struct note_pass *pass)
 {
-    buf_put(to, note, sizeof *note);
-    buf_put_bytes(to, values);
+    spool_cursor_clear(&pass->reader);
+    return !pass->has_failed;
+}
+
+/* Runs the batch, or for an exclusion constraint checks the rows, and empties both. */
+static bool run_gathered(struct batch *batch, struct buf *row_keys, struct sql_error *err)
+{
+    const struct reference *reference = &batch->reference;
+    bool ok = (batch->count == 0 || run_batch(batch, err)) &&
+              (row_keys->n == 0 ||
+               exclusion_check_rows(batch->txn, reference->child, reference->constraint, buf_view(row_keys), err));
+    batch_forget_keys(batch);
+    arena_reset(&batch->arena);
+    buf_clear(row_keys);
+    return ok;
 }
 
 /* Runs the notes of the first note's constraint and kind, and leaves the others in `rest`. */
-static bool run_first_group(struct sql_txn *txn, struct bytes notes, bool validates, struct buf *rest,
-                            struct sql_error *err)
+static bool run_first_group(struct sql_txn *txn, const struct record_spool *notes, bool validates,
+                            struct record_spool *rest, struct sql_error *err)
 {
-    struct note first, note;
-    memcpy(&first, notes.p, sizeof first);
+    enum { GATHERED_BYTES_MAX = 4 << 20 }; /* a batch holds the values of repeated keys too */
+    struct note_pass pass = {txn, notes, err};
+    if (!next_note(&pass)) return end_pass(&pass);
+    struct note first = pass.note;
     struct batch batch;
     batch.txn = txn;
     batch.kind = first.kind;
@@ -601,22 +635,18 @@ static bool run_first_group(struct sql_txn *txn, struct bytes notes, bool valida
     batch.count = 0;
     batch.by_key = (struct bytes_map){0};
     batch.key = (struct buf){0};
-    bool exists = reference_of_note(txn, &first, &batch.reference), ok = true;
-    struct reader in = reader_of(notes);
+    bool exists = reference_of_note(txn, &first, &batch.reference);
     struct buf row_keys = {0};
-    size_t added = 0;
-    for (struct bytes values; ok && next_note(&in, &note, &values);) {
-        if (note.constraint_oid != first.constraint_oid || note.kind != first.kind) copy_note(rest, &note, values);
-        else if (exists && batch.reference.constraint->kind == CONSTRAINT_EXCLUSION) buf_put_lp(&row_keys, values);
-        else if (exists) batch_add(&batch, values);
-        if (batch.count == 0 || (batch.count < FOREIGN_BATCH_KEYS && ++added % 65536 != 0 && reader_left(&in) > 0))
-            continue;
-        ok = run_batch(&batch, err);
-        batch_forget_keys(&batch);
-        arena_reset(&batch.arena);
-    }
-    if (ok && row_keys.n != 0)
-        ok = exclusion_check_rows(txn, batch.reference.child, batch.reference.constraint, buf_view(&row_keys), err);
+    do {
+        if (pass.note.constraint_oid != first.constraint_oid || pass.note.kind != first.kind)
+            pass.has_failed = !add_note(txn, rest, pass.note, pass.values, err);
+        else if (exists && batch.reference.constraint->kind == CONSTRAINT_EXCLUSION) buf_put_lp(&row_keys, pass.values);
+        else if (exists) batch_add(&batch, arena_bytes(&batch.arena, pass.values));
+        bool is_full = batch.count == FOREIGN_BATCH_KEYS || batch.arena.bytes + row_keys.n > GATHERED_BYTES_MAX;
+        if (is_full && !pass.has_failed) pass.has_failed = !run_gathered(&batch, &row_keys, err);
+    } while (next_note(&pass));
+    bool ok = end_pass(&pass) && run_gathered(&batch, &row_keys, err);
+    batch_forget_keys(&batch);
     buf_deinit(&row_keys);
     arena_deinit(&batch.arena);
     buf_deinit(&batch.key);
@@ -647,57 +677,55 @@ static bool plain_parent_row(struct sql_txn *txn, const struct note *note, struc
 
 /* Only about time: locks the parents of the first checks in one request, after which those checks send nothing. It stops at a lock that
  * is held, so a statement that has to wait holds none that it would not have reached. */
-static bool lock_first_parents(struct sql_txn *txn, struct bytes notes, struct sql_error *err)
+static bool lock_first_parents(struct sql_txn *txn, const struct record_spool *notes, struct sql_error *err)
 {
-    struct bytes keys[DATA_SHARED_AHEAD_MAX], values;
+    struct bytes keys[DATA_SHARED_AHEAD_MAX];
     struct arena arena = {0};
-    struct reader in = reader_of(notes);
-    struct note note, first;
+    struct note_pass pass = {txn, notes, err};
     size_t count = 0;
     bool has_several_constraints = false;
-    memcpy(&first, notes.p, sizeof first);
-    for (; count < DATA_SHARED_AHEAD_MAX && next_note(&in, &note, &values); count++) {
-        if (!plain_parent_row(txn, &note, values, &arena, &keys[count])) break;
-        has_several_constraints |= note.constraint_oid != first.constraint_oid;
+    for (uint32_t first_oid = 0; count < DATA_SHARED_AHEAD_MAX && next_note(&pass); count++) {
+        if (!plain_parent_row(txn, &pass.note, pass.values, &arena, &keys[count])) break;
+        if (count == 0) first_oid = pass.note.constraint_oid;
+        has_several_constraints |= pass.note.constraint_oid != first_oid;
     }
-    enum status st = has_several_constraints && !MUTATION("sql_parent_not_locked")
+    bool ok = end_pass(&pass);
+    enum status st = ok && has_several_constraints && !MUTATION("sql_parent_not_locked")
                          ? data_share_ahead(txn->data, txn->database->table, keys, count, &txn->data_error)
                          : ST_OK;
     arena_deinit(&arena);
-    return sql_txn_ok(txn, st, err);
+    return ok && sql_txn_ok(txn, st, err);
 }
 
 /* The table at the other end of a key may have been altered since the transaction's last statement began, or is being altered now. Notes
  * name no definitions, so the checks can go on with the new one, even where the statement can't start again. */
-static bool lock_other_ends(struct sql_txn *txn, struct bytes notes, struct sql_error *err)
+static bool lock_other_ends(struct sql_txn *txn, const struct record_spool *notes, struct sql_error *err)
 {
-    struct reader in = reader_of(notes);
-    struct note note, last = {0};
+    struct note_pass pass = {txn, notes, err};
     struct reference reference;
-    for (struct bytes values; !txn->identity.rules.maintains && next_note(&in, &note, &values); last = note) {
-        if ((note.constraint_oid == last.constraint_oid && note.kind == last.kind) ||
-            !reference_of_note(txn, &note, &reference))
+    for (struct note last = {0}; !txn->identity.rules.maintains && next_note(&pass); last = pass.note) {
+        if ((pass.note.constraint_oid == last.constraint_oid && pass.note.kind == last.kind) ||
+            !reference_of_note(txn, &pass.note, &reference))
             continue;
-        const struct relation *other = note.kind == NOTE_CHILD_ADDED ? reference.parent : reference.child;
-        if (!relation_lock(txn, other, TABLE_ROW_SHARE, 0, err) ||
-            (relation_has_changed(txn, other) && !catalog_refresh_if_reachable(txn, err)))
-            return false;
+        const struct relation *other = pass.note.kind == NOTE_CHILD_ADDED ? reference.parent : reference.child;
+        pass.has_failed = !relation_lock(txn, other, TABLE_ROW_SHARE, 0, err) ||
+                          (relation_has_changed(txn, other) && !catalog_refresh_if_reachable(txn, err));
     }
-    return true;
+    return end_pass(&pass);
 }
 
-bool foreign_run_notes(struct sql_txn *txn, struct buf notes, bool validates, struct sql_error *err)
+bool foreign_run_notes(struct sql_txn *txn, struct record_spool *notes, bool validates, struct sql_error *err)
 {
+    if (notes->bytes == 0) return true;
     bool is_load = (progress_constraint_lock_flags(txn) & DATA_LOCK_RETAKEN) != 0;
-    bool ok = notes.n == 0 || (lock_other_ends(txn, buf_view(&notes), err) &&
-                               (is_load || lock_first_parents(txn, buf_view(&notes), err)));
-    while (ok && notes.n > 0) {
-        struct buf rest = {0};
-        ok = run_first_group(txn, buf_view(&notes), validates, &rest, err);
-        buf_deinit(&notes);
-        notes = rest;
+    bool ok = lock_other_ends(txn, notes, err) && (is_load || lock_first_parents(txn, notes, err));
+    while (ok && notes->bytes > 0) {
+        struct record_spool rest = {0};
+        ok = run_first_group(txn, notes, validates, &rest, err);
+        record_spool_clear(notes);
+        *notes = rest;
     }
-    buf_deinit(&notes);
+    record_spool_clear(notes);
     return ok;
 }
 
@@ -720,41 +748,42 @@ static bool is_deferred(const struct sql_txn *txn, const struct constraint *cons
     return storage_is_deferred(txn, constraint->oid, constraint->deferrable, constraint->initially_deferred);
 }
 
-/* Copies each note to the buffer of its time. A buffer may be NULL. */
-static void sort_notes(struct sql_txn *txn, struct bytes notes, struct buf *actions, struct buf *checks,
-                       struct buf *deferred)
+/* Copies each note from `position` on to the spool of its time. A spool may be NULL. */
+static bool sort_notes(struct sql_txn *txn, const struct record_spool *notes, uint64_t position,
+                       struct record_spool *actions, struct record_spool *checks, struct record_spool *deferred,
+                       struct sql_error *err)
 {
-    struct reader in = reader_of(notes);
+    struct note_pass pass = {txn, notes, err, {position}};
     struct reference reference = {0};
-    struct note note;
-    for (struct bytes values; next_note(&in, &note, &values);) {
-        if (reference.constraint == NULL || reference.constraint->oid != note.constraint_oid) {
-            if (!reference_of_note(txn, &note, &reference)) continue;
+    while (next_note(&pass)) {
+        if (reference.constraint == NULL || reference.constraint->oid != pass.note.constraint_oid) {
+            if (!reference_of_note(txn, &pass.note, &reference)) continue;
         }
-        enum foreign_action action = foreign_action_of(reference.constraint, note.kind);
-        struct buf *to = action != FOREIGN_NO_ACTION              ? actions
-                         : is_deferred(txn, reference.constraint) ? deferred
-                                                                  : checks;
-        if (to != NULL) copy_note(to, &note, values);
+        enum foreign_action action = foreign_action_of(reference.constraint, pass.note.kind);
+        struct record_spool *to = action != FOREIGN_NO_ACTION              ? actions
+                                  : is_deferred(txn, reference.constraint) ? deferred
+                                                                           : checks;
+        if (to != NULL) pass.has_failed = !add_note(txn, to, pass.note, pass.values, err);
     }
+    return end_pass(&pass);
 }
 
 bool storage_finish_statement(struct sql_txn *txn, struct sql_error *err)
 {
     struct storage_session *storage = txn->storage;
-    struct buf checks = {0};
+    struct record_spool actions = {0}, checks = {0};
     storage->checks_now |= storage->triggers != NULL;
     bool ok = pending_flush(txn, err);
     storage->streaming = storage->routines_read = false;
     storage->streamed_id = 0;
-    while (ok && storage->checks.n > 0) {
-        struct buf actions = {0};
-        sort_notes(txn, buf_view(&storage->checks), &actions, &checks, &storage->deferred);
-        buf_deinit(&storage->checks);
-        ok = foreign_run_notes(txn, actions, false, err);
+    while (ok && storage->checks.bytes > 0) {
+        ok = sort_notes(txn, &storage->checks, 0, &actions, &checks, &storage->deferred, err);
+        record_spool_clear(&storage->checks);
+        ok = ok && foreign_run_notes(txn, &actions, false, err);
     }
-    if (!ok) buf_clear(&checks);
-    ok = foreign_run_notes(txn, checks, false, err) && ok;
+    ok = ok && foreign_run_notes(txn, &checks, false, err);
+    record_spool_clear(&actions);
+    record_spool_clear(&checks);
     progress_finish_statement(txn);
     ok = ok && triggers_finish_statement(txn, err);
     storage->checks_now = storage->nested = false;
@@ -766,14 +795,14 @@ bool storage_finish_statement(struct sql_txn *txn, struct sql_error *err)
 bool storage_check_deferred(struct sql_txn *txn, struct sql_error *err)
 {
     ASSERT(!pending_has_writes(txn->storage)); /* invariant 1: no entry stays behind when its row commits */
-    ASSERT(txn->storage->checks.n == 0);       /* invariant 3: nor does the check of a foreign key */
+    ASSERT(txn->storage->checks.bytes == 0);   /* invariant 3: nor does the check of a foreign key */
     if (!triggers_fire_deferred(txn, true, err) ||
-        (txn->storage->deferred.n != 0 && !catalog_begin_statement(txn, err)))
+        (txn->storage->deferred.bytes != 0 && !catalog_begin_statement(txn, err)))
         return false;
-    struct buf notes = txn->storage->deferred;
-    txn->storage->deferred = (struct buf){0};
+    struct record_spool notes = txn->storage->deferred;
+    txn->storage->deferred = (struct record_spool){0};
     for (size_t i = 0; i < BUF_COUNT(txn->storage->timings, struct timing); i++) timing_at(txn, i)->checked_bytes = 0;
-    return foreign_run_notes(txn, notes, false, err);
+    return foreign_run_notes(txn, &notes, false, err);
 }
 
 /* The notes stay, since a rollback to a savepoint may undo what made the check pass; the commit checks them again.
@@ -782,34 +811,33 @@ bool storage_check_deferred(struct sql_txn *txn, struct sql_error *err)
 bool storage_set_timing(struct sql_txn *txn, uint32_t constraint_oid, bool deferred, struct sql_error *err)
 {
     struct storage_session *storage = txn->storage;
-    size_t count = BUF_COUNT(storage->timings, struct timing), all_bytes = storage->deferred.n;
+    size_t count = BUF_COUNT(storage->timings, struct timing);
+    uint64_t all_bytes = storage->deferred.bytes;
     struct timing timing = {constraint_oid, deferred, count != 0 ? timing_at(txn, count - 1)->checked_bytes : 0};
     enum { TIMINGS_MAX = 1000000 };
     if (count >= TIMINGS_MAX)
         return sql_fail(err, "54000", "a transaction can run SET CONSTRAINTS at most %d times", TIMINGS_MAX);
     buf_put(&storage->timings, &timing, sizeof timing);
     if (deferred) return true;
-    struct buf due = {0};
-    struct reader notes = reader_of(buf_view(&storage->deferred));
+    struct record_spool due = {0};
     ASSERT(timing.checked_bytes <= all_bytes);
-    if (timing.checked_bytes != 0) reader_bytes(&notes, timing.checked_bytes);
-    sort_notes(txn, bytes_of(notes.p, reader_left(&notes)), NULL, &due, NULL);
-    bool all_are_due = due.n == reader_left(&notes);
-    if (!foreign_run_notes(txn, due, false, err)) return false;
+    bool ok = sort_notes(txn, &storage->deferred, timing.checked_bytes, NULL, &due, NULL, err);
+    bool all_are_due = due.bytes == all_bytes - timing.checked_bytes;
+    ok = ok && foreign_run_notes(txn, &due, false, err);
+    record_spool_clear(&due);
+    if (!ok) return false;
     if (all_are_due) timing_at(txn, count)->checked_bytes = all_bytes;
     return triggers_fire_deferred(txn, false, err);
 }
 
-bool storage_has_deferred(struct sql_txn *txn, uint32_t table_oid)
+bool storage_has_deferred(struct sql_txn *txn, uint32_t table_oid, bool *out, struct sql_error *err)
 {
-    struct reader in = reader_of(buf_view(&txn->storage->deferred));
+    struct note_pass pass = {txn, &txn->storage->deferred, err};
     struct reference reference;
-    struct note note;
-    for (struct bytes values; next_note(&in, &note, &values);) {
-        if (!reference_of_note(txn, &note, &reference) || !is_deferred(txn, reference.constraint)) continue;
-        if (is_below(txn, schema_object(&txn->names, table_oid),
-                     note.kind == NOTE_CHILD_ADDED ? reference.child : reference.parent))
-            return true;
-    }
-    return triggers_are_deferred(txn, table_oid);
+    *out = triggers_are_deferred(txn, table_oid);
+    while (!*out && next_note(&pass))
+        *out = reference_of_note(txn, &pass.note, &reference) && is_deferred(txn, reference.constraint) &&
+               is_below(txn, schema_object(&txn->names, table_oid),
+                        pass.note.kind == NOTE_CHILD_ADDED ? reference.child : reference.parent);
+    return end_pass(&pass);
 }

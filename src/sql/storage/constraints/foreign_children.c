@@ -230,8 +230,9 @@ static bool act_on_row(struct batch *batch, struct table_writer *writer, const s
                 return false;
         }
     }
-    if (action == FOREIGN_SET_DEFAULT)
-        foreign_put_note(&batch->txn->storage->checks, reference, NOTE_PARENT_GONE, key->values, NULL);
+    if (action == FOREIGN_SET_DEFAULT && !foreign_put_note(batch->txn, &batch->txn->storage->checks, reference,
+                                                           NOTE_PARENT_GONE, key->values, NULL, err))
+        return false;
     return table_change_row(writer, &(struct row_change){row, values, scratch, batch->assigned}, err);
 }
 

@@ -52,12 +52,12 @@ struct batch {
 bool foreign_reference_of(struct sql_txn *txn, const struct relation *child, const struct constraint *constraint,
                           struct reference *out);
 enum foreign_action foreign_action_of(const struct constraint *constraint, enum note_kind kind);
-void foreign_put_note(struct buf *notes, const struct reference *reference, enum note_kind kind,
-                      const struct value *key, const struct value *new_key);
+bool foreign_put_note(struct sql_txn *txn, struct record_spool *notes, const struct reference *reference,
+                      enum note_kind kind, const struct value *key, const struct value *new_key, struct sql_error *err);
 bool foreign_note_child(struct sql_txn *txn, const struct reference *reference, const struct value *row,
-                        struct buf *notes, struct sql_error *err);
-/* Takes the buffer. `validates` is as in struct batch. */
-bool foreign_run_notes(struct sql_txn *txn, struct buf notes, bool validates, struct sql_error *err);
+                        struct record_spool *notes, struct sql_error *err);
+/* Clears the spool, also if it fails. `validates` is as in struct batch. */
+bool foreign_run_notes(struct sql_txn *txn, struct record_spool *notes, bool validates, struct sql_error *err);
 /* *out is NULL if the row refers to none of the batch's keys. */
 bool foreign_key_of_child(struct batch *batch, const struct value *row, struct arena *scratch,
                           const struct noted_key **out, struct sql_error *err);

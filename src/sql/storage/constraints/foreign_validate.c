@@ -53,8 +53,8 @@ static bool look_up_parents(const struct validation *v, const struct relation *p
 }
 
 /* Notes only the rows whose parents it does not find. So it locks no parent, unless the validation is about to fail. */
-static bool note_orphans(const struct validation *v, const struct table_row *rows, size_t count, struct buf *notes,
-                         struct sql_error *err)
+static bool note_orphans(const struct validation *v, const struct table_row *rows, size_t count,
+                         struct record_spool *notes, struct sql_error *err)
 {
     typedef const struct relation *relation_pointer;
     struct sql_txn *txn = v->txn;
@@ -93,7 +93,7 @@ static bool note_orphans(const struct validation *v, const struct table_row *row
 
 static bool validate_rows(struct validation *v, const struct table_row *rows, size_t count, struct sql_error *err)
 {
-    struct buf notes = {0};
+    struct record_spool notes = {0};
     buf_clear(&v->unknown);
     for (size_t i = 0; i < count; i++)
         if (is_first_with_key(v, rows[i].values)) buf_put(&v->unknown, &rows[i], sizeof *rows);
@@ -102,8 +102,9 @@ static bool validate_rows(struct validation *v, const struct table_row *rows, si
     bool ok = v->proof == PARENTS_LOCKED || note_orphans(v, rows, count, &notes, err);
     for (size_t i = 0; ok && v->proof == PARENTS_LOCKED && i < count; i++)
         ok = foreign_note_child(v->txn, &v->reference, rows[i].values, &notes, err);
-    if (!ok) buf_clear(&notes);
-    return foreign_run_notes(v->txn, notes, true, err) && ok;
+    ok = ok && foreign_run_notes(v->txn, &notes, true, err);
+    record_spool_clear(&notes);
+    return ok;
 }
 
 /* The lock of a table does not always cover rows that lie in other Cairn tables, or in partitions. */

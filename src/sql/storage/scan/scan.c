@@ -68,6 +68,15 @@ static bool compute_rows(struct table_scan *scan, struct sql_error *err)
     return true;
 }
 
+static bool compute_next_batch(struct table_scan *scan, struct sql_error *err)
+{
+    struct virtual_rows *computed = &scan->computed;
+    arena_reset(&scan->batch_arena);
+    buf_clear(&computed->rows);
+    scan->next_computed = 0;
+    return computed->next_batch(computed->source, &scan->batch_arena, &computed->rows, err);
+}
+
 /* ---- rows that are stored ---- */
 
 /* For keys that were tried with DATA_SKIP_LOCKED: waits for those that others hold, unless one of them has no row. Its holder may be
@@ -625,6 +634,7 @@ bool table_scan_next(struct table_scan *scan, const struct table_row **out_rows,
     if (scan->routed != NULL) return routed_scan_next(scan->routed, out_rows, out_count, err);
     if (scan->relation->kind != OBJECT_TABLE) {
         if (!scan->is_computed && !compute_rows(scan, err)) return false;
+        if (scan->computed.next_batch != NULL && !compute_next_batch(scan, err)) return false;
         *out_count = MIN(BUF_COUNT(scan->computed.rows, struct table_row) - scan->next_computed,
                          (size_t)TABLE_BATCH_ROWS);
         *out_rows = *out_count > 0 ? BUF_ITEMS(scan->computed.rows, struct table_row) + scan->next_computed : NULL;

@@ -28,6 +28,9 @@ struct virtual_rows {
     size_t column_count;
     struct buf rows; /* of struct table_row */
     struct system_lookup lookup;
+    /* `produce` may set these two instead of adding rows. Each call appends a batch to `rows`, or nothing at the end. */
+    bool (*next_batch)(void *source, struct arena *arena, struct buf *rows, struct sql_error *err);
+    void *source;
 };
 
 struct table_scan {

@@ -7,11 +7,12 @@
  * A large statement passes them on early, after a mark in the transaction, and reads as of that mark (storage_read_flags). Two
  * rules keep the result the same as if they had waited, as one row may take a key that a later row gives up:
  *  - A removal concerns what was there when the statement began, so it does not undo what the statement has added.
- *  - A new unique key waits, as long as cairn.statement_memory lasts. After that it is checked at once, as in PostgreSQL. */
+ *  - A new unique key waits, as long as the statement's memory lasts. After that it is checked at once, as in PostgreSQL. */
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/changes/journal.h"
+#include "data/query_budget.h"
 #include "data/txn/new_keys.h"
 #include "data/txn/writers.h"
 #include "sql/storage/bulk/past.h"
@@ -323,6 +324,13 @@ static size_t waiting_bytes(const struct storage_session *storage)
     return bytes;
 }
 
+/* They are copied from one batch to the next, so the node has to have room for them twice. */
+static size_t waiting_bytes_max(struct sql_txn *txn)
+{
+    const struct query_budget *budget = sql_txn_budget(txn);
+    return MIN(txn->settings->query.memory_bytes_max, budget != NULL ? budget->bytes_max / 2 : SIZE_MAX);
+}
+
 static bool pass_to_load(struct sql_txn *txn, struct sql_error *err)
 {
     struct storage_session *storage = txn->storage;
@@ -347,7 +355,7 @@ bool pending_make_room(struct sql_txn *txn, struct sql_error *err)
     bool may_be_read = storage->routines_read && storage->streamed_id != 0;
     if (storage->streaming && !may_be_read) return storage->arena.bytes < STREAM_BATCH_BYTES || pending_flush(txn, err);
     size_t batch_bytes = MIN((size_t)STREAM_BATCH_BYTES, txn_memory_bytes(txn->data) / 16);
-    bool is_full = storage->arena.bytes > txn->settings->query.memory_bytes_max;
+    bool is_full = storage->arena.bytes > waiting_bytes_max(txn);
     /* What waits is copied, so the batches grow with it. */
     if (!is_full && storage->arena.bytes < 4 * storage->held_bytes + batch_bytes) return true;
     if (!storage->marked) txn_mark(txn->data);
@@ -375,6 +383,15 @@ void pending_clear(struct storage_session *storage)
     buf_clear_keep(&storage->pending, 4096);
 }
 
+bool storage_next_record(struct sql_txn *txn, struct spool_cursor *reader, const struct record_spool *spool,
+                         struct bytes *out, struct sql_error *err)
+{
+    enum { BYTES_PER_POLL = 32 << 10 };
+    uint64_t before = reader->position;
+    return spool_cursor_next(reader, spool, out, err) &&
+           (before / BYTES_PER_POLL == reader->position / BYTES_PER_POLL || sql_txn_poll(txn, err));
+}
+
 void storage_discard_statement(struct sql_txn *txn)
 {
     struct storage_session *storage = txn->storage;
@@ -383,7 +400,7 @@ void storage_discard_statement(struct sql_txn *txn)
     progress_end_statement(txn);
     triggers_discard_statement(storage);
     storage->checks_now = storage->nested = false;
-    buf_deinit(&storage->checks);
+    record_spool_clear(&storage->checks);
     storage->streaming = storage->routines_read = false;
     storage->streamed_id = 0;
     storage->keys_checked = storage->keys_freed = 0;
@@ -398,8 +415,8 @@ void storage_end_transaction(struct sql_txn *txn, bool committed)
     storage_discard_statement(txn);
     copy_lines_end(txn);
     write_sampling_end(txn, &txn->storage->sampling, committed);
-    buf_deinit(&txn->storage->deferred);
-    buf_deinit(&txn->storage->deferred_triggers);
+    record_spool_clear(&txn->storage->deferred);
+    triggers_cut_deferred(txn->storage, 0);
     buf_deinit(&txn->storage->timings);
     buf_deinit(&txn->storage->key_changes);
     buf_deinit(&txn->storage->drawn_keys);
@@ -422,9 +439,9 @@ void storage_session_free(struct storage_session *storage)
     bytes_map_deinit(&storage->pending_by_key);
     buf_deinit(&storage->pending);
     buf_deinit(&storage->sampling.writes);
-    buf_deinit(&storage->checks);
-    buf_deinit(&storage->deferred);
-    buf_deinit(&storage->deferred_triggers);
+    record_spool_clear(&storage->checks);
+    record_spool_clear(&storage->deferred);
+    triggers_cut_deferred(storage, 0);
     buf_deinit(&storage->timings);
     buf_deinit(&storage->key_changes);
     buf_deinit(&storage->drawn_keys);

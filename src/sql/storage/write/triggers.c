@@ -3,15 +3,18 @@
  *
  * BEFORE triggers run as the writer meets a row. AFTER triggers are noted as events, and run when the statement has ended
  * and its foreign keys are checked. Deferred events go to a log of the transaction, which a savepoint cuts short. That an
- * event has fired is a later entry of that log, so a rollback makes it due again. */
+ * event has fired is a later entry of that log, so a rollback makes it due again. All of these are spools, so a statement may
+ * have any number of events. */
 #include "sql/storage/write/triggers.h"
 
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "sql/catalog/partitions/partitions.h"
 #include "sql/catalog/roles/effective_role.h"
+#include "sql/catalog/txn/spool_owner.h"
 #include "sql/storage/rows/locking.h"
 #include "sql/storage/storage_internal.h"
+#include "sql/storage/write/transition_table.h"
 
 /* One kind of change that the statement makes to one table. */
 struct change {
@@ -19,17 +22,24 @@ struct change {
     unsigned event;
     bool begun;     /* by triggers_begin. Otherwise only row triggers fire */
     bool *assigned; /* the columns that any of its UPDATEs names; NULL: it is not known */
-    struct buf old_rows, new_rows;
+    struct transition_table *old_rows, *new_rows;
 };
 
-/* In a buffer it is followed by the old and the new row. Event 0 says that all events before it of its trigger have fired. */
+/* In its record it is followed by the old and the new row. */
 struct event {
-    uint32_t table_oid, trigger_oid, event, size;
+    uint32_t table_oid, trigger_oid, event;
 };
 
 struct statement_triggers {
-    struct buf changes, events;
-    size_t bytes;
+    struct buf changes;
+    struct record_spool events;
+};
+
+/* The events of one trigger that the log of deferred events has got since the trigger last fired. */
+struct waiting_trigger {
+    uint32_t table_oid, trigger_oid;
+    uint64_t first_at; /* the position of the first of them */
+    uint64_t fired_at; /* a position within the empty record that says that they have fired; or 0 */
 };
 
 /* ---- statements inside statements ---- */
@@ -73,7 +83,7 @@ bool storage_suspend(struct sql_txn *txn, bool may_write, struct suspended_state
     out->data = txn_suspend_statement(txn->data);
     move_statement(&out->storage, storage);
     move_statement(storage, &(struct storage_session){.marked = storage->marked && !may_write});
-    storage->outer_checks = out->storage.outer_checks || out->storage.checks.n != 0;
+    storage->outer_checks = out->storage.outer_checks || out->storage.checks.bytes != 0;
     storage->suspended++;
     return true;
 }
@@ -191,8 +201,8 @@ static struct change *find_change(struct sql_txn *txn, uint32_t table_oid, unsig
 
 static bool fire_for_statement(struct sql_txn *txn, const struct change *change, unsigned when, struct sql_error *err)
 {
-    struct trigger_call call = {change->table, .event = change->event, .old_rows = buf_view(&change->old_rows),
-                                .new_rows = buf_view(&change->new_rows), .assigned = change->assigned};
+    struct trigger_call call = {change->table, .event = change->event, .old_rows = change->old_rows,
+                                .new_rows = change->new_rows, .assigned = change->assigned};
     for (size_t i = 0; change->begun && i < call.table->trigger_count; i++) {
         bool due;
         call.trigger = &call.table->triggers[i];
@@ -278,39 +288,32 @@ bool triggers_before_row(struct sql_txn *txn, struct trigger_call call, struct v
 
 /* ---- events ---- */
 
-static void put_row(struct buf *out, const struct relation *table, const struct value *row)
+static bool note_event(struct sql_txn *txn, const struct trigger_call *call, struct sql_error *err)
 {
-    for (size_t i = 0; row != NULL && i < table->column_count; i++) value_encode(table->columns[i].type, row[i], out);
+    struct record_spool *events = &txn->storage->triggers->events;
+    struct buf *record = record_spool_begin(events);
+    buf_put(record, &(struct event){call->table->oid, call->trigger->oid, call->event}, sizeof(struct event));
+    trigger_row_encode(call->table, call->old_row, record);
+    trigger_row_encode(call->table, call->new_row, record);
+    return record_spool_end(events, runtime_spool_owner(&txn->runtime), err);
 }
 
 static bool note_row(struct sql_txn *txn, struct trigger_call call, bool is_own, struct sql_error *err)
 {
     const struct relation *table = call.table;
-    const struct value *old_row = call.old_row, *new_row = call.new_row;
-    struct change *change = change_of(txn, table, call.event);
-    struct statement_triggers *state = txn->storage->triggers;
-    bool keeps_rows = false;
+    bool keeps_old = false, keeps_new = false;
+    change_of(txn, table, call.event);
     for (size_t i = 0; i < table->trigger_count; i++) {
         bool due;
         const struct trigger *trigger = call.trigger = &table->triggers[i];
-        keeps_rows |= (trigger->type & call.event) != 0 && (trigger->old_table != NULL || trigger->new_table != NULL);
-        if (!is_own) continue;
-        if (!fires(txn, &call, TRIGGER_ROW, &due, err)) return false;
-        if (!due) continue;
-        size_t start = state->events.n;
-        buf_extend(&state->events, sizeof(struct event));
-        put_row(&state->events, table, old_row);
-        put_row(&state->events, table, new_row);
-        struct event event = {table->oid, trigger->oid, call.event, (uint32_t)(state->events.n - start - sizeof event)};
-        memcpy(state->events.p + start, &event, sizeof event);
+        keeps_old |= (trigger->type & call.event) != 0 && trigger->old_table != NULL && call.old_row != NULL;
+        keeps_new |= (trigger->type & call.event) != 0 && trigger->new_table != NULL && call.new_row != NULL;
+        if (is_own && (!fires(txn, &call, TRIGGER_ROW, &due, err) || (due && !note_event(txn, &call, err))))
+            return false;
     }
-    state->bytes -= change->old_rows.n + change->new_rows.n;
-    if (keeps_rows) put_row(&change->old_rows, table, old_row);
-    if (keeps_rows) put_row(&change->new_rows, table, new_row);
-    state->bytes += change->old_rows.n + change->new_rows.n;
-    if (state->bytes + state->events.n + txn->storage->deferred_triggers.n <= txn->settings->query.memory_bytes_max)
-        return true;
-    return sql_fail(err, "53200", "the rows that wait for their triggers do not fit into cairn.statement_memory");
+    struct change *change = find_change(txn, table->oid, call.event);
+    return (!keeps_old || transition_table_add(txn, &change->old_rows, table, call.old_row, err)) &&
+           (!keeps_new || transition_table_add(txn, &change->new_rows, table, call.new_row, err));
 }
 
 bool triggers_note_row(struct sql_txn *txn, struct trigger_call call, struct sql_error *err)
@@ -323,10 +326,11 @@ bool triggers_keep_row(struct sql_txn *txn, struct trigger_call call, struct sql
     return note_row(txn, call, false, err);
 }
 
-static struct event event_at(const struct buf *events, size_t at)
+static struct event event_in(struct bytes record)
 {
     struct event event;
-    memcpy(&event, events->p + at, sizeof event);
+    ASSERT(record.n >= sizeof event);
+    memcpy(&event, record.p, sizeof event);
     return event;
 }
 
@@ -337,25 +341,19 @@ static const struct trigger *trigger_of(const struct relation *table, uint32_t o
     return NULL;
 }
 
-static bool take_row(struct reader *in, const struct relation *table, struct arena *arena, const struct value **out)
-{
-    struct value *row = ARENA_ARRAY(arena, struct value, table->column_count + 1);
-    *out = row;
-    for (size_t i = 0; i < table->column_count; i++)
-        if (!value_decode(arena, table->columns[i].type, in, &row[i])) return false;
-    return true;
-}
-
-/* The rows are copied, as the trigger may make their buffer grow. */
-static bool fire_event(struct sql_txn *txn, struct trigger_call call, const struct buf *events, size_t at,
-                       struct sql_error *err)
+/* The rows are copied, as the trigger may add to their spool. */
+static bool fire_event(struct sql_txn *txn, struct trigger_call call, struct bytes record, struct sql_error *err)
 {
     struct arena arena = {0};
-    struct event event = event_at(events, at);
-    struct reader in = reader_of(arena_bytes(&arena, bytes_of(events->p + at + sizeof event, event.size)));
-    call.event = event.event;
-    bool ok = (event.event == TRIGGER_INSERT || take_row(&in, call.table, &arena, &call.old_row)) &&
-              (event.event == TRIGGER_DELETE || take_row(&in, call.table, &arena, &call.new_row)) && reader_done(&in);
+    struct value *old_row = NULL, *new_row = NULL;
+    struct reader in = reader_of(arena_bytes(&arena, record));
+    reader_bytes(&in, sizeof(struct event));
+    call.event = event_in(record).event;
+    bool ok = (call.event == TRIGGER_INSERT || trigger_row_decode(call.table, &in, &arena, &old_row)) &&
+              (call.event == TRIGGER_DELETE || trigger_row_decode(call.table, &in, &arena, &new_row)) &&
+              reader_done(&in);
+    call.old_row = old_row;
+    call.new_row = new_row;
     ok = ok ? routine_runner()->fire(txn, &call, NULL, NULL, err)
             : sql_fail(err, "55006", "\"%s\" was altered while it had pending trigger events", call.table->name);
     arena_deinit(&arena);
@@ -367,22 +365,49 @@ static bool is_deferred(const struct sql_txn *txn, const struct trigger *trigger
     return storage_is_deferred(txn, trigger->oid, trigger->deferrable, trigger->initially_deferred);
 }
 
+static size_t waiting_count(const struct storage_session *storage)
+{
+    return BUF_COUNT(storage->waiting_triggers, struct waiting_trigger);
+}
+
+static struct waiting_trigger *waiting_at(const struct storage_session *storage, size_t i)
+{
+    return &BUF_ITEMS(storage->waiting_triggers, struct waiting_trigger)[i];
+}
+
+static bool defer_event(struct sql_txn *txn, struct bytes record, struct sql_error *err)
+{
+    struct storage_session *storage = txn->storage;
+    struct event event = event_in(record);
+    struct waiting_trigger waiting = {event.table_oid, event.trigger_oid, storage->deferred_triggers.bytes};
+    size_t after = waiting_count(storage);
+    while (after > 0 && waiting_at(storage, after - 1)->trigger_oid != event.trigger_oid) after--;
+    if (after == 0 || waiting_at(storage, after - 1)->fired_at != 0)
+        buf_put(&storage->waiting_triggers, &waiting, sizeof waiting);
+    return record_spool_add(&storage->deferred_triggers, record, runtime_spool_owner(&txn->runtime), err);
+}
+
+static bool fire_or_defer(struct sql_txn *txn, struct bytes record, struct sql_error *err)
+{
+    struct event event = event_in(record);
+    const struct change *change = find_change(txn, event.table_oid, event.event);
+    struct trigger_call call = {change->table, trigger_of(change->table, event.trigger_oid),
+                                .old_rows = change->old_rows, .new_rows = change->new_rows};
+    if (call.trigger == NULL) return true;
+    if (!is_deferred(txn, call.trigger)) return fire_event(txn, call, record, err);
+    return role_check_deferred_trigger(txn, err) && defer_event(txn, record, err);
+}
+
 bool triggers_finish_statement(struct sql_txn *txn, struct sql_error *err)
 {
     struct statement_triggers *state = txn->storage->triggers;
+    struct spool_cursor reader = {0};
     if (state == NULL) return true;
     bool ok = true;
-    for (size_t at = 0, size; ok && at < state->events.n && !MUTATION("sql_after_triggers_lost"); at += size) {
-        struct event event = event_at(&state->events, at);
-        const struct change *change = find_change(txn, event.table_oid, event.event);
-        struct trigger_call call = {change->table, trigger_of(change->table, event.trigger_oid),
-                                    .old_rows = buf_view(&change->old_rows), .new_rows = buf_view(&change->new_rows)};
-        size = sizeof event + event.size;
-        if (call.trigger == NULL) continue;
-        if (!is_deferred(txn, call.trigger)) ok = fire_event(txn, call, &state->events, at, err);
-        else if (!role_check_deferred_trigger(txn, err)) ok = false;
-        else buf_put(&txn->storage->deferred_triggers, state->events.p + at, size);
-    }
+    for (struct bytes record;
+         ok && spool_cursor_has_next(&reader, &state->events) && !MUTATION("sql_after_triggers_lost");)
+        ok = storage_next_record(txn, &reader, &state->events, &record, err) && fire_or_defer(txn, record, err);
+    spool_cursor_clear(&reader);
     for (size_t i = 0; ok && i < BUF_COUNT(state->changes, struct change); i++)
         ok = fire_for_statement(txn, &BUF_ITEMS(state->changes, struct change)[i], 0, err);
     triggers_discard_statement(txn->storage);
@@ -397,78 +422,88 @@ void triggers_discard_statement(struct storage_session *storage)
         struct change *change = &BUF_ITEMS(state->changes, struct change)[i];
         object_unref(change->table);
         mem_free(change->assigned);
-        buf_deinit(&change->old_rows);
-        buf_deinit(&change->new_rows);
+        transition_table_unref(change->old_rows);
+        transition_table_unref(change->new_rows);
     }
     buf_deinit(&state->changes);
-    buf_deinit(&state->events);
+    record_spool_clear(&state->events);
     mem_free(state);
     storage->triggers = NULL;
 }
 
 /* ---- deferred events ---- */
 
-/* Maps each trigger to the place in the log before which its events have fired. */
-static void find_fired(const struct buf *log, struct map *out)
+/* Lists the triggers that are due, as struct waiting_trigger, and notes that they have fired. The caller appends the record that says so. */
+static void take_due_triggers(struct sql_txn *txn, bool committing, struct buf *out)
 {
-    for (size_t at = 0; at < log->n; at += sizeof(struct event) + event_at(log, at).size)
-        if (event_at(log, at).event == 0) map_set(out, event_at(log, at).trigger_oid, log->p + at);
-}
-
-/* Lists the places of the events that have not fired, as size_t. */
-static void find_waiting(const struct buf *log, struct buf *out)
-{
-    struct map fired = {0};
-    find_fired(log, &fired);
-    for (size_t at = 0; at < log->n; at += sizeof(struct event) + event_at(log, at).size) {
-        const uint8_t *until = map_get(&fired, event_at(log, at).trigger_oid);
-        if (until == NULL || log->p + at > until) buf_put(out, &at, sizeof at);
-    }
-    map_deinit(&fired);
-}
-
-/* One round; the triggers that it fires may defer more. */
-static bool fire_waiting(struct sql_txn *txn, bool committing, size_t *out_count, struct sql_error *err)
-{
-    struct buf *log = &txn->storage->deferred_triggers, waiting = {0};
-    struct map marked = {0};
-    find_waiting(log, &waiting);
-    size_t *places = BUF_ITEMS(waiting, size_t), count = 0;
-    for (size_t i = 0; i < BUF_COUNT(waiting, size_t); i++) {
-        struct event event = event_at(log, places[i]);
-        const struct trigger *trigger = trigger_of(schema_object(&txn->names, event.table_oid), event.trigger_oid);
+    struct storage_session *storage = txn->storage;
+    for (size_t i = 0; i < waiting_count(storage); i++) {
+        struct waiting_trigger *waiting = waiting_at(storage, i);
+        if (waiting->fired_at != 0) continue;
+        const struct trigger *trigger = trigger_of(schema_object(&txn->names, waiting->table_oid),
+                                                   waiting->trigger_oid);
         if (trigger == NULL || (!committing && is_deferred(txn, trigger))) continue;
-        places[count++] = places[i];
-        if (map_set(&marked, trigger->oid, txn) == NULL)
-            buf_put(log, &(struct event){event.table_oid, trigger->oid}, sizeof event);
+        waiting->fired_at = storage->deferred_triggers.bytes + 1;
+        buf_put(out, waiting, sizeof *waiting);
     }
-    bool ok = true;
-    for (size_t i = 0; ok && i < count; i++) {
-        struct event event = event_at(log, places[i]);
-        struct trigger_call call = {schema_object(&txn->names, event.table_oid)};
-        call.trigger = trigger_of(call.table, event.trigger_oid);
-        ok = call.trigger == NULL || fire_event(txn, call, log, places[i], err);
+}
+
+static bool is_due(const struct buf *due, uint32_t trigger_oid, uint64_t position)
+{
+    const struct waiting_trigger *triggers = BUF_ITEMS(*due, struct waiting_trigger);
+    for (size_t i = 0; i < BUF_COUNT(*due, struct waiting_trigger); i++)
+        if (triggers[i].trigger_oid == trigger_oid) return position >= triggers[i].first_at;
+    return false;
+}
+
+/* One round; the triggers that it fires may defer more. Their own rollbacks cut the log only after `end`. */
+static bool fire_due(struct sql_txn *txn, const struct buf *due, struct sql_error *err)
+{
+    struct record_spool *log = &txn->storage->deferred_triggers;
+    struct spool_cursor reader = {BUF_ITEMS(*due, struct waiting_trigger)->first_at};
+    uint64_t end = log->bytes;
+    bool ok = record_spool_add(log, BYTES_LIT(""), runtime_spool_owner(&txn->runtime), err);
+    while (ok && reader.position < end) {
+        uint64_t position = reader.position;
+        struct bytes record;
+        ok = storage_next_record(txn, &reader, log, &record, err);
+        if (!ok || record.n == 0 || !is_due(due, event_in(record).trigger_oid, position)) continue;
+        struct trigger_call call = {schema_object(&txn->names, event_in(record).table_oid)};
+        call.trigger = trigger_of(call.table, event_in(record).trigger_oid);
+        ok = call.trigger == NULL || fire_event(txn, call, record, err);
     }
-    map_deinit(&marked);
-    buf_deinit(&waiting);
-    *out_count = count;
+    spool_cursor_clear(&reader);
     return ok;
 }
 
 bool triggers_fire_deferred(struct sql_txn *txn, bool committing, struct sql_error *err)
 {
-    for (size_t count = txn->storage->deferred_triggers.n; count > 0;)
-        if (!fire_waiting(txn, committing, &count, err) || !pending_flush(txn, err)) return false;
-    return true;
+    struct buf due = {0};
+    bool ok = true;
+    for (bool has_fired = txn->storage->deferred_triggers.bytes != 0; ok && has_fired; buf_clear(&due)) {
+        take_due_triggers(txn, committing, &due);
+        has_fired = due.n != 0;
+        ok = (!has_fired || fire_due(txn, &due, err)) && pending_flush(txn, err);
+    }
+    buf_deinit(&due);
+    return ok;
+}
+
+void triggers_cut_deferred(struct storage_session *storage, uint64_t position)
+{
+    if (position >= storage->deferred_triggers.bytes) return;
+    size_t kept = 0;
+    for (; kept < waiting_count(storage) && waiting_at(storage, kept)->first_at < position; kept++)
+        if (waiting_at(storage, kept)->fired_at > position) waiting_at(storage, kept)->fired_at = 0;
+    storage->waiting_triggers.n = kept * sizeof(struct waiting_trigger);
+    if (kept == 0) buf_deinit(&storage->waiting_triggers);
+    record_spool_cut(&storage->deferred_triggers, position);
 }
 
 bool triggers_are_deferred(struct sql_txn *txn, uint32_t table_oid)
 {
-    struct buf waiting = {0};
-    bool found = false;
-    find_waiting(&txn->storage->deferred_triggers, &waiting);
-    for (size_t i = 0; i < BUF_COUNT(waiting, size_t); i++)
-        found |= event_at(&txn->storage->deferred_triggers, BUF_ITEMS(waiting, size_t)[i]).table_oid == table_oid;
-    buf_deinit(&waiting);
-    return found;
+    for (size_t i = 0; i < waiting_count(txn->storage); i++)
+        if (waiting_at(txn->storage, i)->table_oid == table_oid && waiting_at(txn->storage, i)->fired_at == 0)
+            return true;
+    return false;
 }

@@ -37,6 +37,8 @@ bool triggers_keep_row(struct sql_txn *txn, struct trigger_call call, struct sql
 bool triggers_finish_statement(struct sql_txn *txn, struct sql_error *err); /* fires those, or defers them */
 void triggers_discard_statement(struct storage_session *storage);
 bool triggers_fire_deferred(struct sql_txn *txn, bool committing, struct sql_error *err); /* those that are due */
+/* For a rollback to when storage->deferred_triggers had so many bytes. */
+void triggers_cut_deferred(struct storage_session *storage, uint64_t position);
 bool triggers_are_deferred(struct sql_txn *txn, uint32_t table_oid);
 
 /* By SET CONSTRAINTS (foreign.c). */
