@@ -40,7 +40,8 @@ static void look_at_replicas(void)
         uint64_t id = partition(member).id;
         for (unsigned i = 0; i < NODES * STORES; i++) {
             const struct replica *r = replica_on_store(&now.rig.c->servers[i / STORES], i % STORES, id);
-            bool has_rows = r != NULL && r->applied != 0, *had_rows = &now.had_rows[member][i / STORES][i % STORES];
+            bool has_rows = r != NULL && r->applied != 0 && !rebuild_has_no_rows(r),
+                 *had_rows = &now.had_rows[member][i / STORES][i % STORES];
             bool is_new = member != 0 && has_rows && !*had_rows;
             now.rebuilt += is_new;
             now.unshared += is_new && !now.had_rows[0][i / STORES][i % STORES];
@@ -190,6 +191,7 @@ static void test_planted_bugs_are_found(void **state)
     assert_true(caught("clones_parted", family_stays_together, 1));
     assert_true(caught("clones_stay_behind", family_stays_together, 1));
     assert_true(caught("branches_rebuilt_first", family_stays_together, 1));
+    assert_true(caught("lost_rows_count_as_relatives", family_stays_together, 1));
 #endif
 }
 

@@ -2,11 +2,11 @@
  * connections, with no election and no failed request.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/control/move.h"
-#include "sim/scenario/console_test_util.h"
+#include "sim/scenario/noise_test_util.h"
 #include "sim/scenario/propose_test_util.h"
 #include "sim/world/net.h"
 
-enum { PARTITION = 2, KEYS = 600, VALUE = 1000, CHUNK = 1 << 10, RATE = 16 << 10, NEW_NODE = NODES };
+enum { PARTITION = 2, KEYS = 600, VALUE = NOISE_BYTES, CHUNK = 1 << 10, RATE = 16 << 10, NEW_NODE = NODES };
 
 struct run {
     struct desk desk;
@@ -33,6 +33,13 @@ static uint64_t term(struct run *run)
     return info.raft.term;
 }
 
+static uint64_t sent(struct run *run)
+{
+    uint64_t bytes = 0;
+    for (unsigned i = 0; i < NODES; i++) bytes += host_of(&run->desk.g, i)->stats.copied_bytes;
+    return bytes;
+}
+
 /* The new node's store will get the replica of a follower that is drained. Logs are always full. */
 static void begin(struct run *run, uint64_t seed)
 {
@@ -40,10 +47,7 @@ static void begin(struct run *run, uint64_t seed)
     struct buf op = {0};
     char text[100];
     desk_init(d, seed, 1);
-    for (unsigned i = 0; i < KEYS; i++) {
-        snprintf(text, sizeof text, "SETRANGE key%u %u x", i, VALUE - 1);
-        desk_expect(d, 0, text, "1000");
-    }
+    desk_fill_with_noise(d, KEYS);
     for (unsigned i = 0; i < NODES; i++) {
         struct host_limits *limits = &host_of(&d->g, i)->limits;
         limits->snapshot_chunk_bytes = CHUNK;
@@ -66,9 +70,8 @@ static bool is_copied_once(uint64_t seed)
     struct run run = {0};
     begin(&run, seed);
     struct sim_node *from = server(&run, run.leader)->machine, *to = server(&run, NEW_NODE)->machine;
-    const struct host_stats *sender = &host_of(&run.desk.g, run.leader)->stats;
     const struct replica *leader = replica_on(server(&run, run.leader), PARTITION);
-    uint64_t first_term = term(&run), before = sender->copied_bytes;
+    uint64_t first_term = term(&run), before = sent(&run);
     for (unsigned i = 0; i < 600 && !snapshot_sends(leader); i++) write_for(&run, 50);
     assert_true(snapshot_sends(leader));
     for (unsigned i = 0; i < 4; i++) { /* the connection ends with chunks on their way */
@@ -79,8 +82,7 @@ static bool is_copied_once(uint64_t seed)
         net_heal(from, to);
     }
     for (unsigned i = 0; i < 300000 && snapshot_sends(leader); i++) {
-        if (i % 200 == 0 && leader->copies.sends != NULL && sender->copied_bytes - before < KEYS * VALUE * 9 / 10)
-            write_for(&run, 50);
+        if (i % 200 == 0 && sent(&run) - before < KEYS * VALUE * 9 / 10) write_for(&run, 50);
         world_run(run.desk.g.w, NS_PER_MS / 4);
     }
     net_cut(from, to); /* it is slow to catch up */
@@ -90,7 +92,7 @@ static bool is_copied_once(uint64_t seed)
     /* Once it votes, the balancer may give it the leadership. */
     bool same_term = term(&run) == first_term;
     write_for(&run, 15000);
-    uint64_t copied = sender->copied_bytes - before;
+    uint64_t copied = sent(&run) - before;
     bool moved = replica_on(server(&run, (run.leader + 1) % NODES), PARTITION) == NULL;
     bool good = !run.failed && same_term && moved && copied < KEYS * VALUE * 5 / 4;
     if (!good)

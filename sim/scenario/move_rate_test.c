@@ -2,33 +2,20 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/tier_test_util.h"
 #include "cluster/control/move.h"
-#include "sim/scenario/console_test_util.h"
+#include "sim/scenario/noise_test_util.h"
 #include "sim/scenario/propose_test_util.h"
 
-enum {
-    PARTITIONS = 12,
-    KEYS = 1200,
-    VALUE = 1000,
-    CHUNK = 1 << 10,
-    RATE = 32 << 10,
-    WINDOW_S = 10,
-    SECONDS = 80,
-    SHARDS = 2
-};
+enum { PARTITIONS = 12, KEYS = 1200, CHUNK = 1 << 10, RATE = 32 << 10, WINDOW_S = 10, SECONDS = 80, SHARDS = 2 };
 
 /* Rows, and no log from which a new replica could get them instead. */
 static void fill(struct desk *d, uint64_t seed)
 {
-    char command[100];
     desk_init_with(d, seed, (struct sim_cluster_options){.shards = SHARDS, .partitions = PARTITIONS});
     d->g.c->base.limits.snapshot_chunk_bytes = CHUNK; /* of those that join */
     for (unsigned i = 0; i < NODES; i++)
         for (unsigned k = 0; k < SHARDS; k++)
             d->g.c->servers[i].node->shards[k].hosts[0]->limits.snapshot_chunk_bytes = CHUNK;
-    for (unsigned i = 0; i < KEYS; i++) {
-        snprintf(command, sizeof command, "SETRANGE key%u %u x", i, VALUE - 1);
-        desk_expect(d, 0, command, "1000");
-    }
+    desk_fill_with_noise(d, KEYS);
     desk_run(d, 70); /* flushed */
 }
 

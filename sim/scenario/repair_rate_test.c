@@ -24,8 +24,12 @@ static void test_a_repair_does_not_wait_for_the_pace(void **state)
     world_run(g.w, 8 * NS_PER_S);
     assert_string_equal(console_ask(&sql, "CREATE TABLE t (data text)", 1), "CREATE TABLE");
     for (unsigned i = 0; i < ROWS / 5; i++) /* a log so long that a snapshot is sent instead */
-        assert_string_equal(console_ask(&sql, "INSERT INTO t SELECT repeat('x', 1000) FROM generate_series(1, 5)", 1),
-                            "INSERT 0 5");
+        assert_string_equal(
+            console_ask(&sql,
+                        "INSERT INTO t SELECT (SELECT string_agg(encode(sha512(random()::text::bytea), 'base64'), '') "
+                        "FROM generate_series(n, n + 11)) FROM generate_series(1, 5) n",
+                        1),
+            "INSERT 0 5");
     world_run(g.w, 15 * NS_PER_S);
     unsigned lost = NODES, spare = NODES;
     for (unsigned i = 0; i < NODES; i++) {

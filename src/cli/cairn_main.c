@@ -91,13 +91,14 @@ static const struct cli_command commands[] = {
      "shows the moves that the cluster plans, with their cost and gain",
      "The cluster moves replicas and leaders automatically. This command only prints the plan.", rebalance_main,
      rebalance_help},
-    {"moves", "[pause|resume [ID] | cancel ID | rate BYTES]  [--json] [--address HOST:PORT]",
+    {"moves", "[pause|resume [ID] | cancel ID | rate|min-rate BYTES]  [--json] [--address HOST:PORT]",
      "shows and controls the moves of replicas between nodes",
      "Without arguments, it lists each move with its progress, rate and time left. ID is a partition; "
      "without one,\n"
      "pause and resume apply to all moves. cancel returns a partition to its previous replicas and "
      "holds it there\n"
-     "until it is resumed. rate limits the bytes copied per second in the whole cluster; 0 removes the limit.",
+     "until it is resumed. rate limits the bytes copied per second in the whole cluster; 0 removes the limit. "
+     "Copying slows down when requests suffer, but not below min-rate.",
      moves_main, moves_help},
     {"locks", "[--json] [--address HOST:PORT]", "lists the transactions that hold locks, and who waits for whom",
      "Asks the leader of every partition. Each reports up to 1,000 locks. cairn top shows what a session\n"

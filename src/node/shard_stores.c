@@ -97,12 +97,14 @@ static void on_abandoned(void *ctx, uint32_t rows, const struct point *at, const
 
 /* ---- the rate of copies ---- */
 
-/* Partitions that copy rows share the bound of the cluster, wherever they are led. */
+/* Partitions that copy rows share the bounds of the cluster, wherever they are led. */
 void shard_bound_copies(struct shard *s)
 {
     uint64_t rate = s->catalog != NULL ? move_rate(s->catalog) : 0;
+    uint64_t min_rate = s->catalog != NULL ? move_min_rate(s->catalog) : 0;
     uint32_t sharers = MUTATION("rate_for_each_partition") ? 1 : MAX(s->copying, 1);
-    for (size_t k = 0; k < s->host_count; k++) host_copy_rate(s->hosts[k], rate != 0 ? MAX(rate / sharers, 1) : 0);
+    for (size_t k = 0; k < s->host_count; k++)
+        host_copy_rates(s->hosts[k], min_rate / sharers, rate != 0 ? MAX(rate / sharers, 1) : 0);
 }
 
 void shard_copying(struct shard *s, void *arg)

@@ -534,6 +534,7 @@ void replica_info(const struct replica *r, struct replica_info *out)
                                  .stopped_text = r->stop != NULL ? r->stop->text : NULL,
                                  .fenced = r->fenced,
                                  .no_rows = rebuild_has_no_rows(r),
+                                 .is_refilled = rebuild_gave_up_rows(r) && r->copies.receive != NULL,
                                  .copies = snapshot_sends(r),
                                  .rebuilds = r->rebuilds};
     raft_view(r->raft, &out->raft);

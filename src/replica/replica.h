@@ -138,13 +138,13 @@ enum reconciled replica_reconcile(struct replica *r, const struct raft_config *w
 bool replica_hand_over(struct replica *r);
 /* Rows are not sent to members that do not vote yet, until this is taken back. */
 void replica_hold_copies(struct replica *r, bool hold);
-/* Rows on their way to a member; done: it has all of them and takes them in. */
+/* Rows on their way to a member, from any source. */
 struct replica_copy {
     uint64_t bytes, keys; /* sent */
+    uint64_t bytes_all;   /* an estimate */
     uint64_t keys_all;    /* of the partition */
     uint64_t rate;        /* bytes a second, lately */
     uint64_t for_ns;      /* since it began */
-    bool done;
 };
 bool replica_copying(const struct replica *r, uint64_t to, struct replica_copy *out); /* false: none */
 
@@ -175,6 +175,7 @@ struct replica_info {
     const char *stopped_text;
     bool fenced;       /* … because its rows are wrong: it asks for others */
     bool no_rows;      /* … or were set aside: it has only its log */
+    bool is_refilled;  /* … or it has given them up for the snapshot that it receives */
     bool copies;       /* it sends rows to a member */
     uint32_t rebuilds; /* how often it has asked for other rows since it was fenced */
     bool lost;   /* its log is damaged, nobody leads, and by its configuration there is no other copy to repair it */

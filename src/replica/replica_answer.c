@@ -199,7 +199,7 @@ void replica_lost_leadership(struct replica *r)
     await_end_all(r);
     written_keys_end(r);
     hold_forget_all(r, false);
-    snapshot_abort_all(r);
+    snapshot_lost_leadership(r);
 }
 
 /* ---- waits ---- */

@@ -92,6 +92,9 @@ static void print_moves(const struct cluster *c, const json_t *newest)
     print_held(newest);
     if (num(newest, "rate") != 0)
         printf("Copying takes at most %s/s in the whole cluster.\n", cli_bytes(num(newest, "rate"), rate));
+    if (num(newest, "min_rate") != 0)
+        printf("Copying may take %s/s in the whole cluster even if requests suffer.\n",
+               cli_bytes(num(newest, "min_rate"), rate));
 }
 
 static void print_json(const struct cluster *c, const json_t *newest)
@@ -102,6 +105,7 @@ static void print_json(const struct cluster *c, const json_t *newest)
         json_array_foreach(json_object_get(c->nodes[i].status, "moves"), k, m) json_array_append(moves, m);
     json_object_set(out, "paused", json_object_get(newest, "paused"));
     json_object_set(out, "rate", json_object_get(newest, "rate"));
+    json_object_set(out, "min_rate", json_object_get(newest, "min_rate"));
     json_object_set(out, "held", json_object_get(newest, "held"));
     json_object_set_new(out, "moves", moves);
     json_dumpf(out, stdout, JSON_INDENT(2));
@@ -158,7 +162,8 @@ static int steer(const char *verb, const char *id)
                           : (id != NULL ? "may move" : "resume, except those of held partitions"));
 }
 
-static int set_rate(const char *value)
+/* `which` is "rate" or "min-rate". */
+static int set_rate(const char *which, const char *value)
 {
     char path[80], said[80];
     uint64_t bytes;
@@ -166,10 +171,13 @@ static int set_rate(const char *value)
         cli_error("'%.40s' is not a size: give bytes a second such as 50MiB, or 0 for no bound", value);
         return EXIT_USAGE;
     }
-    snprintf(path, sizeof path, "/api/moves/rate?bytes=%" PRIu64, bytes);
+    snprintf(path, sizeof path, "/api/moves/%s?bytes=%" PRIu64, which, bytes);
+    bool is_floor = strcmp(which, "min-rate") == 0;
+    if (bytes == 0 && is_floor) return change(path, "copying yields to requests", "");
     if (bytes == 0) return change(path, "copying has no rate limit", "; it still yields to requests");
-    snprintf(said, sizeof said, "copying takes at most %s/s", cli_bytes(bytes, (char[32]){0}));
-    return change(path, said, " in the whole cluster");
+    snprintf(said, sizeof said, "copying %s %s/s in the whole cluster", is_floor ? "may take" : "takes at most",
+             cli_bytes(bytes, (char[32]){0}));
+    return change(path, said, is_floor ? " even if requests suffer" : "");
 }
 
 int moves_main(int argc, char **argv)
@@ -180,7 +188,8 @@ int moves_main(int argc, char **argv)
     if (argc == 1) return show();
     bool rests = strcmp(argv[1], "pause") == 0 || strcmp(argv[1], "resume") == 0;
     if (rests || (argc == 3 && strcmp(argv[1], "cancel") == 0)) return steer(argv[1], argc == 3 ? argv[2] : NULL);
-    if (argc == 3 && strcmp(argv[1], "rate") == 0) return set_rate(argv[2]);
-    cli_error("usage: cairn moves [pause|resume [ID] | cancel ID | rate BYTES]");
+    if (argc == 3 && (strcmp(argv[1], "rate") == 0 || strcmp(argv[1], "min-rate") == 0))
+        return set_rate(argv[1], argv[2]);
+    cli_error("usage: cairn moves [pause|resume [ID] | cancel ID | rate|min-rate BYTES]");
     return EXIT_USAGE;
 }

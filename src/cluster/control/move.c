@@ -61,8 +61,11 @@ bool move_is_paused(const struct catalog *c, const struct catalog_partition *p, 
     return (p->held || moves_held(c)) && move_comes(p, now) && !is_short_after_takeover(c, p, now);
 }
 
-uint64_t move_rate(const struct catalog *c)
+static uint64_t rate_setting(const struct catalog *c, const char *name)
 {
     uint64_t n;
-    return bytes_to_u64(bytes_str(catalog_setting(c, MOVE_RATE)), &n) ? n : 0;
+    return bytes_to_u64(bytes_str(catalog_setting(c, name)), &n) ? n : 0;
 }
+
+uint64_t move_rate(const struct catalog *c) { return rate_setting(c, MOVE_RATE); }
+uint64_t move_min_rate(const struct catalog *c) { return rate_setting(c, MOVE_MIN_RATE); }

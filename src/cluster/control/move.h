@@ -32,11 +32,13 @@ bool move_comes(const struct catalog_partition *p, const struct raft_config *now
 enum status move_may_cancel(const struct catalog_partition *p, const struct raft_config *now, struct error *err);
 
 /* Settings of the cluster, in the catalog. */
-#define MOVES_HELD "moves-held" /* "yes": all moves rest */
-#define MOVE_RATE  "move-rate"  /* bytes a second that copying may take, in the whole cluster; "": no bound */
+#define MOVES_HELD    "moves-held"    /* "yes": all moves rest */
+#define MOVE_RATE     "move-rate"     /* bytes a second that copying may take, in the whole cluster; "": no bound */
+#define MOVE_MIN_RATE "move-min-rate" /* … that it takes even if requests suffer; "": it yields to them */
 bool moves_held(const struct catalog *c);
 /* Is a replica on its way, and is it to wait because moves are paused? */
 bool move_is_paused(const struct catalog *c, const struct catalog_partition *p, const struct raft_config *now);
-uint64_t move_rate(const struct catalog *c); /* 0: no bound */
+uint64_t move_rate(const struct catalog *c);     /* 0: no bound */
+uint64_t move_min_rate(const struct catalog *c); /* likewise */
 
 #endif

@@ -540,6 +540,7 @@ static const struct route {
     {"/api/moves/resume", "POST", moves_resume, NEEDS_ADMIN},
     {"/api/moves/cancel", "POST", moves_cancel, NEEDS_ADMIN},
     {"/api/moves/rate", "POST", moves_rate, NEEDS_ADMIN},
+    {"/api/moves/min-rate", "POST", moves_min_rate, NEEDS_ADMIN},
     {"/api/recover/meta", "POST", recover_meta, NEEDS_ADMIN},
     {"/api/recover", "POST", recover_rest, NEEDS_ADMIN},
     {"/api/settings", "GET", settings_get, NEEDS_MONITOR},

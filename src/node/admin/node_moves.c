@@ -40,14 +40,13 @@ static void put_copy(struct json *j, const struct report_replica *lead, const st
     if (f->known && f->match != 0 && !f->copying)
         json_put_u64(j, "lag", lead->last_index > f->match ? lead->last_index - f->match : 0);
     if (!f->copying) return;
-    uint64_t all = c->keys != 0 ? (uint64_t)((double)c->bytes / (double)c->keys * (double)c->keys_all) : c->bytes;
     json_put_u64(j, "bytes", c->bytes);
-    json_put_u64(j, "bytes_expected", c->done ? c->bytes : MAX(all, c->bytes));
+    json_put_u64(j, "bytes_expected", c->bytes_all);
     json_put_u64(j, "keys", c->keys);
     json_put_u64(j, "keys_expected", c->keys_all);
     json_put_u64(j, "bytes_per_s", c->rate);
     json_put_u64(j, "for_ms", c->for_ns / NS_PER_MS);
-    if (c->rate != 0 && c->keys != 0) json_put_u64(j, "left_ms", (MAX(all, c->bytes) - c->bytes) * 1000 / c->rate);
+    if (c->rate != 0) json_put_u64(j, "left_ms", (c->bytes_all - c->bytes) * 1000 / c->rate);
     else json_put_null(j, "left_ms");
 }
 
@@ -97,6 +96,7 @@ void page_moves(struct shard *s, const struct node_report *r, struct buf *out)
         for (size_t k = 0; k < r->shards[i].replica_count; k++)
             if (r->shards[i].replicas[k].role == RAFT_LEADER) put_moves(&j, s, &r->shards[i].replicas[k]);
     json_end_array(&j);
+    json_put_u64(&j, "min_rate", c != NULL ? move_min_rate(c) : 0);
     json_end_object(&j);
     buf_put_u8(out, '\n');
 }
@@ -163,6 +163,21 @@ void moves_rate(struct shard *s, struct http_exchange *x, const struct http_requ
     if (!http_query(r->query, "bytes", text, sizeof text) || !parse_number(text, &bytes))
         answer_error(x, 400, "specify how much copying may take in the whole cluster: ?bytes=N a second; 0: no bound");
     else set(s, x, MOVE_RATE, text);
+}
+
+void moves_min_rate(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    char text[PARAMETER_BYTES];
+    uint64_t bytes;
+    struct error err = {0};
+    if (!http_query(r->query, "bytes", text, sizeof text) || !parse_number(text, &bytes))
+        answer_error(
+            x, 400,
+            "specify how much copying takes at least in the whole cluster: ?bytes=N a second; 0: it yields to requests");
+    else if (s->catalog != NULL && cluster_version_require(s->catalog->cluster_version, FEATURE_RANGE_COPIES,
+                                                           "a minimum rate for copying", &err) != ST_OK)
+        answer_error(x, 409, err.text);
+    else set(s, x, MOVE_MIN_RATE, text);
 }
 
 struct cancelling {

@@ -52,6 +52,7 @@ void moves_pause(struct shard *s, struct http_exchange *x, const struct http_req
 void moves_resume(struct shard *s, struct http_exchange *x, const struct http_request *r);
 void moves_cancel(struct shard *s, struct http_exchange *x, const struct http_request *r);
 void moves_rate(struct shard *s, struct http_exchange *x, const struct http_request *r);
+void moves_min_rate(struct shard *s, struct http_exchange *x, const struct http_request *r);
 
 /* node_members.c: /api/nodes/…, /api/rebalance */
 void members_post(struct shard *s, struct http_exchange *x, const struct http_request *r);

@@ -94,7 +94,7 @@ static void inspect_replica(void *ctx, struct replica *replica)
     const struct inspection *inspection = ctx;
     struct replica_info info;
     replica_info(replica, &info);
-    inspection->out->has_stopped_replica |= info.stopped || info.fenced;
+    inspection->out->has_stopped_replica |= (info.stopped || info.fenced) && !info.is_refilled;
     for (size_t i = 0; info.raft.role == RAFT_LEADER && i < info.raft.config->count; i++) {
         const struct raft_member *member = &info.raft.config->members[i];
         struct raft_progress progress;

@@ -809,6 +809,7 @@ void replica_apply(struct replica *r)
         const struct entry *e = next_entry(r, view.commit);
         if (e == NULL || !prefetch_ready(r, e) || !permit_try_suspend(r)) return;
         bytes += e->size + 64;
+        if (r->copies.sources != NULL) snapshot_before_apply(r);
         if (!apply_entry(r, e)) return;
         if (r->partition_id == 1) h->options.changed(h->options.ctx, r);
     }

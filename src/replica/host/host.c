@@ -74,7 +74,7 @@ void host_limits_default(struct host_limits *l)
         .awaits_max = 16384,
         .holds_max = 1 << 20,
         .snapshot_chunk_bytes = 256 << 10,
-        .snapshot_window = 4,
+        .snapshot_window = 8,
         .snapshots_max = 8,
         .flush_bytes = 32 << 20,
         .flush_ns = 60 * NS_PER_S,
@@ -537,6 +537,7 @@ static void tick(struct host *h)
     for (unsigned n = 0; n < TICKS_MAX && (r = due_first(h)) != NULL && r->due.ns <= now; n++) tick_replica(h, r, now);
     uint64_t next = MIN(liveness_next_ns(&h->liveness, now), due_first(h) != NULL ? due_first(h)->due.ns : UINT64_MAX);
     if (h->split_waits.parked_count != 0) split_unpark(h);
+    h->copies.out.has_clients = h->copies.in.has_clients = host_has_clients(h);
     pace_tick(&h->copies.out, now);
     pace_tick(&h->copies.in, now);
     host_background_tick(h, now);

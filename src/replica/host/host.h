@@ -246,8 +246,8 @@ enum status host_checksum(struct replica *r, bool (*skip)(void *replica, struct 
 void host_checkpoint(struct host *h, const char *dir, void (*done)(void *ctx, enum status st, const struct error *err),
                      void *ctx);
 
-/* What copying rows may take, for each partition that does it: bytes a second; 0: no bound. */
-void host_copy_rate(struct host *h, uint64_t bytes_per_s);
+/* What copying rows takes even if requests suffer, and at most, for each partition that does it; 0: no bound. */
+void host_copy_rates(struct host *h, uint64_t min_bytes_per_s, uint64_t max_bytes_per_s);
 
 bool host_failed(const struct host *h);
 struct host_condition {

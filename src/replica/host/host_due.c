@@ -112,7 +112,7 @@ void due_update(struct replica *r, uint64_t now)
     if (r->dropped) return;
     if (!r->due.is_stirred) buf_put(&h->due.stirred, &r->partition_id, sizeof r->partition_id);
     r->due.is_stirred = true;
-    if (r->jobs != 0 || r->copies.receive != NULL || snapshot_sends(r) || replica_waits(r))
+    if (r->jobs != 0 || r->copies.receive != NULL || r->copies.sources != NULL || replica_waits(r))
         due = MIN(due, now + h->ticks.interval_ns);
     if (replica_leads(r)) {
         if (h->limits.sweep_ns != 0 && replica_sweeps(r)) due = MIN(due, r->sweep.due_ns);

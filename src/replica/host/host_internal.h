@@ -509,6 +509,7 @@ void hold_forget_all(struct replica *r, bool leads_on); /* but for those that ar
 enum status repair_open_engine(struct host *h, const char *dir, const struct engine_options *options,
                                struct error *err);
 bool repair_took_rows(const struct host *h, uint64_t replica_id); /* if it had any, they were set aside */
+bool repair_others_suffice(const struct replica *r); /* the partition would keep a majority without these rows */
 void repair_tick(struct host *h, uint64_t now);
 void repair_next(struct host *h); /* a replica has got its rows */
 /* The store fails. If that is for damage of the engine: marks it for the next start if it can be replaced, and says what to do. */
@@ -516,6 +517,9 @@ void repair_explain(struct host *h, struct error *failure);
 /* rebuild.c */
 bool rebuild_ask_now(struct replica *r); /* false: it does not wait for rows, or knows nobody to ask */
 bool rebuild_has_no_rows(const struct replica *r);
+bool rebuild_may_give_up_rows(const struct replica *r);
+void rebuild_give_up_rows(struct replica *r); /* fences it; the caller deletes the rows, once that is in the engine */
+bool rebuild_gave_up_rows(const struct replica *r);
 void replica_fence(struct replica *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void rebuild_load(struct replica *r, struct bytes text); /* at opening: it was fenced */
 void rebuild_begin(struct replica *r, const char *why);  /* while opening it: it has none */

@@ -80,6 +80,8 @@ static bool others_suffice(const struct replica *r, bool now)
     return true;
 }
 
+bool repair_others_suffice(const struct replica *r) { return others_suffice(r, true); }
+
 /* The catalog says what is wanted, also of replicas that are not open; their configurations say what is. The text has the remedy. */
 static enum status check_replaceable(struct host *h, bool now, struct error *err)
 {

@@ -8,29 +8,31 @@
 #include "base/bytes.h"
 #include "base/status.h"
 
-#define START_RATE (8u << 20)
-#define TOP_RATE   (UINT64_C(4) << 30)
-#define JUDGE_NS   (100 * NS_PER_MS)
-#define NOISE_NS   NS_PER_MS
-#define IDLE_NS    NS_PER_S /* nobody has asked for so long: nothing is being copied */
-#define BURST      32       /* what was not used is kept for so many parts of a second */
+#define START_RATE      (8u << 20)
+#define IDLE_START_RATE (64u << 20) /* without clients */
+#define JUDGE_NS        (100 * NS_PER_MS)
+#define NOISE_NS        NS_PER_MS
+#define IDLE_NOISE_NS   (50 * NS_PER_MS) /* likewise */
+#define IDLE_NS         NS_PER_S         /* nobody has asked for so long: nothing is being copied */
+#define BURST           32               /* what was not used is kept for so many parts of a second */
 
 void pace_init(struct pace *p, uint64_t now_ns)
 {
     *p = (struct pace){.rate = START_RATE, .credit = START_RATE / BURST, .refilled_ns = now_ns, .judged_ns = now_ns};
 }
 
-static uint64_t top(const struct pace *p) { return p->bound != 0 ? MIN(p->bound, TOP_RATE) : TOP_RATE; }
+static uint64_t top(const struct pace *p) { return p->bound != 0 ? MIN(p->bound, PACE_TOP) : PACE_TOP; }
 
 static void set_rate(struct pace *p, uint64_t rate)
 {
-    p->rate = MIN(MAX(rate, PACE_FLOOR), top(p));
+    p->rate = MIN(MAX(rate, MAX(p->floor, PACE_FLOOR)), top(p));
     p->credit = MIN(p->credit, (int64_t)(p->rate / BURST));
 }
 
-void pace_set_bound(struct pace *p, uint64_t bytes_per_s)
+void pace_set_bounds(struct pace *p, uint64_t floor, uint64_t bound)
 {
-    p->bound = bytes_per_s;
+    p->floor = floor;
+    p->bound = bound;
     set_rate(p, p->rate);
 }
 
@@ -48,7 +50,7 @@ static bool feels_it(struct pace *p, enum pace_signal s, bool copying)
     uint64_t took = p->signals[s].sum / count;
     p->signals[s].sum = p->signals[s].count = 0;
     if (*usual == 0) *usual = took + 1;
-    bool slow = took > *usual + *usual / 2 + NOISE_NS;
+    bool slow = took > *usual + *usual / 2 + (p->has_clients ? NOISE_NS : IDLE_NOISE_NS);
     if (took < *usual) *usual -= (*usual - took) / 16;
     else if (!copying) *usual += (took - *usual) / 16;
     else *usual += MIN(took - *usual, *usual / 1024 + 1);
@@ -61,10 +63,10 @@ void pace_tick(struct pace *p, uint64_t now_ns)
     bool slow = false, copying = now_ns < p->copying_until_ns;
     p->judged_ns = now_ns;
     for (unsigned s = 0; s < PACE_SIGNALS; s++) slow |= feels_it(p, s, copying);
-    if (!copying) set_rate(p, START_RATE);
+    if (!copying) set_rate(p, p->has_clients ? START_RATE : IDLE_START_RATE);
     else if (slow) set_rate(p, p->rate / 2);
-    else if (p->held_back)
-        set_rate(p, p->rate + p->rate / 4); /* a rate that is not used has not been shown to be harmless */
+    else if (p->held_back) /* a rate that is not used has not been shown to be harmless */
+        set_rate(p, p->rate + (p->has_clients ? p->rate / 4 : p->rate));
     p->held_back = false;
 }
 

@@ -33,7 +33,8 @@ static void test_bound(void **state)
         struct pace p;
         uint64_t now = 5;
         pace_init(&p, now);
-        pace_set_bound(&p, bounds[i]);
+        p.has_clients = true;
+        pace_set_bounds(&p, 0, bounds[i]);
         uint64_t bytes = copied(&p, &now, 60, 1000000);
         assert_true(bytes <= 60 * bounds[i] + bounds[i] / 4 + CHUNK);
         assert_true(bytes + CHUNK >= 57 * bounds[i]);
@@ -46,7 +47,8 @@ static void makes_way(enum pace_signal signal)
     heard = signal;
     uint64_t now = 5;
     pace_init(&p, now);
-    pace_set_bound(&p, 100 << 20);
+    p.has_clients = true;
+    pace_set_bounds(&p, 0, 100 << 20);
     uint64_t alone = copied(&p, &now, 10, 1000000);
     copied(&p, &now, 2, 20000000);
     uint64_t crowded = copied(&p, &now, 10, 20000000);
@@ -77,15 +79,42 @@ static void test_compares_with_the_time_just_before(void **state)
     struct pace p;
     uint64_t now = 5;
     pace_init(&p, now);
+    p.has_clients = true;
     copied(&p, &now, 10, 50 * NS_PER_MS);
     idle(&p, &now, 60, 50 * NS_PER_MS);
     idle(&p, &now, 15, 4 * NS_PER_MS);
     assert_true(copied(&p, &now, 5, 8 * NS_PER_MS) <= 6 * PACE_FLOOR);
 }
 
+/* The copy's own writes slow the log's syncs down, which matters only if somebody waits for them. */
+static void test_without_clients(void **state)
+{
+    struct pace p;
+    uint64_t now = 5;
+    pace_init(&p, now);
+    idle(&p, &now, 10, NS_PER_MS);
+    assert_true(copied(&p, &now, 2, 20 * NS_PER_MS) > 1000u << 20);
+    copied(&p, &now, 2, 200 * NS_PER_MS);
+    assert_true(copied(&p, &now, 5, 200 * NS_PER_MS) <= 6 * PACE_FLOOR);
+}
+
+static void test_the_operators_floor(void **state)
+{
+    struct pace p;
+    uint64_t now = 5;
+    pace_init(&p, now);
+    p.has_clients = true;
+    idle(&p, &now, 10, NS_PER_MS);
+    pace_set_bounds(&p, 50 << 20, 0);
+    assert_in_range(copied(&p, &now, 10, 20 * NS_PER_MS) >> 20, 490, 510);
+    pace_set_bounds(&p, 50 << 20, 10 << 20);
+    assert_in_range(copied(&p, &now, 10, 20 * NS_PER_MS) >> 20, 95, 105);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_bound), cmocka_unit_test(test_makes_way),
-                                       cmocka_unit_test(test_compares_with_the_time_just_before)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_bound), cmocka_unit_test(test_makes_way), cmocka_unit_test(test_without_clients),
+        cmocka_unit_test(test_the_operators_floor), cmocka_unit_test(test_compares_with_the_time_just_before)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

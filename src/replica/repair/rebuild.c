@@ -13,6 +13,9 @@
  * rows are to be replaced whole anyway, and the log before it can go. It asks for rows at or above that index from then on.
  * Committed entries that were applied elsewhere are what is passed over, so nothing is lost by it.
  *
+ * A replica also fences itself to make room for a large snapshot. Its rows are then either wrong, or so old that its log lacks committed
+ * entries, so it could not have led anyway. They would serve only `cairn recover`, and are kept unless the other voters are a living majority.
+ *
  * The store's log counts as small up to 64 MiB or a quarter of log-max. Beyond that the replica passes over entries
  * every ten seconds. */
 #include <stdarg.h>
@@ -21,7 +24,9 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "model/catalog/catalog.h"
 #include "replica/host/host_internal.h"
+#include "replica/shared/permits.h"
 #include "table/place.h"
 
 #define REBUILDS_MAX   8
@@ -30,6 +35,9 @@
 #define FENCED_NOTE_NS (30 * NS_PER_S)
 #define PASS_NS        (10 * NS_PER_S)
 #define UNFIT_NS       (300 * NS_PER_S) /* longer than between two words of a fenced replica */
+
+/* The fence's row stores this text, and it is recognised after a restart. */
+#define GAVE_UP_ROWS   "it has given up its rows for a snapshot"
 
 enum { WANTS_ROWS = 2, FENCED = 3 };
 
@@ -79,6 +87,32 @@ void rebuild_begin(struct replica *r, const char *why)
     rebuild_load(r, bytes_str(why));
 }
 
+/* A closed replica's rows are for its neighbour, and a split that is not durable may have to be applied again. */
+bool rebuild_may_give_up_rows(const struct replica *r)
+{
+    bool has_rows = r->applied != 0 && !(rebuild_has_no_rows(r) && !rebuild_gave_up_rows(r));
+    return has_rows && r->table != TABLE_CATALOG && r->shape.into == 0 && r->shape.split_index == 0 &&
+           (r->fenced || !r->stopped);
+}
+
+void rebuild_give_up_rows(struct replica *r)
+{
+    ASSERT(!replica_leads(r) && !r->running_off && repair_others_suffice(r));
+    permit_suspend(r);
+    disk_read_forget(r);
+    if (!MUTATION("rows_given_up_unfenced")) rebuild_begin(r, GAVE_UP_ROWS);
+    else rebuild_load(r, BYTES_LIT(GAVE_UP_ROWS));
+    permit_update(r);
+    host_applied(r);
+    raft_set_unfit(r->raft, true);
+    r->stop->rebuild_at_ns = 0;
+    host_wake(r);
+    diag(DIAG_INFO, "replica.emptied partition=%llu replica=%llu bytes=%llu", (unsigned long long)r->partition_id,
+         (unsigned long long)r->replica_id, (unsigned long long)r->bytes);
+}
+
+bool rebuild_gave_up_rows(const struct replica *r) { return r->fenced && strcmp(r->stop->text, GAVE_UP_ROWS) == 0; }
+
 /* Is anybody there to be asked for rows? */
 static bool rebuild_waits(const struct replica *r)
 {
@@ -99,7 +133,8 @@ bool rebuild_ask_now(struct replica *r)
 /* The windows' generation is the index of the last snapshot: it tells of rows that came just before a crash left the fence standing. */
 bool rebuild_has_no_rows(const struct replica *r)
 {
-    return r->fenced && repair_took_rows(r->host, r->replica_id) && r->windows.generation == 0;
+    return rebuild_gave_up_rows(r) ||
+           (r->fenced && repair_took_rows(r->host, r->replica_id) && r->windows.generation == 0);
 }
 
 /* A new leader is told at once: until it knows, it counts this replica's rows as a copy. */
@@ -209,7 +244,10 @@ void rebuild_give_up(struct replica *r)
 void rebuild_done(struct replica *r)
 {
     if (!r->fenced) return;
+    bool was_only_stale = rebuild_gave_up_rows(r) && r->rebuilds == 0;
     rebuild_give_up(r);
+    host_flush_soon(r->host); /* a crash before the fence's row is gone costs another copy */
+    if (was_only_stale) return;
     r->host->stats.rebuilt++;
     repair_next(r->host);
     diag(DIAG_INFO, "replica.rebuilt partition=%llu replica=%llu index=%llu attempts=%u",

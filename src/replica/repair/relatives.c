@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "base/mutation.h"
 #include "model/catalog/catalog_family.h"
 #include "replica/host/host_internal.h"
 
@@ -22,6 +23,11 @@ struct search {
 static const struct catalog_table *table_of(const struct replica *r)
 {
     return r->host->catalog != NULL ? catalog_table_of_rows(r->host->catalog, r->table) : NULL;
+}
+
+bool relatives_has_rows(const struct replica *r)
+{
+    return r->applied != 0 && (!rebuild_has_no_rows(r) || MUTATION("lost_rows_count_as_relatives"));
 }
 
 static void rank(struct search *s, uint32_t rows, int64_t distance)
@@ -47,9 +53,9 @@ static void look_at(struct search *s, const struct catalog_table *other)
          point_compare(&at, &r->hi) < 0 && catalog_partition_of(r->host->catalog, other->rows, &at, &p); at = p.hi) {
         struct replica *relative = host_replica(r->host, p.id);
         if (relative == NULL || relative->dropped) continue;
-        keys += relative->counters.keys;
+        if (relatives_has_rows(relative)) keys += relative->counters.keys;
         s->found.one_is_writing |= s->is_writing(relative);
-        if (catalog_is_branch(other) || relative->applied != 0) continue;
+        if (catalog_is_branch(other) || relatives_has_rows(relative)) continue;
         s->found.parent_may_come = true;
         s->found.parent_is_coming |= replica_leader_store(relative) != 0;
     }

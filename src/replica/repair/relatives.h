@@ -23,5 +23,6 @@ struct relatives {
 /* For a snapshot with so many keys. */
 struct relatives relatives_of(const struct replica *r, int64_t keys, bool (*is_writing)(const struct replica *r));
 bool relatives_are_in_catalog(const struct replica *r);
+bool relatives_has_rows(const struct replica *r); /* false also if they went with a damaged engine */
 
 #endif

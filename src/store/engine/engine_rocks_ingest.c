@@ -17,6 +17,7 @@
 #define PART_FILE_SHARE     8u
 #define PART_FILE_BYTES_MIN (4u << 20)
 #define PART_FILE_BYTES_MAX (64u << 20)
+#define LEVEL_0_FILES_MAX   12u /* that an ingest may add without slowing down writes */
 /* Each change of the stamp needs a new file, and the engine keeps all files open. */
 #define STAMPED_FILES_MIN   16u
 #define STAMPED_FILE_BYTES  (1u << 20) /* of rows, for each further one */
@@ -40,6 +41,8 @@ struct rocks_ingest {
     struct block_search *search; /* NULL: the present part has no similar tables */
     struct row_rewrite rewrite;  /* of that part, without a stamp */
     uint64_t part_bytes;         /* of the rows of all parts */
+    bool has_family;
+    struct buf part_ranges; /* lp lo, lp hi, … */
 };
 
 static void close_file(struct rocks_ingest *g, struct ingest_file *f)
@@ -78,6 +81,7 @@ static void ingest_free(struct rocks_ingest *g)
     block_search_free(g->search);
     buf_deinit(&g->finished);
     buf_deinit(&g->last_key);
+    buf_deinit(&g->part_ranges);
     mem_free(g);
 }
 
@@ -135,7 +139,8 @@ static void prepare_last_level(struct rocks *e, struct bytes start, const struct
 static bool needs_new_file(struct rocks_ingest *g, const struct searched_row *row)
 {
     struct ingest_file *f = &g->files[0];
-    uint64_t bytes_max = MIN(MAX(g->part_bytes / PART_FILE_SHARE, PART_FILE_BYTES_MIN), PART_FILE_BYTES_MAX);
+    uint64_t share = MIN(MAX(g->part_bytes / PART_FILE_SHARE, PART_FILE_BYTES_MIN), PART_FILE_BYTES_MAX);
+    uint64_t bytes_max = g->has_family ? share : PART_FILE_BYTES_MAX;
     if (f->writer == NULL || table_file_own_bytes(f->writer) >= bytes_max) return true;
     return row->block != NULL && !sharing_writer_set_stamp(f->sharing, row->stamp) &&
            BUF_COUNT(g->finished, char *) < STAMPED_FILES_MIN + g->part_bytes / STAMPED_FILE_BYTES;
@@ -196,11 +201,29 @@ enum status rocks_ingest_begin_part(struct engine_ingest *base, const struct ing
                                   key_in_table(part->range.hi, original, &hi)};
     prepare_last_level(g->e, part->range.lo, original != 0 ? &source : NULL);
     g->has_parts = true;
+    g->has_family = part->has_family;
+    buf_put_lp(&g->part_ranges, part->range.lo);
+    buf_put_lp(&g->part_ranges, part->range.hi);
     g->rewrite = (struct row_rewrite){get_be32(part->range.lo.p), part->stamp_at};
     if (part->similar.count != 0) g->search = block_search_new(&g->e->base, g->e->db, part);
     buf_deinit(&lo);
     buf_deinit(&hi);
     return ST_OK;
+}
+
+/* Where a tombstone of earlier rows is in the way, the files go to level 0, and some dozens there stop all writes. RocksDB can't be asked
+ * beforehand. But the ranges are empty, so compacting them costs little beside so many files. Shared tables would be rewritten by it. */
+static void clear_way_for_parts(struct rocks_ingest *g)
+{
+    if (BUF_COUNT(g->finished, char *) < LEVEL_0_FILES_MAX || g->has_family || atomic_load(&g->e->held)) return;
+    atomic_fetch_add(&g->e->hurried, 1);
+    for (struct reader in = reader_of(buf_view(&g->part_ranges)); reader_left(&in) != 0;) {
+        struct bytes lo = reader_lp(&in), hi = reader_lp(&in);
+        rocks_note_run_end(g->e->options, (const char *)lo.p, lo.n);
+        rocksdb_free(rocks_compact_range(g->e->db, (const char *)lo.p, lo.n, (const char *)hi.p, hi.n));
+        prepare_last_level(g->e, lo, NULL);
+    }
+    atomic_fetch_sub(&g->e->hurried, 1);
 }
 
 /* ---- adding rows, and taking them in ---- */
@@ -252,6 +275,7 @@ static enum status take_in(struct rocks_ingest *g, struct error *err)
     /* What is in memory and overlaps would be flushed by the ingest while writers wait: do most of that before. */
     enum status st = g->base.unflushed ? rocks_resume_if_stopped(e, err) : rocks_flush(&e->base, err);
     if (st != ST_OK || count == 0) return st;
+    clear_way_for_parts(g);
     struct bytes end = buf_view(&g->last_key);
     bool is_for_last_level = g->base.unflushed || g->has_parts;
     if (is_for_last_level && end.n != 0) rocks_note_run_end(e->options, (const char *)end.p, end.n);

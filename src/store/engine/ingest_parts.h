@@ -23,6 +23,7 @@ struct ingest_part {
     struct engine_range range; /* within one table */
     struct similar_tables similar;
     uint32_t stamp_at; /* as in struct row_rewrite; 0: similar rows have equal values */
+    bool has_family;   /* other tables may come to link to its files, which are then kept smaller */
 };
 
 /* The rows that are added next lie in this part. It borrows nothing. */

@@ -10,7 +10,7 @@ from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 
 CASES = ["five_nodes", "replaced_disk", "encrypted_and_rewritten", "dropped_parent", "long_absence",
-         "too_small_a_disk"]
+         "too_small_a_disk", "damaged_file"]
 if sys.argv[1] == "--cases":
     print("\n".join(CASES))
     sys.exit(0)
@@ -212,6 +212,29 @@ def too_small_a_disk():
     print(f"{shutil.disk_usage(new.directory).free >> 20} MiB are free")
     fail_second_node(["shop"])
     execute("shop", f"UPDATE items SET noise = {noise('later')} WHERE id <= 1000")
+
+
+def damaged_file():
+    """The engine is set aside. Each replica keeps its log, and so is not new."""
+    cluster.options += ["--log-max", "128MiB"]
+    fill(3)
+    contents = make_branches(6) | {"shop": content("shop")}
+    with closing(redis.Redis(port=cluster.port)) as client:  # so that the logs have lost their beginnings
+        for i in range(2000):
+            client.set(f"overwritten{i % 10}", bytes(50_000))
+    victim = cluster.nodes[2]
+    victim.stop()
+    before = table_mib(victim)
+    shared = max((path for path in victim.directory.rglob("*.sst.1")), key=lambda path: path.stat().st_size)
+    with shared.open("r+b") as file:
+        file.seek(shared.stat().st_size // 2)
+        file.write(bytes(4096))
+    (shared.parent / "DAMAGED").touch()  # as the read that meets the block would, which also stops the node
+    victim.start()
+    wait_until(lambda: "store.repaired" in victim.log.read_text(), "the store has all its rows again")
+    wait_for_rest()
+    cluster.nodes.reverse()
+    check("a damaged file", table_mib(victim), before, 1.25, contents)
 
 
 with Cluster(sys.argv[1], 0, ["--shards", "2", "--undo-retention", "0s"], aged=False) as cluster, ExitStack() as disks:

@@ -194,7 +194,8 @@ static uint64_t receive_table(uint32_t from, struct copying c, uint64_t rows_a_s
     OK(engine_ingest_new(engine, &ingest, &err));
     for (uint64_t row = 0, end; row < ROWS; row = end) {
         end = row + ROWS / 2;
-        struct ingest_part part = {{key_of(to, row), key_of(to, end)}, similar, c.rewrite.stamp != 0 ? STAMP_AT : 0};
+        struct ingest_part part = {
+            {key_of(to, row), key_of(to, end)}, similar, c.rewrite.stamp != 0 ? STAMP_AT : 0, .has_family = true};
         OK(engine_ingest_begin_part(ingest, &part, &err));
         struct engine_iter *it = engine_iter_new(engine, NULL, key_of(from, row), key_of(from, end), ENGINE_DISK);
         for (engine_iter_first(it); engine_iter_valid(it); engine_iter_next(it)) {
