@@ -51,12 +51,9 @@ enum cluster_feature {
     FEATURE_STORE_REQUESTS = CLUSTER_VERSION_7,   /* one request asks all partitions that a store leads */
     FEATURE_DEMAND_REPORTS = CLUSTER_VERSION_7,   /* leaders report what keeps a saturated partition whole */
     FEATURE_PUSHED_COMMITS = CLUSTER_VERSION_7,   /* a reader pushes an undecided commit above its snapshot */
-    FEATURE_HELD_PINS = CLUSTER_VERSION_7,        /* a snapshot's pin gives way to a filling disk, not to the clock */
     FEATURE_KEPT_LOGS = CLUSTER_VERSION_7,        /* replicas keep the log that an absent member needs */
     FEATURE_RANGE_COPIES = CLUSTER_VERSION_7,     /* a replica is copied in compressed ranges of keys */
-    FEATURE_LOCAL_MOVES = CLUSTER_VERSION_7,      /* a replica moves between a node's stores as files */
     FEATURE_RANGE_STAMPS = CLUSTER_VERSION_7,     /* a backup asks which ranges of keys have changed */
-    FEATURE_SHARED_STANDBYS = CLUSTER_VERSION_7,  /* a standby clones a branch from its own rows */
     FEATURE_LONG_VALUES = CLUSTER_VERSION_7,      /* a scan reads only the long values that it needs */
     FEATURE_RECLAIMED_SPACE = CLUSTER_VERSION_7,  /* a table's replicas compact on request */
 };

@@ -57,9 +57,10 @@ enum space {
 };
 
 enum system_kind {
-    SYSTEM_APPLIED = 1, /* index, term, timestamp, configuration, counters of the replica; local */
-    SYSTEM_WINDOW = 2,  /* session u64: outcomes of recent ops; replicated state */
-    SYSTEM_FENCE = 3,   /* why the rows of this replica are not to be used; local, gone once they were replaced */
+    SYSTEM_APPLIED = 1,      /* index, term, timestamp, configuration, counters of the replica; local */
+    SYSTEM_WINDOW = 2,       /* session u64: outcomes of recent ops; replicated state */
+    SYSTEM_FENCE = 3,        /* why the rows of this replica are not to be used; local, gone once they were replaced */
+    SYSTEM_CHANGED_ROWS = 8, /* the keys written since a backup (model/txn/txn_stamp.h): a state, and pages; local */
 };
 
 /* ---- points ---- */

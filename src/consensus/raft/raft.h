@@ -126,10 +126,11 @@ enum {
     RAFT_FLAG_REJECT = 1,   /* a reply that says no */
     RAFT_FLAG_TRANSFER = 2, /* vote: the old leader agreed: promises to it do not bind */
     RAFT_FLAG_SUSPECT = 4,  /* vote reply: my log may have lost entries; counts only if every voter grants */
+    RAFT_FLAG_KEEP = 8,     /* append, heartbeat: keep the entries of a member that lags; their replies: it does */
     RAFT_FLAG_DAMAGED = 16, /* with SUSPECT: by damage, not by a torn last batch */
     RAFT_FLAG_CONFIRM =
-        32,          /* append: a suspect whose log reaches `hint`, in boot read_seq, may trust log and votes again */
-    RAFT_FLAGS = 63, /* 8 is unused */
+        32, /* append: a suspect whose log reaches `hint`, in boot read_seq, may trust log and votes again */
+    RAFT_FLAGS = 63,
 };
 
 void raft_message_encode(const struct raft_message *m, struct buf *out);

@@ -9,9 +9,6 @@
 
 #include "consensus/raft/raft.h"
 
-/* On an append or a heartbeat: a member lags, so keep its entries however long the leader is silent. On their replies: it does. */
-enum { RAFT_FLAG_KEEP = 8 };
-
 /* For a replica that does not lead: no member needs the entries up to this index from it. UINT64_MAX: none needs any. */
 uint64_t raft_needless_through(const struct raft *r, uint64_t now_ns);
 

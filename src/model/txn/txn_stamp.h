@@ -39,9 +39,6 @@ bool row_span_get(struct reader *in, struct row_span *out); /* as txn_item_get *
 /* A replica lists no more, and a backup's layers over one range replace no more together. */
 #define CHANGED_SPANS_BYTES_MAX (4u << 20)
 
-/* The kind of a replica's own rows (table/place.h) that hold its list: the state, and under longer keys the pages. */
-#define SYSTEM_CHANGED_ROWS     ((enum system_kind)8)
-
 /* The pages [first, end) of one replica's list. A page never changes, and its row is never used for another. */
 struct change_pages {
     uint64_t partition_id, replica_id;
