@@ -2,12 +2,16 @@
 # Each folder of src/ is a layer and becomes one static library, which links the layers below it. All layers share one
 # include path, so an include that points up does compile; tests/check_layers.sh rejects it. Files are found by name:
 # x.c belongs to its folder's library, x_test.c becomes a test, x_fuzz.c a fuzz target.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(cairn LANGUAGES C CXX)
 
-set(CMAKE_C_STANDARD 17)
+include(cmake/compilers.cmake)
+set(CMAKE_C_STANDARD 23)
+set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS ON)
-set(CMAKE_CXX_STANDARD 17)
+set(CMAKE_CXX_STANDARD 23)
+set(CMAKE_CXX_STANDARD_REQUIRED ON)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 
 option(CAIRN_JEMALLOC "Link jemalloc" ON)
@@ -18,7 +22,7 @@ add_compile_options(-Wall -Wextra -Werror -Wshadow -Wvla -Wno-unused-parameter -
                     -fno-strict-aliasing -fno-omit-frame-pointer)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
   set(CAIRN_X86_64 ON)
-  # gcc 12 may move a value through an MMX register and omit `emms`. The thread's next `long double` is then NaN, and so is
+  # gcc may move a value through an MMX register and omit `emms`. The thread's next `long double` is then NaN, and so is
   # the key that is made of a document's number.
   add_compile_options(-march=x86-64-v2 -mno-mmx)
 elseif(CMAKE_SYSTEM_PROCESSOR MATCHES "aarch64|arm64")
@@ -30,7 +34,10 @@ endif()
 add_compile_options($<$<COMPILE_LANGUAGE:C>:-Wstrict-prototypes> $<$<COMPILE_LANGUAGE:C>:-Wmissing-prototypes>)
 # gcc clears and copies structs with `rep stos` and `rep movs`, which are slow to start; libc picks what suits the CPU.
 add_compile_options($<$<AND:$<BOOL:${CAIRN_X86_64}>,$<C_COMPILER_ID:GNU>>:-mstringop-strategy=libcall>)
-add_compile_definitions(_GNU_SOURCE)
+# `= {0}` must clear a whole union and all padding, as values are compared and hashed by their bytes. Clang does so unasked.
+add_compile_options($<$<C_COMPILER_ID:GNU>:-fzero-init-padding-bits=all>)
+# With its assertions on, std::string is also compiled in, so the packages run with Debian's older libstdc++.
+add_compile_definitions(_GNU_SOURCE $<$<COMPILE_LANGUAGE:CXX>:_GLIBCXX_ASSERTIONS>)
 if(CAIRN_SANITIZE)
   add_compile_options(-fsanitize=${CAIRN_SANITIZE} -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${CAIRN_SANITIZE})

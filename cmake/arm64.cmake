@@ -2,8 +2,14 @@
 # The toolchain of a cross build for arm64. CMAKE_SYSROOT names a directory that packaging/sysroot.sh has filled.
 set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR aarch64)
-set(CMAKE_C_COMPILER aarch64-linux-gnu-gcc)
-set(CMAKE_CXX_COMPILER aarch64-linux-gnu-g++)
+# Debian's cross gcc is too old for C23, so it supplies only its libraries and its linker.
+set(CMAKE_C_COMPILER clang-22)
+set(CMAKE_CXX_COMPILER clang++-22)
+set(CMAKE_C_COMPILER_TARGET aarch64-linux-gnu)
+set(CMAKE_CXX_COMPILER_TARGET aarch64-linux-gnu)
+file(GLOB cross_gcc /usr/lib/gcc-cross/aarch64-linux-gnu/*)
+set(CMAKE_C_FLAGS_INIT --gcc-install-dir=${cross_gcc})
+set(CMAKE_CXX_FLAGS_INIT --gcc-install-dir=${cross_gcc})
 set(CMAKE_CROSSCOMPILING_EMULATOR qemu-aarch64 -L ${CMAKE_SYSROOT})
 set(CMAKE_FIND_ROOT_PATH_MODE_PROGRAM NEVER)
 set(CMAKE_FIND_ROOT_PATH_MODE_LIBRARY ONLY)

@@ -21,9 +21,9 @@ install -m 644 "$here/debian/copyright" "$root/usr/share/doc/cairn/"
 install -D -m 755 -t "$root/DEBIAN" "$here"/debian/{postinst,prerm,postrm}
 echo /etc/cairn/cairn.conf >"$root/DEBIAN/conffiles"
 
-# dpkg-shlibdeps finds the packages of the libraries that the binary uses. It insists on a source tree.
+# dpkg-shlibdeps finds the packages of the libraries that the binary uses. It insists on a source tree, and must not find the compiler's own libstdc++.
 echo 'Source: cairn' >"$work/debian/control"
-libraries=$(cd "$work" && dpkg-shlibdeps -O debian/cairn/usr/bin/cairn | sed -n 's/^shlibs:Depends=//p')
+libraries=$(cd "$work" && dpkg-shlibdeps -O -l"/usr/lib/$(dpkg-architecture -qDEB_HOST_MULTIARCH)" debian/cairn/usr/bin/cairn | sed -n 's/^shlibs:Depends=//p')
 on_demand=$(dpkg-query --search '*/libmongoc-1.0.so.0' | sed -n '1s/:.*//p') # `cairn import` loads it
 version=$("$root/usr/bin/cairn" version | cut -d' ' -f2)
 architecture=$(dpkg --print-architecture)

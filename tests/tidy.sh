@@ -12,7 +12,7 @@ cd "$(dirname "$0")/.."
 seen=build/tidy
 mkdir -p $seen
 flock $seen cmake --preset clang >/dev/null # each time, as there may be new files
-common=$({ clang-tidy --version; cat .clang-tidy tests/tidy.sh; } | sha256sum)
+common=$({ clang-tidy-22 --version; cat .clang-tidy tests/tidy.sh; } | sha256sum)
 
 with_headers() { # FILE; headers outside the tree are left out
     local name names=("$1")
@@ -27,7 +27,7 @@ look() {
         [[ -e $key ]] && continue
         [[ $file =~ (_test|_fuzz|_test_util|/testing/.*)\.c$ || $file == tests/* || $file == bench/* ]] &&
             checks=-clang-analyzer-*,-cert-err34-c,-cert-env33-c,-readability-inconsistent-declaration-parameter-name || checks=
-        clang-tidy -p build/clang --quiet ${checks:+"--checks=$checks"} --extra-arg=-Xclang --extra-arg=-analyzer-config \
+        clang-tidy-22 -p build/clang --quiet ${checks:+"--checks=$checks"} --extra-arg=-Xclang --extra-arg=-analyzer-config \
             --extra-arg=-Xclang --extra-arg=max-nodes=40000 "$file" 2> >(grep -v 'warnings\? .*generated\|^Suppressed\|^Use -header' >&2) || return 1
         touch "$key"
     done

@@ -20,7 +20,7 @@ def built(name: str) -> Path:
     program = RESULTS / name
     RESULTS.mkdir(parents=True, exist_ok=True)
     if name == "probe":
-        output("gcc", "-std=gnu17", "-O2", "-pthread", HERE / "probe.c", "-o", program)
+        output("gcc", "-std=gnu23", "-O2", "-pthread", HERE / "probe.c", "-o", program)
     else:
         paths = {"GO111MODULE": "off", "GOPATH": "/usr/share/gocode", "GOCACHE": str(RESULTS / "go")}
         output("go", "build", "-o", program, HERE / name / "main.go", env=os.environ | paths)

@@ -7,6 +7,7 @@ from pathlib import Path
 
 RELEASED_COMMIT = "d55c72f2"
 RELEASED_VERSION = 6  # its cluster version
+COMPILERS = ["-DCMAKE_C_COMPILER=/usr/bin/gcc", "-DCMAKE_CXX_COMPILER=/usr/bin/g++"]  # Debian's, as it was written for
 
 
 def extract_tree(tree: Path) -> None:
@@ -23,6 +24,6 @@ def released_binary() -> Path:
     tree = Path("build", f"release-{RELEASED_COMMIT}").resolve()
     if not (tree / "build" / "cairn").exists():
         extract_tree(tree)
-        subprocess.run(["cmake", "--preset", "release", "-DCAIRN_LTO=OFF"], cwd=tree, check=True)
+        subprocess.run(["cmake", "--preset", "release", "-DCAIRN_LTO=OFF", *COMPILERS], cwd=tree, check=True)
         subprocess.run(["ninja", "--quiet", "-C", "build", "cairn"], cwd=tree, check=True)
     return tree / "build" / "cairn"

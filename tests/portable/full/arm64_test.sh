@@ -8,7 +8,7 @@ source tests/portable/roots.sh
 build=$roots/arm64/build
 copy_tree "$roots/arm64"
 packaging/sysroot.sh arm64 "$roots/sysroot"
-cmake -S "$roots/arm64" -B "$build" --preset arm64 -DCMAKE_SYSROOT="$roots/sysroot" -DCAIRN_LTO=OFF \
+cmake -S "$roots/arm64" -B "$build" --preset arm64 -DCMAKE_SYSROOT="$roots/sysroot" \
     -DCMAKE_C_FLAGS_RELEASE=-O1 -DCMAKE_CXX_FLAGS_RELEASE='-O1 -DNDEBUG' >/dev/null
 ninja -C "$build" -j "$(nproc)" -k 0 installable extended_test
 qemu-aarch64 -L "$roots/sysroot" "$build/extended_test"

@@ -8,8 +8,9 @@ source tests/portable/roots.sh
 use_private_mounts "$@"
 root=$roots/trixie
 open_debian_13 "$root"
+for path in /usr/local /opt; do mount --bind $path "$root$path"; done # for GCC and CMake, which are newer than Debian's
 copy_tree "$root/cairn"
-inside=(chroot "$root" env -i -C /cairn HOME=/root LANG=C.UTF-8 PATH=/usr/sbin:/usr/bin "OMP_NUM_THREADS=$(nproc)"
+inside=(chroot "$root" env -i -C /cairn HOME=/root LANG=C.UTF-8 PATH=/usr/local/bin:/usr/sbin:/usr/bin "OMP_NUM_THREADS=$(nproc)"
     "CAIRN_TEST_PORTS=${CAIRN_TEST_PORTS:-20000-32000}")
 
 run_until 'Metrics: ' "${inside[@]}" ./dev run --fresh --port "$(tests/lib/first_port.sh 3)" | tee "$roots/run.log"
