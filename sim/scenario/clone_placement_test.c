@@ -191,7 +191,6 @@ static void test_planted_bugs_are_found(void **state)
     assert_true(caught("clones_parted", family_stays_together, 1));
     assert_true(caught("clones_stay_behind", family_stays_together, 1));
     assert_true(caught("branches_rebuilt_first", family_stays_together, 1));
-    assert_true(caught("lost_rows_count_as_relatives", family_stays_together, 1));
 #endif
 }
 

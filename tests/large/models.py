@@ -14,7 +14,7 @@ from typing import Any, Protocol
 import boto3
 import botocore.config
 import psycopg2
-import redis
+import redis  # type: ignore[import]
 from cluster import PATIENCE_SECONDS, Node
 from kafka.protocol.fetch import FetchRequest
 from kafka.protocol.produce import ProduceRequest

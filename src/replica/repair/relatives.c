@@ -7,7 +7,6 @@
 
 #include <stdlib.h>
 
-#include "base/mutation.h"
 #include "model/catalog/catalog_family.h"
 #include "replica/host/host_internal.h"
 
@@ -25,10 +24,7 @@ static const struct catalog_table *table_of(const struct replica *r)
     return r->host->catalog != NULL ? catalog_table_of_rows(r->host->catalog, r->table) : NULL;
 }
 
-bool relatives_has_rows(const struct replica *r)
-{
-    return r->applied != 0 && (!rebuild_has_no_rows(r) || MUTATION("lost_rows_count_as_relatives"));
-}
+bool relatives_has_rows(const struct replica *r) { return r->applied != 0 && !rebuild_has_no_rows(r); }
 
 static void rank(struct search *s, uint32_t rows, int64_t distance)
 {
