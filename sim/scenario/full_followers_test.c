@@ -1,4 +1,4 @@
-/* full_followers_test.c - a table can be dropped although one follower is full, and the other has no room for the snapshot that it needs.
+/* full_followers_test.c - a table can be dropped although one follower is full, and the other has no room for what it has missed.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sim/scenario/rig_test_util.h"
 #include "sim/workload/console.h"
@@ -46,31 +46,38 @@ static unsigned snapshots_begun_within(struct rig *g, unsigned seconds)
     return begun;
 }
 
-static bool drop_gets_through(uint64_t seed)
+/* The node LAGS misses more than its disk has room for. */
+static void return_with_small_disk(struct rig *g, struct console *sql, uint64_t seed, bool has_backlog)
 {
-    struct rig g = {.w = world_new(seed)};
-    struct console sql;
-    g.c = sim_cluster_new(
-        g.w,
+    *g = (struct rig){.w = world_new(seed)};
+    g->c = sim_cluster_new(
+        g->w,
         &(struct sim_cluster_options){
             .nodes = NODES, .shards = 1, .partitions = 1, .for_filling = true, .replace_after_ns = 3600 * NS_PER_S});
     /* A larger log would keep all entries for the follower, and would give much room back when its disk fills. */
-    g.c->base.limits.log.first_segment_bytes = g.c->base.limits.log.segment_bytes = 256 << 10;
-    g.c->base.limits.log.bytes_max = 2 << 20;
-    g.c->base.limits.keep_entries_bytes = 0; /* nor is there a backlog */
-    console_init(&sql, g.w, "client", sim_cluster_addresses(g.c)[0]);
-    sql.database = "cairn";
-    world_run(g.w, 8 * NS_PER_S);
-    assert_string_equal(console_ask(&sql, "CREATE TABLE filling (data text); CREATE TABLE other (n int)", 1),
+    g->c->base.limits.log.first_segment_bytes = g->c->base.limits.log.segment_bytes = 256 << 10;
+    g->c->base.limits.log.bytes_max = 2 << 20;
+    if (!has_backlog) g->c->base.limits.keep_entries_bytes = 0;
+    console_init(sql, g->w, "client", sim_cluster_addresses(g->c)[0]);
+    sql->database = "cairn";
+    world_run(g->w, 8 * NS_PER_S);
+    assert_string_equal(console_ask(sql, "CREATE TABLE filling (data text); CREATE TABLE other (n int)", 1),
                         "CREATE TABLE");
-    world_run(g.w, 3 * NS_PER_S);
+    world_run(g->w, 3 * NS_PER_S);
 
-    server_crash(&g.c->servers[LAGS], SIM_KILL);
-    world_run(g.w, 5 * NS_PER_S);
-    assert_string_equal(insert_rows(&sql), "INSERT 0 40");
-    leave_room(&g, LAGS, 2);
-    server_start(&g.c->servers[LAGS]);
-    world_run(g.w, 5 * NS_PER_S);
+    server_crash(&g->c->servers[LAGS], SIM_KILL);
+    world_run(g->w, 5 * NS_PER_S);
+    assert_string_equal(insert_rows(sql), "INSERT 0 40");
+    leave_room(g, LAGS, 2);
+    server_start(&g->c->servers[LAGS]);
+    world_run(g->w, 5 * NS_PER_S);
+}
+
+static bool drop_gets_through(uint64_t seed)
+{
+    struct rig g;
+    struct console sql;
+    return_with_small_disk(&g, &sql, seed, false);
     assert_in_range(leader_with_voter_behind(&g), 0, 1);
     assert_false(space_is_full(host_of(&g, LAGS)));
     assert_in_range(snapshots_begun_within(&g, 40), 1, 8); /* not one each second */
@@ -102,8 +109,34 @@ static void test_drop_gets_through(void **state)
 #endif
 }
 
+static bool recovers_from_the_backlog(uint64_t seed)
+{
+    struct rig g;
+    struct console sql;
+    bool has_recovered = false;
+    return_with_small_disk(&g, &sql, seed, true);
+    world_run(g.w, 20 * NS_PER_S);
+    assert_true(space_is_full(host_of(&g, LAGS)));
+    assert_string_equal(console_ask(&sql, "DROP TABLE filling", 1), "DROP TABLE");
+    for (unsigned seconds = 0; seconds < 60 && !has_recovered; seconds++) {
+        world_run(g.w, NS_PER_S);
+        has_recovered = leader_with_voter_behind(&g) == NODES && !space_is_full(host_of(&g, LAGS));
+    }
+    rig_deinit(&g);
+    return has_recovered;
+}
+
+static void test_the_backlog_leaves_room_for_a_drop(void **state)
+{
+    for (uint64_t seed = 1; seed <= 3; seed++) assert_true(recovers_from_the_backlog(seed));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("follower_outruns_its_disk", recovers_from_the_backlog, 1));
+#endif
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_drop_gets_through)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_drop_gets_through),
+                                       cmocka_unit_test(test_the_backlog_leaves_room_for_a_drop)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -100,7 +100,8 @@ static enum store_room judge(const struct host *h)
     bool swings = disk->reclaiming;
     bool is_new = h->ticks.last_ns < h->space.full_since_ns + FULL_NS_MIN;
     if (h->space.room != STORE_HAS_ROOM) full_below += swings || is_new ? full_below : disk->reserve_bytes / 4;
-    if (available < disk_exhausted_below(disk)) return STORE_EXHAUSTED;
+    bool has_refused = h->space.refused_ns != 0 && h->ticks.last_ns < h->space.refused_ns + FULL_NS_MIN;
+    if (available < disk_exhausted_below(disk) || has_refused) return STORE_EXHAUSTED;
     return available < full_below || log_full(h->log) ? STORE_FULL : STORE_HAS_ROOM;
 }
 
@@ -134,6 +135,7 @@ void space_tick(struct host *h, uint64_t now_ns)
     if (is_due) measure(h, &log, now_ns);
     resize(h);
     publish(&h->options.disk->owed_bytes, &space->owed_bytes, owed_bytes(h, &log));
+    space->taken_bytes = 0;
     set_room(h, judge(h));
     if (space->room != STORE_HAS_ROOM) h->options.disk->full_ns = now_ns;
     bool awaits_project = disk_is_short(h->options.disk) && (space_restricted(h, ANY_PROJECT) & RESTRICTED_HISTORY);

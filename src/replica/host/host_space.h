@@ -55,6 +55,8 @@ struct host_space {
     uint64_t unflushed_log_bytes;     /* of entries since the last flush, at which the next is due */
     uint64_t full_since_ns, recovers_until_ns;
     uint64_t notes_bytes;        /* taken from the allowance since the disk became full */
+    uint64_t taken_bytes;        /* of entries from leaders, since the last tick */
+    uint64_t refused_ns;         /* when one message had more than there was room for */
     uint64_t full_peer_until_ns; /* some other store has lately said that it is full */
     uint64_t flush_ns;           /* a flush has found no space: the next is not tried before */
     uint64_t drop_ns;            /* likewise for dropping the rows of replicas */

@@ -162,18 +162,29 @@ static bool has_room_to_follow(const struct host *h)
            (promised_bytes == 0 || space_available(h) > promised_bytes + disk_last_bytes(disk));
 }
 
+/* A follower that catches up can get more between two ticks than its reserve holds. Entries are written twice: to the log, and by a flush. */
+static bool has_room_for_entries(const struct host *h, uint64_t bytes)
+{
+    return space_available(h) >= disk_exhausted_below(h->options.disk) + 2 * (h->space.taken_bytes + bytes);
+}
+
 bool space_takes_entries(struct replica *r, const struct raft_message *m)
 {
     struct host *h = r->host;
     struct op op;
-    if (!space_is_full(h) || r->table == TABLE_CATALOG || MUTATION("full_follower_takes_all")) return true;
-    for (uint32_t i = 0; i < m->entry_count; i++) {
+    uint64_t bytes = 0;
+    if (m->entry_count == 0 || r->table == TABLE_CATALOG || MUTATION("full_follower_takes_all")) return true;
+    for (uint32_t i = 0; i < m->entry_count; i++) bytes += entry_data(m->entries[i]).n;
+    bool fits = has_room_for_entries(h, bytes) || MUTATION("follower_outruns_its_disk");
+    for (uint32_t i = 0; (!fits || space_is_full(h)) && i < m->entry_count; i++) {
         uint64_t count;
         for (struct reader ops = ops_of(m->entries[i], &count); count > 0 && op_decode(reader_lp(&ops), &op); count--) {
             enum op_effect effect = effect_of(&op);
-            if (effect == EFFECT_GROWS ? !has_room_to_follow(h) : must_wait(h, &op, effect)) return false;
+            if (effect == EFFECT_GROWS && !fits && h->space.taken_bytes == 0) h->space.refused_ns = h->ticks.last_ns;
+            if (effect == EFFECT_GROWS ? !fits || !has_room_to_follow(h) : must_wait(h, &op, effect)) return false;
         }
     }
+    h->space.taken_bytes += bytes;
     return true;
 }
 
