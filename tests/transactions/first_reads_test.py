@@ -80,6 +80,20 @@ class FirstReads(unittest.TestCase):
             self.assertLess(calls, 100 * RUNS)
         self.assertEqual(self.sql("SELECT count(*) FROM calls"), [(calls,)])
 
+    def test_a_statement_that_has_waited_for_a_lock_keeps_its_snapshot(self):
+        holder, waiter, rows = Session(cluster.nodes[1]), Session(self.node), []
+        self.sql("CREATE TABLE a (id int PRIMARY KEY, v int); CREATE TABLE b (id int PRIMARY KEY, name text);"
+                 "INSERT INTO a VALUES (1, 0); INSERT INTO b VALUES (1, 'old')")
+        holder("BEGIN; UPDATE a SET v = 1; UPDATE b SET name = 'new'")
+        thread = threading.Thread(
+            target=lambda: rows.extend(waiter("SELECT v, name FROM a LEFT JOIN b USING (id) FOR UPDATE OF a")))
+        thread.start()
+        blocked = f"SELECT unnest(pg_blocking_pids({waiter.connection.get_backend_pid()}))"
+        wait_until(lambda: self.sql(blocked), "the statement waits")
+        holder("COMMIT")
+        thread.join()
+        self.assertEqual(rows, [(1, "old")])
+
     def test_a_result_that_is_longer_than_expected_does_not_fail_halfway(self):
         self.keep_moving_money()
         before = self.node.metric(RESTARTS)

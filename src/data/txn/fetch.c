@@ -11,6 +11,7 @@
 #include "data/txn/advisory.h"
 #include "data/txn/compatible.h"
 #include "data/txn/fields.h"
+#include "data/txn/first_read.h"
 #include "data/txn/followed.h"
 #include "data/txn/follower_reads.h"
 #include "data/txn/free_locks.h"
@@ -594,11 +595,14 @@ static enum status get(struct data_session *s, uint32_t table_id, const struct b
     struct table_ref table;
     struct fetched one;
     struct buf results = {0};
+    /* A statement that has waited must keep its snapshot, which the holder's commit would end if it were tentative. */
+    bool restarts_to_wait = lock != DATA_NO_LOCK && !(flags & (DATA_NOWAIT | DATA_SKIP_LOCKED | GET_ADVISORY)) &&
+                            txn_snapshot_is_tentative(s);
     struct get g = {.fetch = {.table = &table,
                               .keys = count > 1 ? mem_alloc(count * sizeof one) : &one,
                               .lock = (enum lock_mode)lock,
                               .flags = (flags & DATA_KEYS_ONLY ? TXN_FLAG_KEYS_ONLY : 0) |
-                                       (flags & DATA_NOWAIT ? TXN_FLAG_NOWAIT : 0) |
+                                       (flags & DATA_NOWAIT || restarts_to_wait ? TXN_FLAG_NOWAIT : 0) |
                                        (flags & DATA_LOCK_NOT_KEPT ? TXN_FLAG_INSTANT : 0) |
                                        (flags & GET_ADVISORY ? TXN_FLAG_ADVISORY : 0),
                               .skip_locked = (flags & DATA_SKIP_LOCKED) != 0,
@@ -612,6 +616,7 @@ static enum status get(struct data_session *s, uint32_t table_id, const struct b
                     .confirms = lock != DATA_NO_LOCK && !implicit};
     enum status st = session_table(s, table_id, TABLE_READ, &table, err);
     if (st == ST_OK) st = get_keys(s, &g, keys, count, err);
+    if (st == ST_LOCKED && restarts_to_wait) st = txn_restart(s, err);
     s->txn->reads.followed.asked = NULL;
     if (count > 1) mem_free(g.fetch.keys);
     results_clear(&s->results); /* only now: the keys may have pointed into them */
