@@ -134,6 +134,7 @@ with Cluster(sys.argv[1], 0) as cluster:
     meter = Meter(node)
     node.start()
     node.wait_ready()
+    cairn(node, "moves", "pause")  # a partition that has moved to another store is read in full
     keys_client(node).execute_command("TABLE", "CREATE", "large", "PARTITIONS", PARTITIONS)
     client = keys_client(node, "large")
     for number in range(KEYS):

@@ -104,7 +104,7 @@ class Keys:
 
 class Records:
     """An item's number is its offset."""
-    name, item_bytes, batch = "records", 2048, 250
+    name, item_bytes, batch = "records", 8192, 60
 
     def connect(self, node: Node) -> None:
         self.client = kafka_client.Connection(node.port, host=node.host)
