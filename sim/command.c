@@ -184,15 +184,19 @@ static const char *finish_tables(struct world *w, struct sim_cluster *cluster, s
     return sim_tables_apart(cluster, stdout) ? NULL : "tenants have not the partitions that they were assigned";
 }
 
+/* The simulator's chunks are tiny, so over a long distance a copy may need longer than the limit. It may while bytes are sent, up to a point. */
 static const char *run_until_whole(struct world *w, struct sim_cluster *c, uint64_t limit_ns)
 {
     static char line[300];
     char why[200] = "";
-    uint64_t end = world_now_ns(w) + limit_ns;
+    uint64_t end = world_now_ns(w) + limit_ns, last_end = end + 4 * limit_ns, copied_bytes = sim_copied_bytes(c);
     bool whole;
     while (!(whole = sim_repairs_have_ended(c, why, sizeof why) && sim_cluster_whole(c, why, sizeof why)) &&
-           world_now_ns(w) < end)
+           world_now_ns(w) < end) {
         world_run(w, 50 * NS_PER_MS);
+        if (sim_copied_bytes(c) != copied_bytes) end = MAX(end, MIN(world_now_ns(w) + 5 * NS_PER_S, last_end));
+        copied_bytes = sim_copied_bytes(c);
+    }
     snprintf(line, sizeof line, "60 s after the faults ended, %s", why);
     return whole ? NULL : line;
 }

@@ -45,6 +45,18 @@ bool sim_repairs_have_ended(struct sim_cluster *c, char *why, size_t why_size)
     return ended;
 }
 
+uint64_t sim_copied_bytes(const struct sim_cluster *c)
+{
+    uint64_t bytes = 0;
+    for (const struct sim_server *s = c->servers; s < c->servers + c->count; s++) {
+        if (s->gone || !s->ready || !world_running(s->machine)) continue;
+        for (const struct shard *shard = s->node->shards; shard < s->node->shards + s->node->shard_count; shard++)
+            for (size_t k = 0; k < shard->host_count; k++)
+                bytes += shard->hosts[k] != NULL ? shard->hosts[k]->stats.copied_bytes : 0;
+    }
+    return bytes;
+}
+
 /* ---- work that begins in an idle cluster ---- */
 
 struct idle_run {

@@ -12,6 +12,7 @@
 /* Whether no replica waits for other rows. If not, `why` names one. A copy that no tick will drive is a finding of the cluster.
  * Call it between events. */
 bool sim_repairs_have_ended(struct sim_cluster *c, char *why, size_t why_size);
+uint64_t sim_copied_bytes(const struct sim_cluster *c); /* that the running nodes have sent in copies of replicas */
 
 struct sim_idle_counters {
     uint64_t repairs, moves, splits, merges; /* that were seen to end */
