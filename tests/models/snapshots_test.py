@@ -384,7 +384,8 @@ def test_a_first_read_after_the_history_is_gone(c):
         run(c.b, produce.format(2))
     with closing(connect(c.node.port)) as past:
         run(past, f"SET cairn.as_of = '{moment}'")
-        wait_until(lambda: fails(past, f"SELECT * FROM {records('slow')}") == "72000", "the history is gone")
+        for topic in "slow", "slow_compacted":  # which may lie in different partitions
+            wait_until(lambda: fails(past, f"SELECT * FROM {records(topic)}") == "72000", "the history is gone")
     assert value(c.a, f"array_agg(_offset) FROM {records('slow')}") == [0, 1, 2]
     assert value(c.a, "line FROM read_text('/steps/slow')") == "1"
     assert value(c.a, "cairn.committed_offset('nobody', 'slow', 0)") == 0
