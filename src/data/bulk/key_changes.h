@@ -22,6 +22,16 @@ enum status key_changes_add(struct key_changes *changes, uint32_t table, const s
 /* The table loses all that it has, and all that was added for it so far. */
 void key_changes_empty_table(struct key_changes *changes, uint32_t table);
 
+/* Shows the keys that the changes give a table which was empty, in their order. `string` is NULL unless the key is a string that never
+ * expires. */
+enum status key_changes_each(struct key_changes *changes, uint32_t table,
+                             enum status (*each)(void *ctx, struct bytes key, const struct bytes *string,
+                                                 struct error *err),
+                             void *ctx, struct error *err);
+/* That table now has those of its keys that lie in the ranges, and no others, so they will not be written. The ranges are rising pairs of
+ * keys, each lp. They are copied. */
+void key_changes_leave_out(struct key_changes *changes, uint32_t table, struct bytes ranges);
+
 /* Adds the writes to the session's transaction. Nobody else may write those tables until it has ended. */
 enum status key_changes_write(struct key_changes *changes, struct error *err);
 
