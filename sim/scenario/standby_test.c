@@ -4,7 +4,7 @@
  * test-tier: full
  *
  * The first world has the primary, under faults. Its clients move money between keys of all partitions, change collections and overwrite
- * files, and a table is repartitioned. The content of each second is read from the primary's history. In the end the primary is demoted.
+ * files, a table is repartitioned, and a SQL database is changed and copied. The content of each second is read from the primary's history. In the end the primary is demoted.
  *
  * The second world has the standby, under faults too. Its clocks begin anew, and it applies no second that they have not reached, so it
  * follows the archive at the pace at which that was written. Some reads of the storage take long, and their node is paused meanwhile: so
@@ -14,7 +14,9 @@
  *   forward    the number of transfers never falls, and the repartitioned table is never empty
  *   read-only  no write succeeds before the promotion
  *   promoted   the cluster then equals the primary's second that the promotion has named, key for key, and it stays so. Odd seeds promote
- *              half way. Even ones wait for the demotion, and must have every transfer that the primary has acknowledged
+ *              half way, between a clone and its step's commit. Even ones wait for the demotion, and must have every transfer that the
+ *              primary has acknowledged
+ *   clones     no copy of the database then has rows and no name, or has been cloned twice
  *
  * `standby_test FIRST LAST [BUG]` runs the given seeds. */
 #include <inttypes.h>
@@ -26,12 +28,16 @@
 #include "backup/standby/standby.h"
 #include "base/buf_array.h"
 #include "base/hash.h"
+#include "model/catalog/catalog_family.h"
 #include "sim/scenario/rig_test_util.h"
+#include "sim/workload/pg_client.h"
 #include "sim/world/world_internal.h"
+#include "sql/catalog/databases/database_registry.h"
+#include "sql/catalog/schema.h"
 
 #define PLACE   "/shared"
 #define F(name) (1u << FAULT_##name)
-enum { ACCOUNTS = 12, FILES = 3, WRITE_SECONDS = 40, SECONDS_MAX = 600, SEEDS = 6, LATE_RUNNERS = 8 };
+enum { ACCOUNTS = 12, FILES = 3, WRITE_SECONDS = 40, SECONDS_MAX = 600, SEEDS = 6, LATE_RUNNERS = 8, TWINS = 10 };
 
 static const uint32_t faults = F(KILL) | F(POWER) | F(CUT_BOTH) | F(CUT_ONE_WAY) | F(ISOLATE) | F(RESET) |
                                F(SLOW_LINK) | F(PAUSE) | F(STALL_LOOP) | F(DISK_SLOW) | F(STOP) | F(FRAME_DROP) |
@@ -51,6 +57,10 @@ static struct scenario {
     uint64_t digests[SECONDS_MAX]; /* of the primary, from first_second on; 0: it could not be read */
     struct promoted promoted;
     unsigned reads, late_runners;
+    struct pg_client sql;
+    unsigned statements, twins, clones; /* the last are the standby's tables that have a relative */
+    bool has_rows;
+    struct sim_node *runner; /* that has read the archive last */
     uint64_t next_pause_ns;
     char finding[500];
 } now;
@@ -108,6 +118,7 @@ static bool may_pause(void)
 
 static enum status memory_get(struct storage *s, struct storage_name name, struct buf *out, struct error *err)
 {
+    if (strcmp(name.folder, CHANGES) == 0) now.runner = now.world->context.process->node;
     if (now.holds_readers_up && may_pause() && strcmp(name.folder, CHANGES) == 0 && rng_chance(&now.rng, 12)) {
         now.late_runners++;
         world_pause(now.world->context.process->node, 7 * NS_PER_S);
@@ -253,9 +264,70 @@ static bool transfers(void)
                from, to, 1 + (unsigned)rng_below(&now.rng, 99)) != INT64_MIN;
 }
 
+/* ---- copies of a database ---- */
+
+static bool is_sql_wanted(struct pg_client *pg) { return true; }
+
+/* The rows change right before and right after each copy, so the standby's parent is never quite the copy's source. */
+static void choose_statement(struct pg_client *pg)
+{
+    unsigned id = (unsigned)rng_below(&now.rng, 120);
+    if (!now.has_rows)
+        snprintf(
+            pg->request, sizeof pg->request,
+            "SELECT cairn.set_retention('1 min'); CREATE TABLE IF NOT EXISTS items (id int PRIMARY KEY, body text); "
+            "INSERT INTO items SELECT n, md5(n::text) FROM generate_series(0, 120, 2) n ON CONFLICT DO NOTHING");
+    else if (++now.statements % 12 == 0 && now.twins < TWINS)
+        snprintf(pg->request, sizeof pg->request, "CREATE DATABASE twin%u TEMPLATE cairn", now.twins++);
+    else if (id % 3 == 0) snprintf(pg->request, sizeof pg->request, "DELETE FROM items WHERE id = %u", id);
+    else
+        snprintf(pg->request, sizeof pg->request,
+                 "INSERT INTO items VALUES (%u, '%u') ON CONFLICT (id) DO UPDATE SET body = excluded.body", id,
+                 now.statements);
+}
+
+static void ignore_row(struct pg_client *pg, struct bytes value) {}
+static void ignore_error(struct pg_client *pg, const char *sqlstate, const char *message) {}
+static void note_success(struct pg_client *pg) { now.has_rows = true; }
+
+static unsigned count_clones(void)
+{
+    unsigned count = 0;
+    const struct catalog *catalog = cluster_catalog(now.cluster);
+    for (size_t i = 0; catalog != NULL && i < catalog->table_count; i++)
+        count += catalog_is_branch(&catalog->tables[i]);
+    return count;
+}
+
+/* The most keys that one replica of a clone has counted, among the tables with these ids. */
+static int64_t most_cloned_keys(uint32_t first_table, uint32_t last_table)
+{
+    struct replica *r;
+    int64_t most = 0;
+    for (const struct sim_server *s = now.cluster->servers; s < now.cluster->servers + now.cluster->count; s++) {
+        struct host *h = s->node != NULL && s->ready ? s->node->shards[0].hosts[0] : NULL;
+        for (size_t at = 0; h != NULL && h->catalog != NULL && host_each_replica(h, &at, &r);)
+            if (r->table >= first_table && r->table <= last_table &&
+                catalog_is_branch(catalog_table(h->catalog, r->table)))
+                most = MAX(most, r->counters.keys);
+    }
+    return most;
+}
+
 /* ---- what a cluster holds ---- */
 
-static uint64_t digest_of_records(const char *table, struct bytes records)
+/* A promoted cluster writes to its definitions by itself. `named` gets the oids of the databases that have a name. */
+static bool is_definition(const char *table, const struct key_record *record, struct map *named)
+{
+    struct bytes oid;
+    if (!database_has_table_name(table) || get_be32(record->key.p) >= OID_FIRST_USER) return false;
+    if (!database_registry_has_key(record->key) || !key_record_string(record, &oid) || oid.n != sizeof(uint32_t))
+        return true;
+    map_set(named, get_be32(oid.p), named);
+    return false;
+}
+
+static uint64_t digest_of_records(const char *table, struct bytes records, struct map *named)
 {
     struct key_record record;
     struct txn_element element;
@@ -263,6 +335,7 @@ static uint64_t digest_of_records(const char *table, struct bytes records)
     for (struct reader in = reader_of(records); key_record_get(&in, &record);) {
         uint64_t of_key = hash64(record.key, hash64(bytes_str(table), 0));
         if (strcmp(table, FILES_TABLE) == 0 && describes_chunks(record.key)) continue;
+        if (is_definition(table, &record, named)) continue;
         if (record.head.n != 0) digest += hash64(record.head, of_key);
         for (struct reader elements = reader_of(record.elements); txn_element_get(&elements, &element);)
             digest += hash64(element.value, hash64(element.name, of_key));
@@ -270,24 +343,37 @@ static uint64_t digest_of_records(const char *table, struct bytes records)
     return digest;
 }
 
-/* It depends neither on the order of the keys nor on the partitions. 0: it could not be read. With a time of 0 it reads the newest. */
+/* It depends neither on the order of the keys nor on the partitions. 0: it could not be read. With a time of 0 it reads the newest.
+ * It leaves out the primary's unfinished copies, which a promoted cluster drops. */
 static uint64_t read_digest(hlc_t time)
 {
     struct backup_run run = new_run();
     uint64_t digest = 1;
+    struct map named = {0};
     run.options.patience_ns = 3 * NS_PER_S;
     enum status st = run_call_inventory(&run, "inventory", &(struct buf){0});
     for (size_t i = 0; st == ST_OK && i < run.cluster.table_count; i++) {
         struct table_reader reader = {&run.cluster.tables[i], time};
         struct export_position first = {0};
-        if (strcmp(reader.table->definition.name, "_" STANDBY_TABLE) == 0) continue;
+        const char *name = reader.table->definition.name;
+        int64_t keys = 0;
+        bool is_unnamed = database_oid_of_table(name) >= OID_FIRST_USER &&
+                          map_get(&named, database_oid_of_table(name)) == NULL;
+        if (strcmp(name, "_" STANDBY_TABLE) == 0 || strcmp(name, "_branches") == 0 || (is_unnamed && !now.is_standby))
+            continue;
         place_all(reader.table->definition.by, &first.at, &reader.until);
         export_position_put(&first, &reader.position);
         for (struct bytes records; st == ST_OK && reader.position.n != 0;)
-            if ((st = table_reader_next(&run, &reader, &records, &run.err)) == ST_OK)
-                digest += digest_of_records(reader.table->definition.name, records);
+            if ((st = table_reader_next(&run, &reader, &records, &run.err)) == ST_OK) {
+                if (is_unnamed && records.n != 0) FIND("table %s has rows, and its database no name", name);
+                digest += digest_of_records(name, records, &named);
+                for (struct reader in = reader_of(records); key_record_get(&in, &(struct key_record){0});) keys++;
+            }
+        if (st == ST_OK && now.is_standby && most_cloned_keys(reader.table->id, reader.table->id) > keys)
+            FIND("table %s counts more keys than it has", name);
         table_reader_deinit(&reader);
     }
+    map_deinit(&named);
     backup_run_deinit(&run);
     return st == ST_OK ? digest : 0;
 }
@@ -358,6 +444,9 @@ static void prepare_primary(void)
     fiber_start(now.options.fibers, keep_writing_others, NULL);
     fiber_start(now.options.fibers, keep_reading_seconds, NULL);
     while (!has_archive()) fiber_sleep(NS_PER_S);
+    now.sql = (struct pg_client){now.cluster,      &now.rng,   500,          is_sql_wanted,
+                                 choose_statement, ignore_row, ignore_error, note_success};
+    pg_client_start(&now.sql, now.options.loop);
 }
 
 /* The clients go on all the while, so a write that passes the demotion is counted. */
@@ -415,6 +504,18 @@ static void keep_checking_reads(void *unused)
     for (;; fiber_sleep(rng_below(&now.rng, 40 * NS_PER_MS))) check_reads();
 }
 
+/* The runner then has a table with rows, and has yet to commit its step. */
+static void pause_after_clone(void)
+{
+    const struct catalog *catalog = cluster_catalog(now.cluster);
+    uint32_t first_table = catalog != NULL ? catalog->tables[catalog->table_count - 1].id + 1 : UINT32_MAX;
+    for (unsigned waits = 0; waits < 8000; waits++, fiber_sleep(NS_PER_MS)) {
+        if (most_cloned_keys(first_table, UINT32_MAX) == 0) continue;
+        world_pause(now.runner, 7 * NS_PER_S);
+        return;
+    }
+}
+
 static void follow(void)
 {
     int64_t until = now.seed % 2 == 0 ? now.acknowledged : now.acknowledged / 2;
@@ -423,6 +524,7 @@ static void follow(void)
         if (ask("DEL no-such-key") != INT64_MIN) FIND("the standby has taken a write"); /* it may come late */
         (void)reads_file((unsigned)rng_below(&now.rng, FILES));
     }
+    if (now.seed % 2 == 1) pause_after_clone();
     for (unsigned attempt = 0; now.promoted.applied.ms == 0 && now.finding[0] == 0; attempt++) {
         struct backup_run run = new_run();
         struct promoted promoted;
@@ -528,11 +630,13 @@ static bool run_seed(uint64_t seed)
     sim_cluster_heal(now.cluster);
     world_run(now.world, 30 * NS_PER_S);
     run_act(client, check_promoted);
+    now.clones = count_clones();
     world_free(now.world);
 
     if (now.acknowledged < 100 || now.reads < 20) FIND("the clients did too little");
-    printf("seed %" PRIu64 ": %" PRId64 " transfers, %" PRId64 " on the standby, %u reads, %u late runners: %s\n", seed,
-           now.acknowledged, now.seen, now.reads, now.late_runners,
+    printf("seed %" PRIu64 ": %" PRId64 " transfers, %" PRId64
+           " on the standby, %u reads, %u late runners, %u of %u copies cloned: %s\n",
+           seed, now.acknowledged, now.seen, now.reads, now.late_runners, now.clones, now.twins,
            now.finding[0] != 0 ? now.finding
            : now.is_compared   ? "good"
                                : "good, but not compared");
@@ -549,19 +653,22 @@ enum { CLEAN_SEEDS = 2 * SEEDS };
 
 static void the_standby_has_whole_seconds(void **state)
 {
-    unsigned compared = 0;
+    unsigned compared = 0, clones = 0;
     for (uint64_t seed = 1; seed <= CLEAN_SEEDS; seed++) {
         assert_true(run_seed(seed));
         compared += now.is_compared;
+        clones += now.clones;
     }
+    assert_true(clones + 1 >= CLEAN_SEEDS);
     assert_true(3 * (compared + 1) > 2 * CLEAN_SEEDS);
 }
 
 static void planted_bugs_are_caught(void **state)
 {
 #ifdef CAIRN_MUTATIONS
-    static const char *const bugs[] = {"standby_commits_unfenced", "standby_applies_half_a_second",
-                                       "standby_forgets_earlier_patches"};
+    static const char *const bugs[] = {"standby_commits_unfenced",        "standby_applies_half_a_second",
+                                       "standby_forgets_earlier_patches", "standby_clones_surplus_rows",
+                                       "standby_skips_unshared_rows",     "standby_clones_unclaimed"};
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
         uint64_t seed = 1;
         while (seed <= SEEDS && !caught(bugs[i], run_seed, seed)) seed++;

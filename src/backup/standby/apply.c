@@ -2,9 +2,10 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * So readers need no rules of their own, a runner that dies leaves nothing half done, and a promotion has nothing to finish.
- * Two kinds of work are too large for the transaction, and no reader can tell when they happen:
+ * Three kinds of work are too large for the transaction, and no reader can tell when they happen:
  *
  *   the content of files   is stored before, under a ticket that the transaction removes
+ *   the rows of a clone    are taken from a table here, into one that only the transaction gives a pair (clones.c)
  *   erased ranges          which nothing refers to, and which are never written again, are only noted, and erased later
  *
  * A note's key is "erase" | the second u64 | a number u64. Its value is the table here, and the content of the CHANGE_ERASED. */
@@ -14,6 +15,7 @@
 #include "backup/standby/standby_internal.h"
 #include "backup/task/task.h"
 #include "base/buf_array.h"
+#include "base/diag.h"
 #include "blob/rows.h"
 #include "blob/transfer.h"
 #include "data/bulk/erase.h"
@@ -54,6 +56,7 @@ struct application {
     struct buf blobs;   /* struct changed_blob */
     struct buf chunks;  /* struct waiting_chunk */
     struct map guarded; /* the tables here in which definitions have changed */
+    struct buf clones;  /* size_t: the claimed tables, as indexes in the inventory */
     uint64_t erasures;
 };
 
@@ -198,6 +201,21 @@ static enum status take_erasure(struct application *a, uint32_t table, bool is_i
     return st;
 }
 
+static bool is_yet_to_be_created(const struct application *a, uint32_t id)
+{
+    const struct inventory *inventory = &a->tables->inventory;
+    for (const struct inventory_table *t = inventory->tables; t < inventory->tables + inventory->table_count; t++)
+        if (t->id == id) return standby_copies(t);
+    return false;
+}
+
+static enum status give_up_cloning(struct application *a, const char *cause, struct error *err)
+{
+    diag(DIAG_WARN, "standby.rows_not_shared why=\"%s\"", cause);
+    a->cursor->has_failed_to_clone = true;
+    return error_set(err, ST_BUSY, "the rows of a branch can't be shared");
+}
+
 /* An inventory leaves out the tables that are newer than a drop which is yet to come, though a slow clock may have given them
  * changes already (archive_dropped.c). The step must then go on until the inventory has them. */
 static enum status pass_unknown_table(struct application *a, const struct change_batch *batch, struct error *err)
@@ -212,6 +230,8 @@ static enum status take_batch(void *ctx, const struct change_batch *batch, const
     struct application *a = ctx;
     struct error *err = &a->cursor->run->err;
     uint32_t id = copied_table_of(a->tables, batch->table);
+    if (id == 0 && is_yet_to_be_created(a, batch->table))
+        return give_up_cloning(a, "a copy has changed before its time", err);
     if (id == 0) return pass_unknown_table(a, batch, err);
     const struct catalog_table *found = gate_table(a->standby->gate, id);
     if (found == NULL) return error_set(err, ST_CONFLICT, "another node has dropped a table");
@@ -237,6 +257,17 @@ static enum status read_step(struct application *a)
     if (st == ST_OK) st = store_chunks(a, &run->err);
     if (st == ST_OK && run->failed) st = run->err.status; /* some blocks may have been left out */
     return st == ST_OK ? ST_OK : error_set(&a->standby->err, st, "%s", run->err.text);
+}
+
+static enum status clone_rows(struct application *a)
+{
+    struct standby *s = a->standby;
+    enum status st = ST_OK;
+    for (size_t i = 0; st == ST_OK && i < BUF_COUNT(a->clones, size_t); i++) {
+        const struct inventory_table *source = &a->tables->inventory.tables[BUF_ITEMS(a->clones, size_t)[i]];
+        st = standby_clone_rows(s, source, copied_table_of(a->tables, source->id), a->keys);
+    }
+    return st == ST_OK ? ST_OK : give_up_cloning(a, s->err.text, &s->err);
 }
 
 /* ---- the transaction ---- */
@@ -266,7 +297,9 @@ static enum status prepare_inventory(struct application *a, struct copied_tables
     next->stored = a->cursor->stored;
     bool is_decoded = inventory_decode(buf_view(&inventory->encoded), &next->inventory);
     ASSERT(is_decoded);
-    enum status st = standby_prepare_tables(s, next, &reused);
+    uint64_t cloning_second = standby_may_clone(s, a->cursor) ? a->step->second : 0;
+    enum status st = standby_prepare_tables(s, next, cloning_second, &reused);
+    if (st == ST_OK && cloning_second != 0) st = standby_claim_clones(s, next, cloning_second, &a->clones);
     for (size_t i = 0; i < BUF_COUNT(reused, uint32_t); i++) {
         key_changes_empty_table(a->keys, BUF_ITEMS(reused, uint32_t)[i]);
         map_set(&a->guarded, BUF_ITEMS(reused, uint32_t)[i], a);
@@ -285,11 +318,13 @@ enum status standby_apply(struct standby *s, struct archive_cursor *cursor, cons
     enum status st = differs ? prepare_inventory(&a, &next) : ST_OK;
     txn_begin(s->session, (struct txn_options){0});
     if (st == ST_OK) st = read_step(&a);
+    if (st == ST_OK) st = clone_rows(&a);
     if (st == ST_OK) st = write_step(&a, differs ? &next : NULL);
     txn_abort(s->session);
     key_changes_free(a.keys);
     buf_deinit(&a.blobs);
     buf_deinit(&a.chunks);
+    buf_deinit(&a.clones);
     map_deinit(&a.guarded);
     copied_tables_deinit(&next);
     return st;
@@ -298,15 +333,40 @@ enum status standby_apply(struct standby *s, struct archive_cursor *cursor, cons
 /* ---- erased ranges ---- */
 
 /* The commit that wrote the note came after the one that retired the keys. */
-static enum status erase_noted(struct standby *s, struct data_session *eraser, const struct data_row *note)
+static enum status decode_note(const struct data_row *note, struct retired_keys *out, struct error *err)
 {
     struct reader in = reader_of(note->value);
-    struct retired_keys keys = {(uint32_t)reader_varint(&in), .since = note->version};
-    keys.range.lo = reader_lp(&in);
-    keys.range.hi = reader_lp(&in);
-    keys.suffix = reader_lp(&in);
-    if (!reader_done(&in)) return error_set(&s->err, ST_CORRUPT, "a note of an erased range can't be decoded");
-    enum status st = gate_table(s->gate, keys.table) != NULL ? ST_OK : data_catch_up(eraser, &s->err);
+    *out = (struct retired_keys){(uint32_t)reader_varint(&in), .since = note->version};
+    out->range.lo = reader_lp(&in);
+    out->range.hi = reader_lp(&in);
+    out->suffix = reader_lp(&in);
+    return reader_done(&in) ? ST_OK : error_set(err, ST_CORRUPT, "a note of an erased range can't be decoded");
+}
+
+enum status standby_list_erasures(struct standby *s, struct data_session *reader, uint32_t table, struct buf *out)
+{
+    struct data_range notes = {BYTES_LIT(ERASURES), BYTES_LIT(ERASURES_END)};
+    struct data_cursor *cursor = data_scan(reader, s->table, notes, DATA_LATEST, 0);
+    const struct data_row *rows;
+    struct retired_keys keys;
+    size_t count;
+    enum status st = ST_OK;
+    while (st == ST_OK && (st = data_next(cursor, &rows, &count, &s->err)) == ST_OK && count != 0)
+        for (size_t i = 0; i < count && (st = decode_note(&rows[i], &keys, &s->err)) == ST_OK; i++) {
+            if (keys.table != table) continue;
+            buf_put_lp(out, keys.range.lo);
+            buf_put_lp(out, keys.range.hi);
+        }
+    data_cursor_close(cursor);
+    return st;
+}
+
+static enum status erase_noted(struct standby *s, struct data_session *eraser, const struct data_row *note)
+{
+    struct retired_keys keys;
+    enum status st = decode_note(note, &keys, &s->err);
+    if (st != ST_OK) return st;
+    st = gate_table(s->gate, keys.table) != NULL ? ST_OK : data_catch_up(eraser, &s->err);
     if (st == ST_OK && gate_table(s->gate, keys.table) != NULL) st = data_erase(eraser, &keys, &s->err);
     return st == ST_OK ? data_delete(eraser, s->table, note->key, &s->err) : st;
 }

@@ -80,6 +80,17 @@ bool copied_tables_decode(struct bytes encoded, struct copied_tables *out, uint6
     return is_valid;
 }
 
+struct copied_tables copied_tables_copy(const struct copied_tables *tables)
+{
+    struct copied_tables copy;
+    struct buf encoded = {0};
+    copied_tables_encode(tables, 0, &encoded);
+    bool is_copied = copied_tables_decode(buf_view(&encoded), &copy, &(uint64_t){0});
+    ASSERT(is_copied);
+    buf_deinit(&encoded);
+    return copy;
+}
+
 void copied_tables_deinit(struct copied_tables *tables)
 {
     inventory_deinit(&tables->inventory);
@@ -163,6 +174,7 @@ enum status standby_read_progress(struct standby *s)
     uint64_t tables_written = 0;
     copied_tables_deinit(&s->tables);
     s->are_tables_settled = s->are_users_settled = false;
+    s->may_have_claim = true;
     enum status st = get_progress(s, &s->progress);
     if (st != ST_OK || s->progress.reached == 0) return st;
     st = data_get(s->session, s->table, &key, 1, DATA_NO_LOCK, DATA_LATEST, &found, &s->err);
@@ -176,7 +188,8 @@ enum status standby_confirm_progress(struct standby *s)
 {
     struct progress now;
     enum status st = get_progress(s, &now);
-    bool is_same = now.reached == s->progress.reached && now.is_promoted == s->progress.is_promoted;
+    bool is_same = now.reached == s->progress.reached && now.is_promoted == s->progress.is_promoted &&
+                   now.tables_written == s->progress.tables_written;
     return st != ST_OK || is_same || MUTATION("standby_commits_unfenced") ? st : has_moved(s);
 }
 
@@ -202,7 +215,7 @@ enum status standby_commit(struct standby *s, struct progress next, struct copie
     copied_tables_deinit(&s->tables);
     s->tables = *tables;
     *tables = (struct copied_tables){0};
-    s->are_tables_settled = s->are_users_settled = false;
+    s->are_tables_settled = s->are_users_settled = s->may_have_claim = false;
     return ST_OK;
 }
 

@@ -61,14 +61,9 @@ static bool has_lost_nothing(struct standby_applied applied)
 /* The tables that a runner has created for a second that it has not committed are retired too. */
 static enum status mark_promoted(struct standby *s)
 {
-    struct copied_tables next;
-    struct buf encoded = {0};
     enum status st = standby_settle(s);
     if (st != ST_OK) return st;
-    copied_tables_encode(&s->tables, 0, &encoded);
-    bool is_copied = copied_tables_decode(buf_view(&encoded), &next, &(uint64_t){0});
-    ASSERT(is_copied);
-    buf_deinit(&encoded);
+    struct copied_tables next = copied_tables_copy(&s->tables);
     standby_list_retired(s, &next);
     txn_begin(s->session, (struct txn_options){0});
     st = fit_buckets(s);

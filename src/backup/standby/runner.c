@@ -123,17 +123,20 @@ static enum status take_step(struct term *term, struct archive_cursor *cursor)
     struct standby *s = &term->standby;
     struct step step;
     uint64_t latest_second = data_wall_ms(s->data) / 1000;
-    enum status st = failure_of(s, cursor->run, step_choose(cursor, s->progress.reached, latest_second, &step));
+    bool could_clone = !cursor->has_failed_to_clone;
+    enum status st = failure_of(s, cursor->run, standby_choose_step(s, cursor, latest_second, &step));
     if (st == ST_OK && step.second == 0) {
         st = explain_quiet(term, cursor, &step);
         if (st == ST_OK) st = data_sleep(s->session, POLL_NS, &s->err);
     } else if (st == ST_OK && (st = standby_apply(s, cursor, &step)) == ST_OK) {
+        clone_wait_end(&cursor->wait);
+        cursor->has_failed_to_clone = false;
         st = standby_settle(s);
         if (st == ST_OK) st = record_applied(s, &step_last_segment(&step)->gaps);
         if (st == ST_OK) st = record_problem(s, NULL);
         term->quiet_since_ns = now_ns(s);
-    } else if (st == ST_BUSY && cursor->least_second > step.second) {
-        st = ST_OK;
+    } else if (st == ST_BUSY && (cursor->least_second > step.second || (could_clone && cursor->has_failed_to_clone))) {
+        st = standby_settle(s);
     }
     step_deinit(&step);
     return st;

@@ -44,7 +44,7 @@ static enum status seed_from(struct standby *s, struct backup_run *run, const st
     bool is_decoded = inventory_decode(buf_view(&inventory->encoded), &tables.inventory);
     ASSERT(is_decoded);
     enum status st = standby_copy_users(s, inventory, inventory->moment);
-    if (st == ST_OK) st = standby_prepare_tables(s, &tables, &reused);
+    if (st == ST_OK) st = standby_prepare_tables(s, &tables, 0, &reused);
     ASSERT(reused.n == 0);
     if (st == ST_OK) st = load(s, run, manifest, &tables);
     if (st == ST_OK) st = standby_copy_first_settings(s, inventory);

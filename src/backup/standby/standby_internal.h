@@ -16,10 +16,11 @@ struct table_pair {
 
 /* The primary's tables and users, and which tables here hold its data. A zeroed one is empty. */
 struct copied_tables {
-    struct block_ref stored; /* the inventory's block in the archive; zero for that of a backup */
+    struct block_ref
+        stored; /* the inventory's block in the archive; zero for that of a backup, or if a table is yet to be created */
     struct inventory inventory;
     struct buf pairs;   /* struct table_pair, by their source */
-    struct buf retired; /* uint32_t: tables here that are to be dropped */
+    struct buf retired; /* uint32_t: tables here that are to be dropped, unless the next commit gives them a pair */
 };
 
 struct progress {
@@ -41,6 +42,7 @@ struct standby {
     struct progress progress;
     struct copied_tables tables;
     bool are_tables_settled, are_users_settled; /* the catalog is as `tables` says */
+    bool may_have_claim;                        /* a runner may be filling some of the retired tables (clones.c) */
     struct error err;
 };
 
@@ -50,6 +52,7 @@ void progress_encode(const struct progress *progress, struct buf *out);
 bool progress_decode(struct bytes encoded, struct progress *out);
 void copied_tables_encode(const struct copied_tables *tables, uint64_t tables_written, struct buf *out);
 bool copied_tables_decode(struct bytes encoded, struct copied_tables *out, uint64_t *out_tables_written);
+struct copied_tables copied_tables_copy(const struct copied_tables *tables);
 void copied_tables_deinit(struct copied_tables *tables);
 uint32_t copied_table_of(const struct copied_tables *tables, uint32_t source); /* 0: it has none here */
 
@@ -73,8 +76,9 @@ bool standby_copies(const struct inventory_table *source);
 /* Appends the names of the tables whose changes the archive lacks, separated by commas. `gaps` may be NULL. */
 void standby_name_stale_tables(const struct inventory *inventory, const struct buf *gaps, hlc_t time, struct buf *out);
 /* Gives next->inventory its pairs, and creates the tables that are missing. Appends to `out_reused` the ids of tables here that must be
- * emptied, as they hold another table of the primary. */
-enum status standby_prepare_tables(struct standby *s, struct copied_tables *next, struct buf *out_reused);
+ * emptied, as they hold another table of the primary. `cloning_second` is the step's last, or 0 if it is to clone nothing. */
+enum status standby_prepare_tables(struct standby *s, struct copied_tables *next, uint64_t cloning_second,
+                                   struct buf *out_reused);
 void standby_list_retired(const struct standby *s, struct copied_tables *next);
 /* Drops, renames and alters tables, and replaces the users, until they are those of the committed progress. */
 enum status standby_settle(struct standby *s);
@@ -95,12 +99,22 @@ enum status standby_copy_last_settings(struct standby *s); /* and the reminders 
 
 /* ---- step.c ---- */
 
+/* A runner's wait for the end of a clone (clone_steps.c). */
+struct clone_wait {
+    uint64_t second;      /* the end of the longest step that was too short; 0: there is no wait */
+    uint64_t since_ns;    /* when that was chosen */
+    uint64_t read_second; /* `named` is complete up to this one */
+    struct map named;     /* a set: the databases that have got a name, by their registry's table and their oid */
+};
+
 /* What a runner remembers of the archive. Set `run`, and zero the rest. */
 struct archive_cursor {
     struct backup_run *run;
     struct buf names;      /* of the segments that were listed last */
     struct buf ends;       /* of those that it has read */
     uint64_t least_second; /* no step may end before this one */
+    struct clone_wait wait;
+    bool has_failed_to_clone; /* so the next step writes all its rows */
     struct block_ref stored;
     struct inventory inventory; /* that one, of the segment that was read last */
 };
@@ -113,17 +127,49 @@ struct step {
     uint32_t last_table;                /* the highest id in the parts' inventories */
     char waits_for[TABLE_NAME_MAX + 1]; /* without a second: the table that has a gap, if that is why */
 };
+struct step_bounds {
+    hlc_t reached;
+    uint64_t least_second, latest_second; /* for its end */
+};
 /* Errors are left in the run. */
-enum status step_choose(struct archive_cursor *cursor, hlc_t reached, uint64_t latest_second, struct step *out);
+enum status step_choose(struct archive_cursor *cursor, struct step_bounds bounds, struct step *out);
 const struct segment *step_last_segment(const struct step *step);
 void step_deinit(struct step *step);
 /* ST_CORRUPT if the archive goes on after a hole behind that time. */
 enum status archive_check_chain(struct archive_cursor *cursor, hlc_t reached);
 
+/* ---- clone_steps.c ---- */
+
+bool standby_may_clone(const struct standby *s, const struct archive_cursor *cursor);
+/* As step_choose, but a step has all the rows of a clone or none, if that can be had. */
+enum status standby_choose_step(struct standby *s, struct archive_cursor *cursor, uint64_t latest_second,
+                                struct step *out);
+void clone_wait_end(struct clone_wait *wait);
+
+/* ---- clones.c ---- */
+
+/* For an internal table that the primary has made as a copy of another, and that has no pair yet: the first second that can have its
+ * rows. Otherwise 0. */
+uint64_t standby_copy_begins(const struct standby *s, const struct inventory_table *source);
+/* If it is such a copy and a clone, the table here that most likely has the same rows. Otherwise 0. */
+uint32_t standby_relative_of(const struct standby *s, const struct inventory_table *source);
+/* Commits a claim, if `next` has tables into which rows may be cloned. Appends their indexes in its inventory, as size_t. */
+enum status standby_claim_clones(struct standby *s, const struct copied_tables *next, uint64_t second,
+                                 struct buf *out_indexes);
+/* Makes sure that no commit can follow a claim, so that its tables may be dropped. */
+enum status standby_revoke_claim(struct standby *s);
+struct key_changes;
+/* Gives a claimed table those of its rows that a relative has, and has the changes leave them out. After an error the claim must be
+ * given up, by standby_settle. */
+enum status standby_clone_rows(struct standby *s, const struct inventory_table *source, uint32_t table,
+                               struct key_changes *changes);
+
 /* ---- apply.c ---- */
 
-/* ST_BUSY: it has raised the cursor's least_second, and another step must be chosen. */
+/* ST_BUSY: it has raised the cursor's least_second or set has_failed_to_clone. Settle, and choose another step. */
 enum status standby_apply(struct standby *s, struct archive_cursor *cursor, const struct step *step);
+/* Appends the ranges of a table here that are yet to be erased: pairs of keys, each lp. An empty end is the table's. */
+enum status standby_list_erasures(struct standby *s, struct data_session *reader, uint32_t table, struct buf *out);
 /* Erases the ranges that the primary has erased, as far as no snapshot here needs them. */
 enum status standby_erase_retired(struct standby *s, bool *out_is_done);
 

@@ -19,6 +19,7 @@ void archive_cursor_deinit(struct archive_cursor *cursor)
 {
     buf_deinit(&cursor->names);
     buf_deinit(&cursor->ends);
+    clone_wait_end(&cursor->wait);
     inventory_deinit(&cursor->inventory);
 }
 
@@ -165,9 +166,10 @@ static uint64_t second_with_enough(const struct backup_run *run, const struct re
 }
 
 /* 0: no second of the part will do. */
-static uint64_t choose_end(const struct archive_cursor *cursor, const struct replayed_segment *part)
+static uint64_t choose_end(const struct archive_cursor *cursor, const struct replayed_segment *part,
+                           uint64_t least_second)
 {
-    uint64_t first = MAX(part->first_second, cursor->least_second);
+    uint64_t first = MAX(part->first_second, least_second);
     uint64_t wanted = MAX(first, second_with_enough(cursor->run, part));
     if (first > part->last_second) return 0;
     for (uint64_t second = wanted; second >= first; second--)
@@ -177,14 +179,15 @@ static uint64_t choose_end(const struct archive_cursor *cursor, const struct rep
     return 0;
 }
 
-enum status step_choose(struct archive_cursor *cursor, hlc_t reached, uint64_t latest_second, struct step *out)
+enum status step_choose(struct archive_cursor *cursor, struct step_bounds bounds, struct step *out)
 {
+    hlc_t reached = bounds.reached;
     *out = (struct step){0};
-    while (out->second == 0 && second_with(reached + 1) <= latest_second) {
+    while (out->second == 0 && second_with(reached + 1) <= bounds.latest_second) {
         struct replayed_segment part = {.first_second = second_with(reached + 1)};
         enum status st = find_segment(cursor, reached, &part.segment);
         if (st == ST_OK && part.segment.to != 0) st = read_inventory(cursor, &part.segment);
-        part.last_second = MIN(hlc_ms(part.segment.to) / 1000, latest_second);
+        part.last_second = MIN(hlc_ms(part.segment.to) / 1000, bounds.latest_second);
         if (st != ST_OK || part.last_second < part.first_second) {
             segment_deinit(&part.segment);
             return st;
@@ -194,7 +197,7 @@ enum status step_choose(struct archive_cursor *cursor, hlc_t reached, uint64_t l
             out->last_table = MAX(out->last_table, inventory->tables[inventory->table_count - 1].id);
         const struct table_gap *gap = gap_at(cursor, &part.segment, part.last_second);
         snprintf(out->waits_for, sizeof out->waits_for, "%s", gap != NULL ? gap->name : "");
-        out->second = choose_end(cursor, &part);
+        out->second = choose_end(cursor, &part, bounds.least_second);
         if (out->second != 0) part.last_second = out->second;
         part.home = segment_home(part.segment.from);
         reached = second_begins(part.last_second);

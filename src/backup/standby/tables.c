@@ -3,7 +3,7 @@
  *
  * The catalog takes no part in transactions, so it is changed on both sides of the commit that brings another inventory:
  *
- *   before   tables are only created. They are empty, and hidden if their name or number still belongs to another
+ *   before   tables are only created. They are empty until a claim (clones.c), and hidden if their name or number still belongs to another
  *   after    tables are dropped, renamed, shown and altered. What to do follows from the committed row alone, so any node can do it
  *            again, and a promotion does so without the place
  *
@@ -15,7 +15,8 @@
 #include "backup/restore/restore_internal.h"
 #include "backup/standby/standby_internal.h"
 #include "base/buf_array.h"
-#include "model/catalog/catalog.h"
+#include "data/bulk/table_copy.h"
+#include "model/catalog/catalog_family.h"
 #include "router/admin/table_change.h"
 
 bool standby_is_progress_table(const struct table_definition *table)
@@ -68,6 +69,7 @@ struct preparation {
     struct copied_tables *next;
     struct map used; /* the tables here that have the primary's data */
     struct buf *reused;
+    uint64_t cloning_second;
 };
 
 static bool is_partitioned_alike(const struct table_definition *a, const struct table_definition *b)
@@ -101,6 +103,20 @@ static bool has_base(const struct preparation *p, const struct table_definition 
     return own != NULL && strcmp(own->is.name, wanted->colocated) == 0;
 }
 
+/* The cloned rows will not be in its change feed, so that does not reach back before the step's end. */
+static enum status create_clone(struct preparation *p, uint32_t relative, struct table_definition definition,
+                                uint32_t *out_id)
+{
+    struct standby *s = p->standby;
+    uint64_t *extra = definition.extra;
+    if (!has_base(p, &definition)) definition.colocated[0] = 0;
+    restored_definition_fit(s->gate, &definition);
+    extra[TABLE_EXTRA_FAMILY] = catalog_family(own_table(s, relative));
+    extra[TABLE_EXTRA_BESIDE] = relative;
+    extra[TABLE_EXTRA_COPIED_AT] = MAX(extra[TABLE_EXTRA_COPIED_AT], second_begins(p->cloning_second));
+    return data_create_like(s->session, relative, definition, out_id, &s->err);
+}
+
 static enum status create_table(struct preparation *p, const struct inventory_table *source,
                                 const struct table_definition *wanted, uint32_t *out_id)
 {
@@ -108,6 +124,8 @@ static enum status create_table(struct preparation *p, const struct inventory_ta
     struct table_change change = {.verb = TABLE_CREATE, .definition = *wanted};
     struct table_definition *definition = &change.definition;
     struct buf boundaries = {0}, points = {0};
+    uint32_t relative = p->cloning_second != 0 ? standby_relative_of(s, source) : 0;
+    if (relative != 0) return create_clone(p, relative, *wanted, out_id);
     if (has_base(p, wanted)) {
         definition->partitions = definition->replicas = 0;
     } else {
@@ -132,7 +150,7 @@ static enum status create_table(struct preparation *p, const struct inventory_ta
     return ST_OK;
 }
 
-/* A table that no commit has named is empty: a reader, or an attempt that failed, has created it. An internal table can't be renamed, so
+/* Once the tables are settled, one that no commit has named is empty: a reader, or an attempt that failed, has created it. An internal table can't be renamed, so
  * it is used again if the primary has replaced it. */
 static enum status find_or_create(struct preparation *p, const struct inventory_table *source, uint32_t *out_id)
 {
@@ -159,6 +177,17 @@ static enum status find_or_create(struct preparation *p, const struct inventory_
     return ST_OK;
 }
 
+/* An inventory is listed some time after its seconds. A copy that has no rows by the step's end waits for the step that brings them. */
+static bool comes_later(const struct preparation *p, const struct inventory_table *source)
+{
+    const struct table_definition *wanted = &source->definition;
+    if (p->cloning_second == 0 || !definition_is_internal(wanted)) return false;
+    const struct inventory_table *base = inventory_table_named(&p->next->inventory, definition_project(wanted),
+                                                               wanted->colocated);
+    return standby_copy_begins(p->standby, source) > p->cloning_second ||
+           (base != NULL && standby_copy_begins(p->standby, base) > p->cloning_second);
+}
+
 /* A repartitioned table comes whole through the archive, so it can fill a new table. The default table can't be replaced. */
 static enum status choose_table(struct preparation *p, const struct inventory_table *source, uint32_t *out_id)
 {
@@ -167,13 +196,16 @@ static enum status choose_table(struct preparation *p, const struct inventory_ta
     if (source->id == TABLE_DEFAULT) *out_id = TABLE_DEFAULT;
     if (source->id == TABLE_DEFAULT || !standby_copies(source)) return ST_OK;
     if (own != NULL && is_partitioned_alike(&own->is, &source->definition)) return ST_OK;
-    return find_or_create(p, source, out_id);
+    if (own != NULL || !comes_later(p, source)) return find_or_create(p, source, out_id);
+    p->next->stored = (struct block_ref){0}; /* so the next step looks at the inventory again */
+    return ST_OK;
 }
 
 /* The ids of an inventory rise, so a table comes after the one that it is colocated with. */
-enum status standby_prepare_tables(struct standby *s, struct copied_tables *next, struct buf *out_reused)
+enum status standby_prepare_tables(struct standby *s, struct copied_tables *next, uint64_t cloning_second,
+                                   struct buf *out_reused)
 {
-    struct preparation p = {s, next, .reused = out_reused};
+    struct preparation p = {s, next, .reused = out_reused, cloning_second};
     enum status st = data_catch_up(s->session, &s->err);
     collect_own_ids(&s->tables, &p.used);
     for (size_t i = 0; st == ST_OK && i < next->inventory.table_count; i++) {
@@ -260,7 +292,7 @@ static enum status copy_options(struct standby *s, uint32_t id, const struct tab
 static enum status settle_tables(struct standby *s)
 {
     const struct copied_tables *tables = &s->tables;
-    enum status st = ST_OK;
+    enum status st = standby_revoke_claim(s);
     for (size_t i = 0; st == ST_OK && i < BUF_COUNT(tables->retired, uint32_t); i++)
         st = data_drop_table(s->session, BUF_ITEMS(tables->retired, uint32_t)[i], &s->err);
     for (size_t i = 0; st == ST_OK && i < tables->inventory.table_count; i++) {

@@ -1,0 +1,155 @@
+/* clone_steps.c - chooses steps so that the rows of a clone can be shared.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Rows are shared only in the step that creates their table, and only with what earlier steps have brought (clones.c). So one step ends
+ * just before a clone's moment, and the next goes on until the primary has published the clone. Any choice is correct: a wrong one only
+ * costs space. */
+#include <stdio.h>
+
+#include "backup/standby/standby_internal.h"
+#include "base/buf_array.h"
+#include "base/cluster_version.h"
+#include "data/access/project.h"
+#include "sql/catalog/databases/database_registry.h"
+#include "table/clone_family.h"
+
+/* A promotion without the place loses the seconds that wait, and one with it has to sit out the patience. */
+enum { WAITING_SECONDS_MAX = 50 };
+#define PATIENCE_NS (20 * NS_PER_S) /* with an archive that does not grow */
+
+bool standby_may_clone(const struct standby *s, const struct archive_cursor *cursor)
+{
+    return gate_cluster_version(s->gate) >= CLUSTER_VERSION_7 /* FEATURE_STANDBY_CLONES */ &&
+           !cursor->has_failed_to_clone;
+}
+
+void clone_wait_end(struct clone_wait *wait)
+{
+    map_deinit(&wait->named);
+    *wait = (struct clone_wait){0};
+}
+
+/* ---- whether a clone has been published ---- */
+
+static uint64_t database_id(uint32_t registry, uint32_t oid) { return (uint64_t)registry << 32 | oid; }
+
+static enum status note_names(void *ctx, const struct change_batch *batch, const struct block_home *home)
+{
+    struct clone_wait *wait = ctx;
+    struct key_change change;
+    for (struct reader in = reader_of(batch->changes); key_change_get(&in, &change);) {
+        struct reader content = reader_of(change.content);
+        struct key_record record;
+        struct bytes oid;
+        if (change.kind == CHANGE_KEY && key_record_get(&content, &record) && database_registry_has_key(record.key) &&
+            key_record_string(&record, &oid) && oid.n == sizeof(uint32_t))
+            map_set(&wait->named, database_id(batch->table, get_be32(oid.p)), wait);
+    }
+    return ST_OK;
+}
+
+static enum status read_names(struct archive_cursor *cursor, const struct step *step)
+{
+    struct clone_wait *wait = &cursor->wait;
+    struct replay unread = {cursor->run, step->second};
+    for (size_t i = 0; i < BUF_COUNT(step->parts, struct replayed_segment); i++) {
+        struct replayed_segment part = BUF_ITEMS(step->parts, struct replayed_segment)[i];
+        part.first_second = MAX(part.first_second, wait->read_second + 1);
+        if (part.first_second <= part.last_second) buf_put(&unread.segments, &part, sizeof part);
+    }
+    enum status st = replay_each_batch(&unread, note_names, wait);
+    wait->read_second = step->second;
+    buf_deinit(&unread.segments);
+    return st;
+}
+
+/* A branch is published when its project is built, and the copy of a template when it gets its name. */
+static enum status is_unpublished(struct archive_cursor *cursor, const struct step *step, const struct policy *users,
+                                  const struct table_definition *clone, bool *out)
+{
+    const struct project *project = policy_project(users, definition_project(clone));
+    struct database_table_name own;
+    char name[TABLE_NAME_MAX + 1] = {TABLE_INTERNAL_MARK};
+    if (project != NULL &&
+        (project->built_ms == 0 || project->built_ms >= hlc_ms(clone->extra[TABLE_EXTRA_COPIED_AT]))) {
+        *out = project->state == PROJECT_BUILDING || project->built_ms >= step->second * 1000;
+        return ST_OK;
+    }
+    snprintf(name + 1, sizeof name - 1, "%s", database_table_name(&own, OID_DEFAULT_DATABASE));
+    const struct inventory_table *registry = inventory_table_named(&cursor->inventory, definition_project(clone), name);
+    enum status st = read_names(cursor, step);
+    *out = registry != NULL &&
+           map_get(&cursor->wait.named, database_id(registry->id, database_oid_of_table(clone->name))) == NULL;
+    return st;
+}
+
+static enum status ends_within_clone(struct standby *s, struct archive_cursor *cursor, const struct step *step,
+                                     bool *out)
+{
+    const struct inventory *inventory = &cursor->inventory;
+    struct policy users;
+    enum status st = ST_OK;
+    *out = false;
+    for (size_t i = 0; st == ST_OK && !*out && i < inventory->table_count; i++) {
+        const struct inventory_table *table = &inventory->tables[i];
+        if (standby_relative_of(s, table) == 0 || standby_copy_begins(s, table) > step->second) continue;
+        if (!policy_decode(inventory->policy, &users)) break;
+        st = is_unpublished(cursor, step, &users, &table->definition, out);
+        policy_deinit(&users);
+    }
+    return st;
+}
+
+/* ---- choosing ---- */
+
+/* The first second of the earliest clone that has no pair yet; UINT64_MAX: there is none. */
+static uint64_t first_clone_begins(const struct standby *s, const struct inventory *inventory)
+{
+    uint64_t first = UINT64_MAX;
+    for (const struct inventory_table *t = inventory->tables; t < inventory->tables + inventory->table_count; t++)
+        if (standby_copy_begins(s, t) != 0 && t->definition.extra[TABLE_EXTRA_FAMILY] != CLONE_FAMILY_OWN)
+            first = MIN(first, standby_copy_begins(s, t));
+    return first;
+}
+
+static enum status choose_before_clones(struct standby *s, struct archive_cursor *cursor, struct step_bounds bounds,
+                                        struct step *out)
+{
+    struct step_bounds shorter = bounds;
+    enum status st = step_choose(cursor, bounds, out);
+    if (st != ST_OK || out->second == 0) return st;
+    shorter.latest_second = first_clone_begins(s, &cursor->inventory) - 1;
+    if (shorter.latest_second >= out->second || shorter.latest_second < second_with(bounds.reached + 1)) return ST_OK;
+    step_deinit(out);
+    if ((st = step_choose(cursor, shorter, out)) != ST_OK || out->second != 0) return st;
+    step_deinit(out);
+    return step_choose(cursor, bounds, out); /* again, as the cursor must have the step's inventory */
+}
+
+/* Only a step that was too short raises the least second, so the archive has that one. */
+static enum status choose_longer(struct archive_cursor *cursor, struct step_bounds bounds, bool is_patient,
+                                 struct step *out)
+{
+    bounds.least_second = MAX(bounds.least_second, cursor->wait.second + is_patient);
+    return step_choose(cursor, bounds, out);
+}
+
+enum status standby_choose_step(struct standby *s, struct archive_cursor *cursor, uint64_t latest_second,
+                                struct step *out)
+{
+    struct step_bounds bounds = {s->progress.reached, cursor->least_second, latest_second};
+    struct clone_wait *wait = &cursor->wait;
+    struct env *env = env_loop_env(data_loop(s->data));
+    if (!standby_may_clone(s, cursor)) return step_choose(cursor, bounds, out);
+    for (;; step_deinit(out)) {
+        bool is_patient = wait->second == 0 || env_now_ns(env) - wait->since_ns < PATIENCE_NS, is_too_short = false;
+        enum status st = wait->second == 0 ? choose_before_clones(s, cursor, bounds, out)
+                                           : choose_longer(cursor, bounds, is_patient, out);
+        bool may_wait = is_patient && out->second < second_with(bounds.reached) + WAITING_SECONDS_MAX &&
+                        inventory_final_second(&cursor->inventory) == 0;
+        if (st == ST_OK && out->second != 0 && may_wait) st = ends_within_clone(s, cursor, out, &is_too_short);
+        if (st != ST_OK || !is_too_short) return st;
+        wait->second = out->second;
+        wait->since_ns = env_now_ns(env);
+    }
+}
