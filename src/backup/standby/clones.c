@@ -26,7 +26,9 @@
 #include "sql/catalog/schema.h"
 
 enum {
-    RELATIVES_MAX = 3,
+    RELATIVES_MAX = 64,
+    SAMPLES_MAX = 128,
+    SAMPLE_BYTES_MAX = 32 << 10,
     RANGE_BYTES_MIN = 32 << 10, /* of its rows; a shorter range has hardly a whole block */
     SIMULATED_RANGE_BYTES_MIN = 200,
     RANGES_BYTES_MAX = 4 << 20,
@@ -68,6 +70,62 @@ uint32_t standby_relative_of(const struct standby *s, const struct inventory_tab
 {
     uint32_t relatives[RELATIVES_MAX];
     return list_relatives(s, source, relatives) != 0 ? relatives[0] : 0;
+}
+
+/* Random rows, by which the relatives are told apart. */
+struct samples {
+    struct buf keys[SAMPLES_MAX];
+    uint64_t hashes[SAMPLES_MAX]; /* of their values */
+    size_t count;
+    uint64_t rows;
+};
+
+/* Reservoir sampling, with the key's hash as its random number. */
+static enum status take_sample(void *ctx, struct bytes key, const struct bytes *string, struct error *err)
+{
+    struct samples *s = ctx;
+    if (string == NULL || key.n + string->n > SAMPLE_BYTES_MAX) return ST_OK;
+    s->rows++;
+    uint64_t at = s->count < SAMPLES_MAX ? s->count++ : hash64(key, 0) % s->rows;
+    if (at >= SAMPLES_MAX) return ST_OK;
+    buf_clear(&s->keys[at]);
+    buf_put_bytes(&s->keys[at], key);
+    s->hashes[at] = hash64(*string, 0);
+    return ST_OK;
+}
+
+static enum status count_matches(struct data_session *reader, uint32_t relative, const struct samples *samples,
+                                 size_t *out, struct error *err)
+{
+    struct bytes keys[SAMPLES_MAX];
+    struct data_value values[SAMPLES_MAX];
+    for (size_t i = 0; i < samples->count; i++) keys[i] = buf_view(&samples->keys[i]);
+    enum status st = data_get(reader, relative, keys, samples->count, DATA_NO_LOCK, DATA_LATEST, values, err);
+    *out = 0;
+    for (size_t i = 0; st == ST_OK && i < samples->count; i++)
+        *out += values[i].found && hash64(values[i].value, 0) == samples->hashes[i];
+    return st;
+}
+
+/* The archive does not name a clone's parent, which may also have been rewritten or dropped since. */
+static enum status choose_relative(struct standby *s, const struct inventory_table *source, uint32_t table,
+                                   struct key_changes *changes, uint32_t *out)
+{
+    uint32_t relatives[RELATIVES_MAX];
+    size_t count = list_relatives(s, source, relatives), most = 0, matches;
+    *out = count != 0 ? relatives[0] : 0;
+    if (count <= 1) return ST_OK;
+    struct samples samples = {0};
+    struct data_session *reader = data_session_fork(s->session);
+    enum status st = key_changes_each(changes, table, take_sample, &samples, &s->err);
+    for (size_t i = 0; st == ST_OK && i < count && most < samples.count; i++) {
+        st = count_matches(reader, relatives[i], &samples, &matches, &s->err);
+        if (matches > most) *out = relatives[i];
+        most = MAX(most, matches);
+    }
+    data_session_close(reader);
+    for (size_t i = 0; i < SAMPLES_MAX; i++) buf_deinit(&samples.keys[i]);
+    return st;
 }
 
 /* ---- the claim ---- */
@@ -208,11 +266,9 @@ struct comparison {
 
 static void comparison_deinit(struct comparison *c)
 {
-    data_cursor_close(c->theirs.cursor);
     if (c->reader != NULL) data_session_close(c->reader);
     struct buf *buffers[] = {&c->ranges, &c->erasures, &c->last_key, &c->open_lo};
     for (size_t i = 0; i < ARRAY_COUNT(buffers); i++) buf_deinit(buffers[i]);
-    *c = (struct comparison){0};
 }
 
 static void set_last_key(struct comparison *c, struct bytes key)
@@ -296,7 +352,6 @@ static enum status compare(struct standby *s, uint32_t table, struct key_changes
     st = key_changes_each(changes, table, compare_key, c, &s->err);
     end_range(c);
     data_cursor_close(c->theirs.cursor);
-    c->theirs.cursor = NULL;
     return st;
 }
 
@@ -359,32 +414,21 @@ static enum status clone_ranges(struct standby *s, uint32_t table, const struct 
 enum status standby_clone_rows(struct standby *s, const struct inventory_table *source, uint32_t table,
                                struct key_changes *changes)
 {
-    uint32_t relatives[RELATIVES_MAX];
-    size_t count = list_relatives(s, source, relatives);
-    struct comparison best = {0};
-    enum status st = ST_OK;
+    struct comparison c = {0};
+    uint8_t after_definitions[sizeof(uint32_t)];
     ASSERT(s->may_have_claim || MUTATION("standby_clones_unclaimed")); /* standby invariant 7 */
     /* A database's definitions are written by the transaction, so no earlier snapshot leads to the rows. */
-    uint8_t after_definitions[sizeof(uint32_t)];
     put_be32(after_definitions, OID_FIRST_USER);
-    struct bytes start = bytes_of(after_definitions,
-                                  database_has_table_name(source->definition.name) ? sizeof after_definitions : 0);
-    for (size_t i = 0; st == ST_OK && i < count && (i == 0 || best.shared.bytes < best.all_bytes / 10 * 9); i++) {
-        struct comparison next = {relatives[i], .start = start};
-        st = compare(s, table, changes, &next);
-        if (next.shared.bytes >= best.shared.bytes) {
-            comparison_deinit(&best);
-            best = next;
-        } else {
-            comparison_deinit(&next);
-        }
-    }
-    if (st == ST_OK && best.ranges.n != 0) st = clone_ranges(s, table, &best);
-    if (st == ST_OK && best.ranges.n != 0) {
-        key_changes_leave_out(changes, table, buf_view(&best.ranges));
+    if (database_has_table_name(source->definition.name))
+        c.start = bytes_of(after_definitions, sizeof after_definitions);
+    enum status st = choose_relative(s, source, table, changes, &c.relative);
+    if (st == ST_OK && c.relative != 0) st = compare(s, table, changes, &c);
+    if (st == ST_OK && c.ranges.n != 0) st = clone_ranges(s, table, &c);
+    if (st == ST_OK && c.ranges.n != 0) {
+        key_changes_leave_out(changes, table, buf_view(&c.ranges));
         diag(DIAG_INFO, "standby.cloned table=%s bytes=%" PRIu64 " of=%" PRIu64, source->definition.name,
-             best.shared.bytes, best.all_bytes);
+             c.shared.bytes, c.all_bytes);
     }
-    comparison_deinit(&best);
+    comparison_deinit(&c);
     return st;
 }

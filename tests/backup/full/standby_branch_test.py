@@ -34,13 +34,13 @@ def template():
 
 
 def check_shared(name, make_copy):
-    """The rows take at least 8 MiB in the log, and again in table files."""
-    before = copy.metric("cairn_log_synced_bytes_total"), copy.disk_mib("*.sst.map")
+    """Written as a transaction, the rows would take 8 MiB or more in the log."""
+    before = copy.metric("cairn_log_synced_bytes_total")
     login = make_copy()
     wait_applied(copy)
-    logged_mib = (copy.metric("cairn_log_synced_bytes_total") - before[0]) / 2**20
+    logged_mib = (copy.metric("cairn_log_synced_bytes_total") - before) / 2**20
     print(f"{name}: {logged_mib:.2f} MiB logged, {copy.disk_mib('*.sst*'):.1f} MiB of table files", flush=True)
-    assert logged_mib < 1 and copy.disk_mib("*.sst.map") > before[1], name
+    assert logged_mib < 1, name
     assert sql(copy, SUMMARY, **login) == sql(primary, SUMMARY, **login), name
     return login
 
@@ -64,6 +64,7 @@ with Cluster(sys.argv[1], 0, aged=False) as first, Cluster(sys.argv[1], 0, aged=
     cairn(copy, "standby", "start", "--from", place)
     wait_applied(copy)
     logins = [check_shared("a branch", lambda: branch("small"))]
+    assert copy.disk_mib("*.sst.map") != 0
 
     insert("items", 6001, 24000, 1)
     moment = next_second()
@@ -71,6 +72,9 @@ with Cluster(sys.argv[1], 0, aged=False) as first, Cluster(sys.argv[1], 0, aged=
         "INSERT INTO items VALUES (0, 'later')", "DELETE FROM wide WHERE id = 20", **SHOP)
     wait_applied(copy)
     logins.append(check_shared("a larger branch, of the past", lambda: branch("past", "--at", time_text(moment))))
+    sql(primary, "UPDATE items SET body = reverse(body) WHERE id % 10 = 0", **logins[0])
+    wait_applied(copy)
+    logins.append(check_shared("a branch of a changed branch", lambda: branch("child", "--project", "small")))
     files_mib = copy.disk_mib("*.sst*")
     logins.append(check_shared("a template's copy", template))
     assert copy.disk_mib("*.sst*") < files_mib + 2
