@@ -37,7 +37,16 @@
 
 #define PLACE   "/shared"
 #define F(name) (1u << FAULT_##name)
-enum { ACCOUNTS = 12, FILES = 3, WRITE_SECONDS = 40, SECONDS_MAX = 600, SEEDS = 6, LATE_RUNNERS = 8, TWINS = 10 };
+enum {
+    ACCOUNTS = 12,
+    FILES = 3,
+    WRITE_SECONDS = 40,
+    SECONDS_MAX = 600,
+    SEEDS = 6,
+    LATE_RUNNERS = 8,
+    TWINS = 12,
+    SEEDED_TWINS = 1
+};
 
 static const uint32_t faults = F(KILL) | F(POWER) | F(CUT_BOTH) | F(CUT_ONE_WAY) | F(ISOLATE) | F(RESET) |
                                F(SLOW_LINK) | F(PAUSE) | F(STALL_LOOP) | F(DISK_SLOW) | F(STOP) | F(FRAME_DROP) |
@@ -438,15 +447,16 @@ static void prepare_primary(void)
         while (!write_file(i)) fiber_sleep(100 * NS_PER_MS);
     while (ask("TABLE USE other\r\nINCR key0") == INT64_MIN) (void)ask("TABLE CREATE other PARTITIONS 2 RETENTION 1m");
     (void)ask("TABLE ALTER default RETENTION 1m");
+    now.sql = (struct pg_client){now.cluster,      &now.rng,   500,          is_sql_wanted,
+                                 choose_statement, ignore_row, ignore_error, note_success};
+    pg_client_start(&now.sql, now.options.loop);
+    while (now.twins <= SEEDED_TWINS) fiber_sleep(100 * NS_PER_MS);
     fiber_start(now.options.fibers, keep_archiving, NULL);
     fiber_start(now.options.fibers, keep_transferring, NULL);
     fiber_start(now.options.fibers, keep_transferring, NULL);
     fiber_start(now.options.fibers, keep_writing_others, NULL);
     fiber_start(now.options.fibers, keep_reading_seconds, NULL);
     while (!has_archive()) fiber_sleep(NS_PER_S);
-    now.sql = (struct pg_client){now.cluster,      &now.rng,   500,          is_sql_wanted,
-                                 choose_statement, ignore_row, ignore_error, note_success};
-    pg_client_start(&now.sql, now.options.loop);
 }
 
 /* The clients go on all the while, so a write that passes the demotion is counted. */

@@ -107,6 +107,17 @@ enum status restore_each_record(struct restore *r, const char *table,
     return st;
 }
 
+enum status restore_each_record_of(struct restore *r, uint32_t table,
+                                   enum status (*each)(struct restore *r, void *ctx, const struct key_record *record,
+                                                       bool *stop),
+                                   void *ctx)
+{
+    enum status st = ST_OK;
+    for (size_t i = 0; st == ST_OK && i < r->manifest->range_count; i++)
+        if (r->manifest->ranges[i].table == table) st = walk_records(r, i, &(struct record_walk){each, ctx});
+    return st;
+}
+
 bool restore_gather_value(const struct key_record *record, struct buf *long_value, struct bytes *out)
 {
     struct txn_element piece;

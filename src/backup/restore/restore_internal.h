@@ -100,6 +100,11 @@ enum status restore_each_record(struct restore *r, const char *table,
                                 enum status (*each)(struct restore *r, void *ctx, const struct key_record *record,
                                                     bool *stop),
                                 void *ctx);
+/* Likewise for all records of the table with this index, without a replay. */
+enum status restore_each_record_of(struct restore *r, uint32_t table,
+                                   enum status (*each)(struct restore *r, void *ctx, const struct key_record *record,
+                                                       bool *stop),
+                                   void *ctx);
 /* Gathers a string from its records. Returns true when *out is complete. */
 bool restore_gather_value(const struct key_record *record, struct buf *long_value, struct bytes *out);
 void restore_choose_placed(struct restore *r, uint32_t home_oid); /* a table of the source's database */

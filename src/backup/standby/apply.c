@@ -297,9 +297,10 @@ static enum status prepare_inventory(struct application *a, struct copied_tables
     next->stored = a->cursor->stored;
     bool is_decoded = inventory_decode(buf_view(&inventory->encoded), &next->inventory);
     ASSERT(is_decoded);
-    uint64_t cloning_second = standby_may_clone(s, a->cursor) ? a->step->second : 0;
-    enum status st = standby_prepare_tables(s, next, cloning_second, &reused);
-    if (st == ST_OK && cloning_second != 0) st = standby_claim_clones(s, next, cloning_second, &a->clones);
+    bool clones = standby_may_clone(s) && !a->cursor->has_failed_to_clone;
+    struct table_plan plan = {clones ? POSTPONES_LATER_COPIES : POSTPONES_NONE, clones ? a->step->second : 0};
+    enum status st = standby_prepare_tables(s, next, plan, &reused);
+    if (st == ST_OK && clones) st = standby_claim_clones(s, next, a->step->second, &a->clones);
     for (size_t i = 0; i < BUF_COUNT(reused, uint32_t); i++) {
         key_changes_empty_table(a->keys, BUF_ITEMS(reused, uint32_t)[i]);
         map_set(&a->guarded, BUF_ITEMS(reused, uint32_t)[i], a);

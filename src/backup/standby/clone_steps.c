@@ -8,7 +8,6 @@
 
 #include "backup/standby/standby_internal.h"
 #include "base/buf_array.h"
-#include "base/cluster_version.h"
 #include "data/access/project.h"
 #include "sql/catalog/databases/database_registry.h"
 #include "table/clone_family.h"
@@ -16,12 +15,6 @@
 /* A promotion without the place loses the seconds that wait, and one with it has to sit out the patience. */
 enum { WAITING_SECONDS_MAX = 50 };
 #define PATIENCE_NS (20 * NS_PER_S) /* with an archive that does not grow */
-
-bool standby_may_clone(const struct standby *s, const struct archive_cursor *cursor)
-{
-    return gate_cluster_version(s->gate) >= CLUSTER_VERSION_7 /* FEATURE_STANDBY_CLONES */ &&
-           !cursor->has_failed_to_clone;
-}
 
 void clone_wait_end(struct clone_wait *wait)
 {
@@ -140,7 +133,7 @@ enum status standby_choose_step(struct standby *s, struct archive_cursor *cursor
     struct step_bounds bounds = {s->progress.reached, cursor->least_second, latest_second};
     struct clone_wait *wait = &cursor->wait;
     struct env *env = env_loop_env(data_loop(s->data));
-    if (!standby_may_clone(s, cursor)) return step_choose(cursor, bounds, out);
+    if (!standby_may_clone(s) || cursor->has_failed_to_clone) return step_choose(cursor, bounds, out);
     for (;; step_deinit(out)) {
         bool is_patient = wait->second == 0 || env_now_ns(env) - wait->since_ns < PATIENCE_NS, is_too_short = false;
         enum status st = wait->second == 0 ? choose_before_clones(s, cursor, bounds, out)

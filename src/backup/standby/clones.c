@@ -10,11 +10,13 @@
  *   the step's       gives the tables their pairs. All clones have been sealed by then, so none can arrive later
  *   a revocation     changes nothing. Whoever finds the claim commits it, and then drops the tables, also before a promotion
  *
- * So a table that has a pair got its clones from the runner that gave it the pair, and no other table with rows outlasts standby_settle. */
+ * So a table that has a pair got its clones from the runner that gave it the pair, and no other table with rows outlasts standby_drop_retired.
+ * The seed does likewise with the clones of its backup. */
 #include <inttypes.h>
 
 #include "backup/standby/standby_internal.h"
 #include "base/buf_array.h"
+#include "base/cluster_version.h"
 #include "base/diag.h"
 #include "base/hash.h"
 #include "base/mutation.h"
@@ -35,6 +37,12 @@ enum {
     ERASURES_BYTES_MAX = 16 << 10, /* each row is compared with all of them */
     COPY_MEMORY_BYTES = 8 << 20,
 };
+
+/* A runner of an earlier version would take a claimed table for empty. */
+bool standby_may_clone(const struct standby *s)
+{
+    return gate_cluster_version(s->gate) >= CLUSTER_VERSION_7; /* FEATURE_STANDBY_CLONES */
+}
 
 /* ---- relatives ---- */
 
@@ -70,6 +78,15 @@ uint32_t standby_relative_of(const struct standby *s, const struct inventory_tab
 {
     uint32_t relatives[RELATIVES_MAX];
     return list_relatives(s, source, relatives) != 0 ? relatives[0] : 0;
+}
+
+bool standby_has_older_relative(const struct inventory *inventory, const struct inventory_table *source)
+{
+    uint32_t family = clone_family(&source->definition, source->id);
+    if (family == CLONE_FAMILY_UNKNOWN || family == source->id || source->definition.by.kind != ORDERED) return false;
+    for (const struct inventory_table *other = inventory->tables; other < source; other++)
+        if (clone_family(&other->definition, other->id) == family) return true;
+    return false;
 }
 
 /* Random rows, by which the relatives are told apart. */
@@ -175,7 +192,7 @@ enum status standby_claim_clones(struct standby *s, const struct copied_tables *
                                  struct buf *out_indexes)
 {
     struct map ids = {0};
-    ASSERT(s->are_tables_settled); /* so the tables without a pair are empty */
+    ASSERT(!s->may_have_claim); /* so the tables without a pair are empty */
     for (size_t i = 0; i < next->inventory.table_count; i++) {
         const struct inventory_table *source = &next->inventory.tables[i];
         uint32_t id = standby_relative_of(s, source) != 0 ? copied_table_of(next, source->id) : 0;

@@ -176,7 +176,7 @@ enum status standby_read_progress(struct standby *s)
     s->are_tables_settled = s->are_users_settled = false;
     s->may_have_claim = true;
     enum status st = get_progress(s, &s->progress);
-    if (st != ST_OK || s->progress.reached == 0) return st;
+    if (st != ST_OK || s->progress.tables_written == 0) return st;
     st = data_get(s->session, s->table, &key, 1, DATA_NO_LOCK, DATA_LATEST, &found, &s->err);
     if (st != ST_OK) return st;
     if (!copied_tables_decode(found.value, &s->tables, &tables_written)) return undecodable(s);

@@ -75,11 +75,17 @@ bool standby_is_progress_table(const struct table_definition *table);
 bool standby_copies(const struct inventory_table *source);
 /* Appends the names of the tables whose changes the archive lacks, separated by commas. `gaps` may be NULL. */
 void standby_name_stale_tables(const struct inventory *inventory, const struct buf *gaps, hlc_t time, struct buf *out);
+struct table_plan {
+    /* The tables that get no pair yet, with those that are colocated with them. */
+    enum { POSTPONES_NONE, POSTPONES_LATER_COPIES, POSTPONES_CLONES } postpones;
+    uint64_t cloning_second; /* up to which the new tables get their rows; 0: none is to be cloned */
+};
 /* Gives next->inventory its pairs, and creates the tables that are missing. Appends to `out_reused` the ids of tables here that must be
- * emptied, as they hold another table of the primary. `cloning_second` is the step's last, or 0 if it is to clone nothing. */
-enum status standby_prepare_tables(struct standby *s, struct copied_tables *next, uint64_t cloning_second,
+ * emptied, as they hold another table of the primary. */
+enum status standby_prepare_tables(struct standby *s, struct copied_tables *next, struct table_plan plan,
                                    struct buf *out_reused);
 void standby_list_retired(const struct standby *s, struct copied_tables *next);
+enum status standby_drop_retired(struct standby *s); /* which ends a claim */
 /* Drops, renames and alters tables, and replaces the users, until they are those of the committed progress. */
 enum status standby_settle(struct standby *s);
 
@@ -140,7 +146,6 @@ enum status archive_check_chain(struct archive_cursor *cursor, hlc_t reached);
 
 /* ---- clone_steps.c ---- */
 
-bool standby_may_clone(const struct standby *s, const struct archive_cursor *cursor);
 /* As step_choose, but a step has all the rows of a clone or none, if that can be had. */
 enum status standby_choose_step(struct standby *s, struct archive_cursor *cursor, uint64_t latest_second,
                                 struct step *out);
@@ -148,11 +153,13 @@ void clone_wait_end(struct clone_wait *wait);
 
 /* ---- clones.c ---- */
 
+bool standby_may_clone(const struct standby *s); /* in this cluster version */
 /* For an internal table that the primary has made as a copy of another, and that has no pair yet: the first second that can have its
  * rows. Otherwise 0. */
 uint64_t standby_copy_begins(const struct standby *s, const struct inventory_table *source);
 /* If it is such a copy and a clone, the table here that most likely has the same rows. Otherwise 0. */
 uint32_t standby_relative_of(const struct standby *s, const struct inventory_table *source);
+bool standby_has_older_relative(const struct inventory *inventory, const struct inventory_table *source);
 /* Commits a claim, if `next` has tables into which rows may be cloned. Appends their indexes in its inventory, as size_t. */
 enum status standby_claim_clones(struct standby *s, const struct copied_tables *next, uint64_t second,
                                  struct buf *out_indexes);
@@ -160,7 +167,7 @@ enum status standby_claim_clones(struct standby *s, const struct copied_tables *
 enum status standby_revoke_claim(struct standby *s);
 struct key_changes;
 /* Gives a claimed table those of its rows that a relative has, and has the changes leave them out. After an error the claim must be
- * given up, by standby_settle. */
+ * given up, by standby_drop_retired. */
 enum status standby_clone_rows(struct standby *s, const struct inventory_table *source, uint32_t table,
                                struct key_changes *changes);
 

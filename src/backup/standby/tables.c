@@ -69,7 +69,7 @@ struct preparation {
     struct copied_tables *next;
     struct map used; /* the tables here that have the primary's data */
     struct buf *reused;
-    uint64_t cloning_second;
+    struct table_plan plan;
 };
 
 static bool is_partitioned_alike(const struct table_definition *a, const struct table_definition *b)
@@ -113,7 +113,7 @@ static enum status create_clone(struct preparation *p, uint32_t relative, struct
     restored_definition_fit(s->gate, &definition);
     extra[TABLE_EXTRA_FAMILY] = catalog_family(own_table(s, relative));
     extra[TABLE_EXTRA_BESIDE] = relative;
-    extra[TABLE_EXTRA_COPIED_AT] = MAX(extra[TABLE_EXTRA_COPIED_AT], second_begins(p->cloning_second));
+    extra[TABLE_EXTRA_COPIED_AT] = MAX(extra[TABLE_EXTRA_COPIED_AT], second_begins(p->plan.cloning_second));
     return data_create_like(s->session, relative, definition, out_id, &s->err);
 }
 
@@ -124,7 +124,7 @@ static enum status create_table(struct preparation *p, const struct inventory_ta
     struct table_change change = {.verb = TABLE_CREATE, .definition = *wanted};
     struct table_definition *definition = &change.definition;
     struct buf boundaries = {0}, points = {0};
-    uint32_t relative = p->cloning_second != 0 ? standby_relative_of(s, source) : 0;
+    uint32_t relative = p->plan.cloning_second != 0 ? standby_relative_of(s, source) : 0;
     if (relative != 0) return create_clone(p, relative, *wanted, out_id);
     if (has_base(p, wanted)) {
         definition->partitions = definition->replicas = 0;
@@ -177,15 +177,22 @@ static enum status find_or_create(struct preparation *p, const struct inventory_
     return ST_OK;
 }
 
-/* An inventory is listed some time after its seconds. A copy that has no rows by the step's end waits for the step that brings them. */
-static bool comes_later(const struct preparation *p, const struct inventory_table *source)
+/* An inventory is listed some time after its seconds. A copy that has no rows by a step's end waits for the step that brings them. */
+static bool is_postponed_itself(const struct preparation *p, const struct inventory_table *source)
+{
+    uint64_t begins = standby_copy_begins(p->standby, source);
+    if (p->plan.postpones == POSTPONES_LATER_COPIES) return begins > p->plan.cloning_second;
+    return p->plan.postpones == POSTPONES_CLONES && begins != 0 &&
+           standby_has_older_relative(&p->next->inventory, source);
+}
+
+static bool is_postponed(const struct preparation *p, const struct inventory_table *source)
 {
     const struct table_definition *wanted = &source->definition;
-    if (p->cloning_second == 0 || !definition_is_internal(wanted)) return false;
+    if (!definition_is_internal(wanted)) return false;
     const struct inventory_table *base = inventory_table_named(&p->next->inventory, definition_project(wanted),
                                                                wanted->colocated);
-    return standby_copy_begins(p->standby, source) > p->cloning_second ||
-           (base != NULL && standby_copy_begins(p->standby, base) > p->cloning_second);
+    return is_postponed_itself(p, source) || (base != NULL && is_postponed_itself(p, base));
 }
 
 /* A repartitioned table comes whole through the archive, so it can fill a new table. The default table can't be replaced. */
@@ -196,16 +203,16 @@ static enum status choose_table(struct preparation *p, const struct inventory_ta
     if (source->id == TABLE_DEFAULT) *out_id = TABLE_DEFAULT;
     if (source->id == TABLE_DEFAULT || !standby_copies(source)) return ST_OK;
     if (own != NULL && is_partitioned_alike(&own->is, &source->definition)) return ST_OK;
-    if (own != NULL || !comes_later(p, source)) return find_or_create(p, source, out_id);
+    if (own != NULL || !is_postponed(p, source)) return find_or_create(p, source, out_id);
     p->next->stored = (struct block_ref){0}; /* so the next step looks at the inventory again */
     return ST_OK;
 }
 
 /* The ids of an inventory rise, so a table comes after the one that it is colocated with. */
-enum status standby_prepare_tables(struct standby *s, struct copied_tables *next, uint64_t cloning_second,
+enum status standby_prepare_tables(struct standby *s, struct copied_tables *next, struct table_plan plan,
                                    struct buf *out_reused)
 {
-    struct preparation p = {s, next, .reused = out_reused, cloning_second};
+    struct preparation p = {s, next, .reused = out_reused, plan};
     enum status st = data_catch_up(s->session, &s->err);
     collect_own_ids(&s->tables, &p.used);
     for (size_t i = 0; st == ST_OK && i < next->inventory.table_count; i++) {
@@ -289,12 +296,20 @@ static enum status copy_options(struct standby *s, uint32_t id, const struct tab
     return given != 0 ? alter(s, own, &(struct table_change){.definition = *wanted, .given = given}) : ST_OK;
 }
 
-static enum status settle_tables(struct standby *s)
+enum status standby_drop_retired(struct standby *s)
 {
     const struct copied_tables *tables = &s->tables;
     enum status st = standby_revoke_claim(s);
     for (size_t i = 0; st == ST_OK && i < BUF_COUNT(tables->retired, uint32_t); i++)
         st = data_drop_table(s->session, BUF_ITEMS(tables->retired, uint32_t)[i], &s->err);
+    if (st == ST_OK) s->may_have_claim = false;
+    return st;
+}
+
+static enum status settle_tables(struct standby *s)
+{
+    const struct copied_tables *tables = &s->tables;
+    enum status st = standby_drop_retired(s);
     for (size_t i = 0; st == ST_OK && i < tables->inventory.table_count; i++) {
         const struct table_definition *wanted = &tables->inventory.tables[i].definition;
         uint32_t id = copied_table_of(tables, tables->inventory.tables[i].id);

@@ -291,11 +291,11 @@ static bool beyond_limit(const struct flight *f)
 }
 
 /* Transactions are refused by their coordinator, which knows those of the standby's own runner. The creation of a table asks its
- * partitions for their size. */
+ * partitions for their size, and a clone waits for their replicas. */
 static bool awaits_seed(const struct gate *g, const struct request *r)
 {
-    return g->role == CLUSTER_SEEDING && r->kind != REQUEST_WRITE && r->table != TABLE_CATALOG &&
-           !txn_is_op(r->opcode) && r->opcode != KV_DBSIZE;
+    return g->role == CLUSTER_SEEDING && r->kind != REQUEST_WRITE && r->kind != REQUEST_WAIT &&
+           r->table != TABLE_CATALOG && !txn_is_op(r->opcode) && r->opcode != KV_DBSIZE;
 }
 
 /* A restore writes by ops of transactions, and salts keys. The creation of a table asks for the size of particular rows. */

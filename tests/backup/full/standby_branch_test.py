@@ -59,12 +59,14 @@ with Cluster(sys.argv[1], 0, aged=False) as first, Cluster(sys.argv[1], 0, aged=
         "SELECT cairn.set_retention('1h')", **SHOP)
     insert("items", 1, 6000, 1)
     insert("wide", 1, 20, 100)
+    logins = [branch(f"seeded{number}") for number in range(4)]
+    sql(primary, "UPDATE items SET body = 'own' WHERE id % 2000 = 0", "DELETE FROM items WHERE id = 77", **logins[1])
     cairn(primary, "backup", "schedule", "set", "--to", place, "--every", "1h", "--archive")
     wait_until(lambda: restorable(primary).get("spans"), "the archive has begun")
     cairn(copy, "standby", "start", "--from", place)
     wait_applied(copy)
-    logins = [check_shared("a branch", lambda: branch("small"))]
-    assert copy.disk_mib("*.sst.map") != 0
+    assert copy.disk_mib("*.sst*") < 27, "five times 9 MiB are stored once, and the changed branch may be rewritten"
+    logins.append(check_shared("a branch", lambda: branch("small")))
 
     insert("items", 6001, 24000, 1)
     moment = next_second()
@@ -72,12 +74,10 @@ with Cluster(sys.argv[1], 0, aged=False) as first, Cluster(sys.argv[1], 0, aged=
         "INSERT INTO items VALUES (0, 'later')", "DELETE FROM wide WHERE id = 20", **SHOP)
     wait_applied(copy)
     logins.append(check_shared("a larger branch, of the past", lambda: branch("past", "--at", time_text(moment))))
-    sql(primary, "UPDATE items SET body = reverse(body) WHERE id % 10 = 0", **logins[0])
+    sql(primary, "UPDATE items SET body = reverse(body) WHERE id % 10 = 0", **logins[-2])
     wait_applied(copy)
     logins.append(check_shared("a branch of a changed branch", lambda: branch("child", "--project", "small")))
-    files_mib = copy.disk_mib("*.sst*")
     logins.append(check_shared("a template's copy", template))
-    assert copy.disk_mib("*.sst*") < files_mib + 2
 
     for number, login in enumerate(logins):
         sql(primary, f"UPDATE items SET body = 'own' WHERE id % 100 = {number}", **login)
