@@ -13,8 +13,8 @@
 #include "table/clone_family.h"
 
 /* A promotion without the place loses the seconds that wait, and one with it has to sit out the patience. */
-enum { WAITING_SECONDS_MAX = 50 };
-#define PATIENCE_NS (20 * NS_PER_S) /* with an archive that does not grow */
+enum { WAITING_SECONDS_MAX = 50, QUIET_SECONDS_MAX = 10 }; /* a mask's script may run long after the clones */
+#define PATIENCE_NS (20 * NS_PER_S)                        /* with an archive that does not grow */
 
 void clone_wait_end(struct clone_wait *wait)
 {
@@ -26,10 +26,20 @@ void clone_wait_end(struct clone_wait *wait)
 
 static uint64_t database_id(uint32_t registry, uint32_t oid) { return (uint64_t)registry << 32 | oid; }
 
-static enum status note_names(void *ctx, const struct change_batch *batch, const struct block_home *home)
+struct look_ahead {
+    const struct standby *standby;
+    struct clone_wait *wait;
+};
+
+static enum status note_batch(void *ctx, const struct change_batch *batch, const struct block_home *home)
 {
-    struct clone_wait *wait = ctx;
+    const struct look_ahead *look = ctx;
+    struct clone_wait *wait = look->wait;
     struct key_change change;
+    if (copied_table_of(&look->standby->tables, batch->table) == 0) {
+        wait->busy_second = MAX(wait->busy_second, batch->second);
+        return ST_OK;
+    }
     for (struct reader in = reader_of(batch->changes); key_change_get(&in, &change);) {
         struct reader content = reader_of(change.content);
         struct key_record record;
@@ -41,7 +51,7 @@ static enum status note_names(void *ctx, const struct change_batch *batch, const
     return ST_OK;
 }
 
-static enum status read_names(struct archive_cursor *cursor, const struct step *step)
+static enum status read_ahead(const struct standby *s, struct archive_cursor *cursor, const struct step *step)
 {
     struct clone_wait *wait = &cursor->wait;
     struct replay unread = {cursor->run, step->second};
@@ -50,46 +60,53 @@ static enum status read_names(struct archive_cursor *cursor, const struct step *
         part.first_second = MAX(part.first_second, wait->read_second + 1);
         if (part.first_second <= part.last_second) buf_put(&unread.segments, &part, sizeof part);
     }
-    enum status st = replay_each_batch(&unread, note_names, wait);
+    enum status st = replay_each_batch(&unread, note_batch, &(struct look_ahead){s, wait});
     wait->read_second = step->second;
     buf_deinit(&unread.segments);
     return st;
 }
 
-/* A branch is published when its project is built, and the copy of a template when it gets its name. */
-static enum status is_unpublished(struct archive_cursor *cursor, const struct step *step, const struct policy *users,
-                                  const struct table_definition *clone, bool *out)
+/* A branch is published when its project is built. False: the project is older than the clone, so it is the copy of a template. */
+static bool is_of_branch(const struct inventory *inventory, const struct table_definition *clone, uint64_t second,
+                         bool *out_is_built)
 {
-    const struct project *project = policy_project(users, definition_project(clone));
+    struct policy users;
+    if (!policy_decode(inventory->policy, &users)) return false;
+    const struct project *project = policy_project(&users, definition_project(clone));
+    bool is = project != NULL &&
+              (project->built_ms == 0 || project->built_ms >= hlc_ms(clone->extra[TABLE_EXTRA_COPIED_AT]));
+    *out_is_built = is && project->state != PROJECT_BUILDING && project->built_ms < second * 1000;
+    policy_deinit(&users);
+    return is;
+}
+
+static bool lacks_name(const struct archive_cursor *cursor, const struct table_definition *clone)
+{
     struct database_table_name own;
-    char name[TABLE_NAME_MAX + 1] = {TABLE_INTERNAL_MARK};
-    if (project != NULL &&
-        (project->built_ms == 0 || project->built_ms >= hlc_ms(clone->extra[TABLE_EXTRA_COPIED_AT]))) {
-        *out = project->state == PROJECT_BUILDING || project->built_ms >= step->second * 1000;
-        return ST_OK;
-    }
-    snprintf(name + 1, sizeof name - 1, "%s", database_table_name(&own, OID_DEFAULT_DATABASE));
+    char name[TABLE_NAME_MAX + 1];
+    snprintf(name, sizeof name, "%c%s", TABLE_INTERNAL_MARK, database_table_name(&own, OID_DEFAULT_DATABASE));
     const struct inventory_table *registry = inventory_table_named(&cursor->inventory, definition_project(clone), name);
-    enum status st = read_names(cursor, step);
-    *out = registry != NULL &&
+    return registry != NULL &&
            map_get(&cursor->wait.named, database_id(registry->id, database_oid_of_table(clone->name))) == NULL;
-    return st;
 }
 
 static enum status ends_within_clone(struct standby *s, struct archive_cursor *cursor, const struct step *step,
                                      bool *out)
 {
     const struct inventory *inventory = &cursor->inventory;
-    struct policy users;
     enum status st = ST_OK;
     *out = false;
     for (size_t i = 0; st == ST_OK && !*out && i < inventory->table_count; i++) {
         const struct inventory_table *table = &inventory->tables[i];
+        bool is_built = false;
         if (standby_relative_of(s, table) == 0 || standby_copy_begins(s, table) > step->second) continue;
-        if (!policy_decode(inventory->policy, &users)) break;
-        st = is_unpublished(cursor, step, &users, &table->definition, out);
-        policy_deinit(&users);
+        bool is_branch = is_of_branch(inventory, &table->definition, step->second, &is_built);
+        if (is_built) continue;
+        st = read_ahead(s, cursor, step);
+        *out = is_branch || lacks_name(cursor, &table->definition);
     }
+    uint64_t busy_second = MAX(cursor->wait.busy_second, second_with(s->progress.reached));
+    *out = *out && step->second < busy_second + QUIET_SECONDS_MAX;
     return st;
 }
 

@@ -409,14 +409,14 @@ static enum status check_rows(struct data_session *session, uint32_t table, stru
 static enum status clone_ranges(struct standby *s, uint32_t table, const struct comparison *c)
 {
     struct buf list = {0};
-    for (struct reader in = reader_of(buf_view(&c->ranges)); reader_left(&in) != 0;) {
+    struct reader first = reader_of(buf_view(&c->ranges));
+    for (struct reader in = first; reader_left(&in) != 0;) {
         struct data_range range = {reader_lp(&in)};
         range.hi = reader_lp(&in);
         buf_put(&list, &range, sizeof range);
     }
-    struct range_copy rows = {
-        c->relative, c->moment, {table, COPY_MEMORY_BYTES}, {BUF_ITEMS(list, struct data_range)->lo},
-        filter_row,  &list};
+    struct range_copy rows = {c->relative,         c->moment,  {table, COPY_MEMORY_BYTES},
+                              {reader_lp(&first)}, filter_row, &list};
     struct data_session *session = data_session_fork(s->session);
     data_see(session, c->moment + 1);
     enum status st = data_clone_rows(session, &(struct range_clone){rows, buf_view(&c->ranges), c->reader}, s->session,

@@ -109,7 +109,8 @@ enum status standby_copy_last_settings(struct standby *s); /* and the reminders 
 struct clone_wait {
     uint64_t second;      /* the end of the longest step that was too short; 0: there is no wait */
     uint64_t since_ns;    /* when that was chosen */
-    uint64_t read_second; /* `named` is complete up to this one */
+    uint64_t read_second; /* the next two fields are complete up to this one */
+    uint64_t busy_second; /* the last in which a table without a pair has changed */
     struct map named;     /* a set: the databases that have got a name, by their registry's table and their oid */
 };
 
