@@ -118,7 +118,8 @@ void engine_batch_free(struct engine_batch *b)
 
 void engine_batch_clear(struct engine_batch *b)
 {
-    buf_clear(&b->ops);
+    enum { KEPT_BYTES = 8 << 20 };
+    buf_clear_keep(&b->ops, KEPT_BYTES);
     b->count = 0;
 }
 

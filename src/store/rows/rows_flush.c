@@ -67,6 +67,7 @@ static enum status flush(struct rows *r, struct error *err)
 enum status rows_flush(struct rows *r, struct error *err)
 {
     enum status st = flush(r, err);
+    engine_batch_clear(r->batch); /* which frees a large one */
     rows_take_in_past(r);
     return st;
 }
