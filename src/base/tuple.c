@@ -138,12 +138,12 @@ void tuple_split(struct bytes value, struct buf *out_base, struct buf *out_patch
     ASSERT(shortest != 0);
     struct patch_writer writer = patch_writer_begin(base_bytes, value.n, out_patch);
     struct walk w = walk_value(value);
-    buf_reserve(out_base, base_bytes);
+    if (out_base != NULL) buf_reserve(out_base, base_bytes);
     for (struct field field; next_field(&w, &field);) {
         if (length_of(&field) < shortest) continue;
         patch_writer_add(&writer, (struct patch_step){.literal = value.p + done, .n = field.bytes_at - done});
         patch_writer_add(&writer, (struct patch_step){.base_at = base_at, .n = length_of(&field)});
-        buf_put(out_base, value.p + field.bytes_at, length_of(&field));
+        if (out_base != NULL) buf_put(out_base, value.p + field.bytes_at, length_of(&field));
         base_at += length_of(&field);
         done = field.end;
     }

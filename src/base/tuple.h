@@ -19,7 +19,7 @@
 
 /* Whether it is a large tuple that consists mostly of long fields. */
 bool tuple_is_wide(struct bytes value);
-/* For a wide one. Appends the bytes of its longest fields to the base, and a patch that has all other bytes. */
+/* For a wide one. Appends the bytes of its longest fields to the base, and a patch that has all other bytes. out_base may be NULL. */
 void tuple_split(struct bytes value, struct buf *out_base, struct buf *out_patch);
 /* Whether the patch makes a tuple, and takes only the bytes of long fields from its base. */
 bool tuple_patch_is_split(const struct patch *patch);

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "model/txn/txn.h"
 
+#include "base/large.h"
 #include "base/mutation.h"
 #include "model/kv/move/kv_handover.h"
 #include "model/op_list.h"
@@ -129,7 +130,10 @@ static enum status run_op(const struct op *op, struct op_view *view, struct buf 
     else st = dispatch_with_options(&run, op->opcode);
     /* A write's answer has to be an outcome: the coordinator acts on it, so a late copy of the op must not be run. */
     if (st == ST_LOCKED && op_writes(op->opcode)) st = txn_verdict(&run, VERDICT_BLOCKED, run.number);
-    if (st == ST_OK) txn_answer_put(run.verdict, run.number, buf_view(&run.rest), out);
+    if (st == ST_OK) {
+        txn_answer_begin(run.verdict, run.number, run.rest.n, out);
+        large_put(out, buf_view(&run.rest), run.rest.n > LARGE_STEP ? &run.rest : NULL);
+    }
     kv_run_deinit(&run.kv);
     buf_deinit(&run.rest);
     buf_deinit(&run.projected);

@@ -48,12 +48,17 @@ bool txn_header_get(struct reader *in, struct txn_header *out)
     return !in->failed;
 }
 
-void txn_answer_put(enum txn_verdict verdict, uint64_t number, struct bytes rest, struct buf *out)
+void txn_answer_begin(enum txn_verdict verdict, uint64_t number, size_t rest_bytes, struct buf *out)
 {
     uint8_t front[1 + VARINT_MAX] = {(uint8_t)verdict};
     size_t n = (size_t)(put_varint(front + 1, number) - front);
-    result_bulk_head(out, n + rest.n);
+    result_bulk_head(out, n + rest_bytes);
     buf_put(out, front, n);
+}
+
+void txn_answer_put(enum txn_verdict verdict, uint64_t number, struct bytes rest, struct buf *out)
+{
+    txn_answer_begin(verdict, number, rest.n, out);
     buf_put_bytes(out, rest);
 }
 

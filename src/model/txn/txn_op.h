@@ -136,6 +136,8 @@ struct txn_answer {
     struct bytes rest;
 };
 void txn_answer_put(enum txn_verdict verdict, uint64_t number, struct bytes rest, struct buf *out);
+void txn_answer_begin(enum txn_verdict verdict, uint64_t number, size_t rest_bytes,
+                      struct buf *out); /* all but the rest */
 bool txn_answer_get(struct bytes result, struct txn_answer *out);
 
 /* A partition, as the one that has a point of a table. */

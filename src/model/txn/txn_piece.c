@@ -211,9 +211,11 @@ static struct bytes items_to_read(struct txn_run *run, struct bytes items, bool 
 {
     struct buf *left = kv_temp(&run->kv);
     struct txn_item item;
-    for (struct reader in = reader_of(items); txn_item_get(&in, &item);)
+    for (struct reader in = reader_of(items); txn_item_get(&in, &item);) {
+        if (item.kind == ITEM_INSERT) item.value.n = 0; /* only its key is validated */
         if (item.kind != ITEM_PUT && item.kind != ITEM_DELETE && !(probed_unchanged && txn_sorted_probe_covers(&item)))
             txn_item_put(&item, left);
+    }
     return buf_view(left);
 }
 

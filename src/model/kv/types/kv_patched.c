@@ -107,18 +107,44 @@ static void put_pieces(struct kv_run *run, const struct kv_key *k, uint64_t inca
         kv_put_piece(run, k, incarnation, at / KV_PIECE, bytes_of(all.p + at, MIN(KV_PIECE, all.n - at)));
 }
 
+/* The base is what the patch copies of the value. Only a piece that spans two fields is put together first. */
+static void put_base(struct kv_run *run, const struct kv_key *k, uint64_t incarnation, struct bytes value,
+                     const struct patch *patch)
+{
+    struct patch_reader steps = patch_reader_of(patch);
+    struct buf joined = {0};
+    uint64_t number = 0;
+    for (size_t at = 0; at < value.n;) {
+        struct patch_step step = patch_read(&steps, at, KV_PIECE - joined.n);
+        struct bytes piece = bytes_of(value.p + at, step.n);
+        at += step.n;
+        if (step.literal != NULL) continue;
+        if (piece.n < KV_PIECE) {
+            buf_put_bytes(&joined, piece);
+            piece = buf_view(&joined);
+        }
+        if (piece.n < KV_PIECE) continue;
+        kv_put_piece(run, k, incarnation, number++, piece);
+        buf_clear(&joined);
+    }
+    if (joined.n != 0) kv_put_piece(run, k, incarnation, number, buf_view(&joined));
+    buf_deinit(&joined);
+}
+
 void kv_set_wide_tuple(struct kv_run *run, struct kv_key *k, struct bytes value, uint64_t incarnation)
 {
-    struct buf base = {0}, patch = {0};
-    tuple_split(value, &base, &patch);
-    put_pieces(run, k, incarnation, buf_view(&base));
+    struct buf patch = {0};
+    struct patch split;
+    tuple_split(value, NULL, &patch);
+    bool is_well_formed = patch_decode(buf_view(&patch), &split);
+    ASSERT(is_well_formed);
+    put_base(run, k, incarnation, value, &split);
     kv_store(run, k,
              &(struct kv_head){.type = KV_LONG,
                                .is_patched = true,
                                .incarnation = incarnation,
                                .count = value.n,
                                .text = buf_view(&patch)});
-    buf_deinit(&base);
     buf_deinit(&patch);
 }
 
