@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The keys in memory are a skip list in an arena. A key may also have a record in any number of spilled runs; its state is folded
- * from all of them, newest first. */
+ * from all of them, newest first. An iterator holds a block of every run, so a long value lies in a block of its own, which is read
+ * only for the write that is given out. */
 #include "data/txn/write_set.h"
 
 #include "base/hash.h"
@@ -15,6 +16,7 @@
 #define LEVELS          10u /* each has a quarter of the nodes of the one below */
 #define CHUNK_BYTES_MIN 2048u
 #define CHUNK_BYTES_MAX (256u << 10)
+#define APART_BYTES_MIN (256u << 10) /* of a spilled value and its patch together */
 
 struct version {
     const struct version *older;
@@ -229,8 +231,15 @@ static struct key_checks get_checks(struct reader *in)
     return checks;
 }
 
+/* Where a write's value and patch are, if its record does not have them. */
+struct apart {
+    struct spill_block value, patch;
+};
+
+static bool goes_apart(const struct key_write *write) { return write->value.n + write->patch.n >= APART_BYTES_MIN; }
+
 /* A spilled record: each savepoint and its checks, then the writes. Both are newest first, and the savepoints end with 0. */
-static void put_record(const struct write_set *w, const struct node *n, struct buf *out)
+static void put_record(const struct write_set *w, const struct node *n, struct reader *aparts, struct buf *out)
 {
     for (struct later_checks *later = n->later; (later = first_in_force(w, later)) != NULL; later = later->older) {
         buf_put_varint(out, later->savepoint);
@@ -243,12 +252,34 @@ static void put_record(const struct write_set *w, const struct node *n, struct b
         buf_put_u8(out, (uint8_t)v->write.kind);
         buf_put_u8(out, v->write.must_be_absent);
         buf_put_varint(out, v->write.number);
-        buf_put_lp(out, v->write.value);
-        buf_put_lp(out, v->write.patch);
+        bool is_apart = goes_apart(&v->write);
+        buf_put_u8(out, is_apart);
+        buf_put_lp(out, is_apart ? reader_bytes(aparts, sizeof(struct apart)) : v->write.value);
+        buf_put_lp(out, is_apart ? BYTES_LIT("") : v->write.patch);
     }
 }
 
-static void fold_record(const struct write_set *w, struct bytes record, uint64_t sequence_max, struct key_state *state)
+/* `stored` is a struct apart. */
+static enum status read_apart(const struct write_set *w, struct bytes stored, struct buf *space, struct key_write *out,
+                              struct error *err)
+{
+    struct apart apart;
+    ASSERT(stored.n == sizeof apart);
+    memcpy(&apart, stored.p, sizeof apart);
+    buf_clear(space);
+    uint8_t *value = buf_extend(space, (size_t)apart.value.bytes + apart.patch.bytes),
+            *patch = value + apart.value.bytes;
+    enum status st = spill_file_read(w->spill.place, &w->spill.file, apart.value, value, err);
+    if (st == ST_OK && apart.patch.bytes != 0)
+        st = spill_file_read(w->spill.place, &w->spill.file, apart.patch, patch, err);
+    out->value = bytes_of(value, apart.value.bytes);
+    out->patch = bytes_of(patch, apart.patch.bytes);
+    return st;
+}
+
+/* If it gives the state its write, that lies in the record or in `space`. */
+static enum status fold_record(const struct write_set *w, struct bytes record, uint64_t sequence_max, struct buf *space,
+                               struct key_state *state, struct error *err)
 {
     struct reader in = reader_of(record);
     bool has_later = false;
@@ -261,17 +292,21 @@ static void fold_record(const struct write_set *w, struct bytes record, uint64_t
     struct key_checks checks = get_checks(&in);
     struct key_write write = {0};
     uint64_t sequence = 0;
-    bool visible = false;
+    bool visible = false, is_apart = false;
     while (!visible && reader_left(&in) != 0) {
         sequence = reader_varint(&in);
         visible = is_visible(w, sequence, sequence_max);
         write.kind = (enum txn_item_kind)reader_u8(&in);
         write.must_be_absent = reader_u8(&in) != 0;
         write.number = reader_varint(&in);
+        is_apart = reader_u8(&in) != 0;
         write.value = reader_lp(&in);
         write.patch = reader_lp(&in);
     }
-    fold_older(state, &checks, visible ? &write : NULL, sequence);
+    bool is_read = visible && is_apart && state->write.kind == 0;
+    enum status st = is_read ? read_apart(w, write.value, space, &write, err) : ST_OK;
+    if (st == ST_OK) fold_older(state, &checks, visible ? &write : NULL, sequence);
+    return st;
 }
 
 /* ---- the keys in memory ---- */
@@ -347,16 +382,35 @@ struct spilling {
     const struct write_set *set;
     const struct node *node;
     struct buf record;
+    struct reader aparts; /* those of the records that are still to come */
 };
 
 static void next_to_spill(void *ctx, struct bytes *out_key, struct bytes *out_value)
 {
     struct spilling *s = ctx;
     buf_clear(&s->record);
-    put_record(s->set, s->node, &s->record);
+    put_record(s->set, s->node, &s->aparts, &s->record);
     *out_key = s->node->key;
     *out_value = buf_view(&s->record);
     s->node = s->node->next[0];
+}
+
+/* Appends a struct apart for each, in the order in which put_record meets them. */
+static enum status spill_long_values(struct write_set *w, struct buf *out, struct error *err)
+{
+    struct spill *s = &w->spill;
+    for (const struct node *n = w->first[0]; n != NULL; n = n->next[0]) {
+        for (const struct version *v = n->newest; (v = first_visible(w, v, UINT64_MAX)) != NULL; v = v->older) {
+            struct apart apart = {0};
+            if (!goes_apart(&v->write)) continue;
+            enum status st = spill_file_write(s->place, &s->file, v->write.value, &apart.value, err);
+            if (st == ST_OK && v->write.patch.n != 0)
+                st = spill_file_write(s->place, &s->file, v->write.patch, &apart.patch, err);
+            if (st != ST_OK) return st;
+            buf_put(out, &apart, sizeof apart);
+        }
+    }
+    return ST_OK;
 }
 
 static enum status spill_if_full(struct write_set *w, struct error *err)
@@ -364,8 +418,11 @@ static enum status spill_if_full(struct write_set *w, struct error *err)
     enum { BYTES_UNDER_PRESSURE = 256 << 10 };
     bool spills_early = w->memory > BYTES_UNDER_PRESSURE && data_memory_is_short(w->spill.place.data);
     if (w->memory <= w->memory_max && !spills_early) return ST_OK;
-    struct spilling s = {.set = w, .node = w->first[0]};
-    enum status st = spill_write_run(&w->spill, w->count, next_to_spill, &s, err);
+    struct buf aparts = {0};
+    enum status st = spill_long_values(w, &aparts, err);
+    struct spilling s = {.set = w, .node = w->first[0], .aparts = reader_of(buf_view(&aparts))};
+    if (st == ST_OK) st = spill_write_run(&w->spill, w->count, next_to_spill, &s, err);
+    buf_deinit(&aparts);
     buf_deinit(&s.record);
     if (st == ST_OK) clear_memory(w);
     return st;
@@ -434,13 +491,15 @@ enum status write_set_find_as_of(struct write_set *w, struct bytes key, uint64_t
         w->finder.valid = w->finder.valid && w->finder.run == run;
         w->finder.run = run;
         enum status st = spill_seek(&w->finder, key, false, err);
+        if (st == ST_OK && w->finder.valid && bytes_equal(w->finder.key, key))
+            st = fold_record(w, w->finder.value, sequence_max, &w->found, out, err);
         if (st != ST_OK) return st;
-        if (w->finder.valid && bytes_equal(w->finder.key, key)) fold_record(w, w->finder.value, sequence_max, out);
         if (had_write) continue;
-        buf_clear(&w->found);
+        out->write.patch = (struct bytes){0};
+        if (out->write.value.p == w->found.p) continue;
+        buf_clear_keep(&w->found, APART_BYTES_MIN);
         buf_put_bytes(&w->found, out->write.value);
         out->write.value = buf_view(&w->found);
-        out->write.patch = (struct bytes){0};
     }
     return ST_OK;
 }
@@ -457,7 +516,8 @@ struct write_set_iterator {
     /* The cursors that are valid. The one whose key comes next is last; of equal keys, that of the newest run. */
     struct spill_cursor **queue;
     size_t queued;
-    size_t given; /* how many at the end of the queue are at the key that was returned last */
+    size_t given;     /* how many at the end of the queue are at the key that was returned last */
+    struct buf value; /* of that key, if it lay apart */
 };
 
 struct write_set_iterator *write_set_iterate(struct write_set *w, struct bytes lo, struct bytes hi, bool reverse,
@@ -482,6 +542,7 @@ void write_set_iterator_free(struct write_set_iterator *it)
     mem_free(it->queue);
     buf_deinit(&it->lo);
     buf_deinit(&it->hi);
+    buf_deinit(&it->value);
     mem_free(it);
 }
 
@@ -540,7 +601,10 @@ enum status write_set_next(struct write_set_iterator *it, struct key_state *out,
         fold_node(it->set, n, it->sequence_max, out);
         it->node = it->reverse ? n->previous : n->next[0];
     }
-    for (; it->given < it->queued && bytes_equal(it->queue[it->queued - 1 - it->given]->key, key); it->given++)
-        fold_record(it->set, it->queue[it->queued - 1 - it->given]->value, it->sequence_max, out);
-    return ST_OK;
+    for (; st == ST_OK && it->given < it->queued; it->given++) {
+        const struct spill_cursor *c = it->queue[it->queued - 1 - it->given];
+        if (!bytes_equal(c->key, key)) break;
+        st = fold_record(it->set, c->value, it->sequence_max, &it->value, out, err);
+    }
+    return st;
 }
