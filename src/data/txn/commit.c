@@ -51,6 +51,7 @@
 
 #define PIECE_BYTES            (512u << 10)
 #define ONLY_PIECE_BYTES       (7u << 19) /* see piece_bytes_max */
+#define WHOLE_PIECE_BYTES      (4u << 20) /* a larger one is stored in parts */
 #define LARGE_ITEM_BYTES       (4u << 10)
 #define PIECES_AT_ONCE         8u
 #define GROWTH_MAX             12u        /* how many times the usual number of items a sorted piece may have */
@@ -102,6 +103,7 @@ struct commit {
     uint64_t guards_advanced; /* the transaction's count when the attempt began */
     bool large;               /* it opens a record at its decider first, and lists its intents exactly */
     bool is_bulk;             /* it is large because of its many pieces, which workers run */
+    bool has_large_value;     /* in a piece that has been prepared */
     bool deciding;            /* all items have been added */
     bool only_confirms;       /* it commits nothing: its pieces have the locks alone, and go in CONFIRMs */
     bool announces_end;       /* those have TXN_FLAG_ENDS */
@@ -448,6 +450,15 @@ static bool stages_pieces(const struct commit *c)
     return c->is_bulk && !c->deciding && gate_has_feature(c->txn->data->gate, FEATURE_PUSHED_COMMITS);
 }
 
+/* See model/txn/txn_parts.h. The simulator has some small pieces stored so. */
+static bool needs_parts(const struct commit *c, const struct piece *piece)
+{
+    const struct data *d = c->txn->data;
+    bool is_sampled = d->shard->options.few_intents && (c->txn->attempt + piece->items.n) % 4 == 0;
+    return (piece->items.n > WHOLE_PIECE_BYTES || is_sampled) &&
+           gate_has_feature(d->gate, CLUSTER_VERSION_7 /* FEATURE_PIECE_PARTS */);
+}
+
 static void build_prepare(struct commit *c, const struct piece *piece, struct call *call)
 {
     struct participant *p = participant(c, piece->participant);
@@ -460,6 +471,8 @@ static void build_prepare(struct commit *c, const struct piece *piece, struct ca
     if (stages_pieces(c)) header.flags |= TXN_FLAG_STAGED;
     if (stages_pieces(c) && !MUTATION("staged_commit_not_announced")) p->unannounced = true;
     if (c->large) header.flags |= TXN_FLAG_EXACT;
+    if (needs_parts(c, piece)) header.flags |= TXN_FLAG_PARTS;
+    c->has_large_value = c->has_large_value || piece->items.n > WHOLE_PIECE_BYTES;
     if (has_sorted_pieces(c, p)) header.flags |= TXN_FLAG_SORTED | TXN_FLAG_STACKS;
     if (c->is_bulk && piece->items.n != 0) header.flags |= TXN_FLAG_BULK;
     if (c->txn->data->shard->options.few_intents) header.flags |= TXN_FLAG_FEW_INTENTS;
@@ -601,6 +614,13 @@ static struct txn_item item_of_write(struct bytes key, const struct key_state *s
     return (struct txn_item){write->kind, key, write->value, has_number ? write->number : 0};
 }
 
+/* A key's checks come before its write, and would keep a large value in the piece of the earlier keys. */
+static void close_piece_before(struct commit *c, const struct table_ref *table, struct bytes key)
+{
+    struct point at = table_point(table, key);
+    close_piece(c, participant_for(c, table, &at));
+}
+
 static void add_key_items(struct commit *c, const struct table_ref *table, const struct key_state *state)
 {
     struct bytes key = bytes_of(state->key.p + TXN_KEY_PREFIX, state->key.n - TXN_KEY_PREFIX);
@@ -608,6 +628,7 @@ static void add_key_items(struct commit *c, const struct table_ref *table, const
     const struct key_write *write = &state->write;
     uint8_t space[TXN_HELD_BYTES_MAX];
     struct bytes held = checks->locked_at != 0 ? txn_held_put(checks->lock, checks->locked_at, space) : BYTES_LIT("");
+    if (item_of_write(key, state).value.n > ONLY_PIECE_BYTES && !c->only_confirms) close_piece_before(c, table, key);
     /* Validation takes the time in a key's check for that of its read (txn_sorted.c), so a retaken lock has an item of its own. */
     if (checks->may_retake && c->txn->locks.retake.done_by != 0 && !c->only_confirms)
         add_item(
@@ -1090,6 +1111,7 @@ static bool may_be_written_later(const struct commit *c)
     const struct data_session *s = c->session;
     for (size_t i = 0; i < participant_count(c); i++)
         if (!participant(c, i)->table.internal) return false;
+    if (c->has_large_value) return false; /* the next request's copies of it would join those of the RESOLVE */
     return c->commit_ts != 0 && c->prepared_bytes <= BEHIND_MAX && s->lock_timeout_ns == 0 && s->deadline_ns == 0;
 }
 

@@ -12,6 +12,7 @@
 #include "base/mutation.h"
 #include "model/txn/txn_exact.h"
 #include "model/txn/txn_internal.h"
+#include "model/txn/txn_parts.h"
 #include "model/txn/txn_sorted.h"
 #include "model/txn/txn_tuples.h"
 
@@ -122,6 +123,18 @@ static bool note_staging(const struct txn_run *run, bool is_new, struct txn_reco
     return !(record->flags & TXN_FLAG_MAPPED) || flags & TXN_FLAG_EXACT;
 }
 
+static void store_piece(struct txn_run *run, struct txn_record *record, struct bytes items)
+{
+    struct op_view *view = run->kv.view;
+    if (run->header.flags & TXN_FLAG_PARTS && items.n != 0) {
+        struct buf *stored = kv_temp(&run->kv);
+        record->flags |= TXN_FLAG_PARTS;
+        txn_parts_put(view, record->attempt, record->pieces, run->header.flags, items, stored);
+        items = buf_view(stored);
+    }
+    view->put(view->ctx, piece_row(run, record, record->pieces++), items);
+}
+
 static enum status prepare(struct txn_run *run, struct txn_directory *d)
 {
     struct op_view *view = run->kv.view;
@@ -138,7 +151,8 @@ static enum status prepare(struct txn_run *run, struct txn_directory *d)
     if (!note_staging(run, !d->found, &record)) return txn_malformed(run);
     enum status st = txn_piece_validate(run, items, &piece);
     bool listed = false;
-    if (txn_going(run, st) && run->header.flags & TXN_FLAG_SORTED) items = writes_among(run, items);
+    if (txn_going(run, st) && run->header.flags & TXN_FLAG_SORTED && !(run->header.flags & TXN_FLAG_PARTS))
+        items = writes_among(run, items);
     if (txn_going(run, st) && run->header.flags & TXN_FLAG_EXACT)
         st = list_intents(run, &record, piece.writes ? items.n : 0, &listed);
     else if (txn_going(run, st) && d->is_indexed && run->intents.encoded.n != 0) st = index_intents(run, d, &record);
@@ -151,7 +165,7 @@ static enum status prepare(struct txn_run *run, struct txn_directory *d)
     if (run->header.flags & TXN_FLAG_SORTED)
         record.flags |= run->header.flags & (TXN_FLAG_SORTED | TXN_FLAG_STACKS | TXN_FLAG_FEW_INTENTS);
     if (piece.writes || listed) /* a list goes with its piece */
-        view->put(view->ctx, piece_row(run, &record, record.pieces++), piece.writes ? items : BYTES_LIT(""));
+        store_piece(run, &record, piece.writes ? items : BYTES_LIT(""));
     run->number = view->ts;
     buf_put_varint(&run->rest, record.prepare_ts);
     return txn_directory_store(view, d, &record);
@@ -237,7 +251,7 @@ enum status txn_op_settle(struct txn_run *run) { return with_directory(run, run-
 
 /* ---- finishing ---- */
 
-/* Writes the record's next piece, or a part of it. */
+/* Writes the record's next piece, or a step of it. */
 static enum status write_piece(struct txn_run *run, struct txn_record *record, struct bytes row, bool *out_is_done)
 {
     struct op_view *view = run->kv.view;
@@ -260,18 +274,38 @@ static enum status write_piece(struct txn_run *run, struct txn_record *record, s
     return ST_OK;
 }
 
+static enum status count_parts(struct op_view *view, const struct txn_record *record, struct bytes row, uint32_t *out)
+{
+    struct bytes stored = {0};
+    enum status st = record->flags & TXN_FLAG_PARTS ? view->get(view->ctx, row, &stored) : ST_OK;
+    if (st == ST_OK) *out = txn_parts_count(stored);
+    return st == ST_NOT_FOUND ? ST_CORRUPT : st;
+}
+
+static enum status write_parts(struct txn_run *run, const struct txn_record *record, uint32_t parts)
+{
+    struct buf items = {0};
+    enum status st = txn_parts_get(run->kv.view, record->attempt, record->pieces_resolved, parts, &items);
+    if (st == ST_OK) st = txn_piece_apply(run, buf_view(&items), record->commit_ts, record->flags);
+    buf_deinit(&items);
+    return st;
+}
+
 static enum status resolve_piece(struct txn_run *run, struct txn_record *record)
 {
     struct op_view *view = run->kv.view;
     ASSERT(record->state != RECORD_PREPARED); /* model/txn invariant 2 */
     ASSERT(record->pieces_resolved < record->pieces);
-    uint32_t number = record->pieces_resolved;
+    uint32_t number = record->pieces_resolved, parts = 0;
     struct bytes row = piece_row(run, record, number);
     bool is_done = true;
-    enum status st = record->state == RECORD_COMMITTED ? write_piece(run, record, row, &is_done) : ST_OK;
+    enum status st = count_parts(view, record, row, &parts);
+    if (st == ST_OK && record->state == RECORD_COMMITTED)
+        st = parts != 0 ? write_parts(run, record, parts) : write_piece(run, record, row, &is_done);
     if (st != ST_OK || !is_done) return st;
     record->pieces_resolved++;
     view->del(view->ctx, row);
+    txn_parts_delete(view, record->attempt, number, parts);
     return record->flags & TXN_FLAG_EXACT ? txn_exact_drop(view, record, number) : ST_OK;
 }
 

@@ -139,6 +139,8 @@
     X(TXN_FLAG_OUTCOME_ONLY,    37, RESOLVE) \
     /* The owners of the locks that it names end with this commit: see data/txn/group_commit.c. */ \
     X(TXN_FLAG_SHARED,          39, PREPARE, COMMIT, CONFIRM) \
+    /* The piece is stored in parts; some piece of the record is. See txn_parts.h. */ \
+    X(TXN_FLAG_PARTS,           40, PREPARE, RECORD) \
     /* The header has `fields`. */ \
     X(TXN_FLAG_FIELDS,          46, LOCK)
 

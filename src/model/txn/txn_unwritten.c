@@ -17,6 +17,7 @@
 #include "base/patch.h"
 #include "model/txn/txn_exact.h"
 #include "model/txn/txn_internal.h"
+#include "model/txn/txn_parts.h"
 #include "model/view/op_overlay.h"
 #include "model/view/row_merge.h"
 #include "store/rows/history.h"
@@ -191,9 +192,16 @@ static enum status load_piece(struct txn_unwritten *u, struct commit *c, const s
     enum status st = reserve(u, mapped->bytes);
     if (st == ST_OK) st = u->base->get(u->base->ctx, buf_view(&u->row), &stored);
     if (st != ST_OK) return st == ST_NOT_FOUND ? ST_CORRUPT : st;
+    struct buf items = {0};
+    uint32_t parts = txn_parts_count(stored);
+    if (parts == 0) buf_put_bytes(&items, txn_piece_rest(&c->record, mapped->number, stored));
+    else st = txn_parts_get(u->base, c->record.attempt, mapped->number, parts, &items);
+    if (st != ST_OK) {
+        buf_deinit(&items);
+        return st;
+    }
     struct piece *p = (struct piece *)buf_extend(&c->pieces, sizeof *p);
-    *p = (struct piece){.number = mapped->number};
-    buf_put_bytes(&p->items, txn_piece_rest(&c->record, mapped->number, stored));
+    *p = (struct piece){.number = mapped->number, .items = items};
     st = index_piece(u, p);
     u->loaded_bytes += p->items.n + p->rows.n + p->writes.n;
     *out = p;

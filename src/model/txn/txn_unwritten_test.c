@@ -155,8 +155,10 @@ static void stage_random_pieces(void)
     twins.pending.now = twins.written.now;
     for (size_t i = 0; i < ARRAY_COUNT(pieces); i++) {
         struct buf *piece = &pieces[(first + 3 * i) % ARRAY_COUNT(pieces)];
-        prepare(&twins.written, twins.flags | TXN_FLAG_STAGED, buf_view(piece));
-        prepare(&twins.pending, twins.flags | TXN_FLAG_STAGED, buf_view(piece));
+        uint64_t flags = twins.flags | TXN_FLAG_STAGED, parts = i % 3 == 1 ? TXN_FLAG_PARTS : 0;
+        /* A sorted piece leaves other rows of history if it is in parts. */
+        prepare(&twins.written, flags & TXN_FLAG_SORTED ? flags | parts : flags, buf_view(piece));
+        prepare(&twins.pending, flags | parts, buf_view(piece));
         buf_deinit(piece);
     }
 }
@@ -449,6 +451,42 @@ static void test_an_abort_leaves_no_map(void **state)
     txn_bench_deinit(&b);
 }
 
+static bool note_longest(void *longest, struct bytes row, struct bytes value)
+{
+    *(size_t *)longest = MAX(*(size_t *)longest, value.n);
+    return true;
+}
+
+static void stage_large_value(struct txn_bench *b, struct bytes value)
+{
+    struct buf items = {0};
+    size_t longest = 0;
+    txn_item_put(&(struct txn_item){ITEM_PUT, BYTES_LIT("k"), value}, &items);
+    prepare(b, TXN_FLAG_STAGED | TXN_FLAG_SORTED | TXN_FLAG_NO_FEED | TXN_FLAG_PARTS, buf_view(&items));
+    assert_int_equal(
+        b->view.base.scan(b->view.base.ctx, BYTES_LIT(""), BYTES_LIT("\xff"), false, note_longest, &longest), ST_OK);
+    assert_int_equal(longest, 64 << 10);
+    buf_deinit(&items);
+}
+
+static void test_a_large_value_is_prepared_in_short_rows_and_leaves_none(void **state)
+{
+    static const uint8_t value[(1 << 20) + 1];
+    struct txn_bench b, direct;
+    txn_bench_init(&b);
+    txn_bench_init(&direct);
+    stage_large_value(&b, bytes_of(value, sizeof value));
+    assert_int_equal(resolve(&b, TXN_FLAG_BULK, 0), 0);
+    assert_int_equal(b.view.rows.count, 0);
+
+    stage_large_value(&b, bytes_of(value, sizeof value));
+    assert_int_equal(resolve(&b, TXN_FLAG_BULK, b.now), 0);
+    txn_bench_commit(&direct, &(struct txn_item){ITEM_PUT, BYTES_LIT("k"), bytes_of(value, sizeof value)});
+    assert_int_equal(b.view.rows.count, direct.view.rows.count);
+    txn_bench_deinit(&b);
+    txn_bench_deinit(&direct);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -458,6 +496,7 @@ int main(void)
         cmocka_unit_test(test_a_read_costs_the_same_beside_a_commit_of_any_size),
         cmocka_unit_test(test_each_row_of_a_wide_piece_is_fetched_once),
         cmocka_unit_test(test_an_abort_leaves_no_map),
+        cmocka_unit_test(test_a_large_value_is_prepared_in_short_rows_and_leaves_none),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

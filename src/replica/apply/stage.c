@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "model/txn/txn_parts.h"
 #include "table/place.h"
 
 _Static_assert(ROWS_FRONT_BYTES >= OP_FRONT_BYTES && ROWS_WHOLE_BYTES >= OP_WHOLE_BYTES, "what ops are promised");
@@ -268,7 +269,7 @@ size_t stage_bytes(const struct stage *o)
 
 static bool may_go_early(const struct stage *o, const struct stage_row *r)
 {
-    return !r->deleted && (o->unseen || is_fresh(o, key_of(o, r)));
+    return !r->deleted && (o->unseen || is_fresh(o, key_of(o, r)) || txn_is_part_row(key_of(o, r)));
 }
 
 enum status stage_put_early(struct stage *o, size_t bytes_max, size_t *at, struct error *err)
