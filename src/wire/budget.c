@@ -123,6 +123,7 @@ static void shed(struct budget_share *s)
         struct budget_share *first = find_share(s);
         /* A share that is above the limit on its own loses its largest holder whatever the others do: it need not wait for them. */
         if (h != NULL && (first == s || s->stats.bytes > b->limit)) {
+            if (h->reply_bytes > b->limit / 2 && b->used <= b->limit + MIN(h->reply_bytes, h->bytes)) return;
             evict(s, h);
             continue;
         }

@@ -7,7 +7,7 @@
  * Threading:  a share and its holders belong to one shard. Shards share a few atomic counters, and no lock.
  * Invariants: 1. used is the sum over all holders. 2. A share's `largest` is never below what its largest holder has.
  *             3. The sum stays above the limit only until a shard that was asked to shed has had its turn; even then no share
- *             alone stays above it. */
+ *             alone stays above it. One large reply may come on top: see budget_holder. */
 #ifndef CAIRN_WIRE_BUDGET_H
 #define CAIRN_WIRE_BUDGET_H
 
@@ -24,6 +24,9 @@ struct budget_share;
 struct budget_holder {
     struct link link; /* in its share, while it is counted */
     size_t bytes;     /* as counted; written by the budget */
+    /* Of those, about one message that its client can't ask for in parts. A stored row must be readable however far the limit has
+     * fallen, so the largest holder is not evicted for a reply that takes more than half of the limit. */
+    size_t reply_bytes;
     /* It is counted no longer, and has to free what it holds, now or within the loop's turn; `why` is for its client. Called from inside
      * budget_hold, also that of another holder, so it must not free the connection. */
     void (*evict)(struct budget_holder *h, const char *why);

@@ -121,11 +121,27 @@ static void test_a_shard_that_is_late(void **state)
     bench_deinit(&b);
 }
 
+static void test_one_large_reply_may_exceed_the_limit(void **state)
+{
+    struct bench b;
+    bench_init(&b);
+    b.clients[0].holder.reply_bytes = b.clients[SHARDS].holder.reply_bytes = 2 * LIMIT * BUDGET_STEP;
+    hold(&b, 0, 2 * LIMIT);
+    hold(&b, 1, LIMIT / 2);
+    deliver(&b);
+    assert_int_equal(b.evicted, 0);
+    hold(&b, SHARDS, 2 * LIMIT);
+    deliver(&b);
+    assert_int_equal(b.evicted, 1);
+    bench_deinit(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_largest_goes),
         cmocka_unit_test(test_a_shard_that_is_late),
+        cmocka_unit_test(test_one_large_reply_may_exceed_the_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -25,7 +25,8 @@ enum {
 /* May evict any connection of the shard, also this one. */
 static void count_memory(struct connection *c)
 {
-    size_t bytes = c->input.cap + c->arrived.cap + c->output.cap + c->request_bytes + connection_unsent_bytes(c);
+    c->holder.reply_bytes = c->output.cap + connection_unsent_bytes(c); /* front ends stop once it is backed up */
+    size_t bytes = c->input.cap + c->arrived.cap + c->request_bytes + c->holder.reply_bytes;
     budget_hold(c->all->budget, &c->holder, c->is_dropped ? 0 : bytes);
 }
 

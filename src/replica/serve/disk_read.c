@@ -42,7 +42,8 @@ struct disk_read {
     hlc_t read_ts;       /* 0: now */
     hlc_t newest;        /* of what is applied */
     bool done;
-    bool goes_on; /* it is not the first part of its range */
+    bool is_indivisible; /* its result is one value, or one page of a transaction */
+    bool goes_on;        /* it is not the first part of its range */
     enum status status;
     struct buf op, result;
     struct {
@@ -78,11 +79,15 @@ static void free_read(struct disk_read *d)
     mem_free(d);
 }
 
-/* In whole steps, rounded down: a small result touches nothing that threads share. */
+/* In whole steps, rounded down: a small result touches nothing that threads share.
+ *
+ * The quota shrinks near the memory limit, and a client can't ask for less than one value, or one page of a transaction. So those count
+ * as most of the quota at worst: they wait for each other, but are never too large. */
 static enum status make_room(void *ctx, uint64_t bytes)
 {
     struct disk_read *d = ctx;
     size_t size = MAX(bytes, d->result.n);
+    if (d->quota != NULL && d->is_indivisible) size = MIN(size, d->quota->limit / 4 * 3);
     if (d->room == ST_OK) d->room = quota_grow(d->quota, &d->held, size - size % LARGE_MIN);
     return d->room;
 }
@@ -93,6 +98,7 @@ static void on_worker(struct env_job *job)
     struct op op;
     bool ok = op_decode(buf_view(&d->op), &op);
     ASSERT(ok);
+    d->is_indivisible = txn_is_op(op.opcode) || op.opcode == KV_GET || op.opcode == KV_HGET || op.opcode == KV_GETRANGE;
     d->status = replica_run_read(&op, &d->view, d->read_ts, d->newest, &d->result);
     if (d->status == ST_NOT_READY) {
         d->disk.misses = DISK_MISSES_ALL_HEADS;

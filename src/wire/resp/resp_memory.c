@@ -94,6 +94,7 @@ void resp_memory_report(struct resp_conn *c)
     }
     c->holder.evict = on_evict;
     size_t output = c->out.cap + env_stream_queued(c->stream);
+    c->holder.reply_bytes = c->pending_count <= 1 ? output : 0; /* a pipeline can be sent in parts */
     budget_hold(c->door->config.budget, &c->holder, resp_memory_of_input(c) + resp_txn_bytes(c) + output);
 }
 
