@@ -53,6 +53,21 @@ enum status session_check_memory(const struct data_session *s, struct error *err
     return error_set(err, ST_OVERLOADED, "out of memory: the node is near its memory-limit");
 }
 
+size_t data_largest_value(const struct data *d)
+{
+    return d->shard->options.memory != NULL ? d->shard->options.memory->largest_value_bytes : SIZE_MAX;
+}
+
+/* Long strings are stored in pieces, but an element is one row. A compaction holds two copies of such a row for each of a dozen files or
+ * more, and two stores may compact at once. */
+enum status data_check_element(size_t largest_value_bytes, size_t bytes, struct error *err)
+{
+    enum { ELEMENT_PART = 8 };
+    if (bytes <= largest_value_bytes / ELEMENT_PART) return ST_OK;
+    return error_set(err, ST_TOO_LARGE, "an element has %zu bytes, and the nodes' --memory-limit allows %zu", bytes,
+                     largest_value_bytes / ELEMENT_PART);
+}
+
 /* ---- slots for pages ----
  *
  * A scan waits only while its shard has all of its own slots taken. So an answer is due there, whose slot then goes to a waiter. */

@@ -14,6 +14,11 @@ bool data_memory_is_exhausted(const struct data *d);
  * is about to hold much, and where it has run for long: the small ones go on, so that clients can end what they have begun. */
 enum status session_check_memory(const struct data_session *s, struct error *err);
 
+/* The largest row that a client may write: the memory of every node has room for it. */
+size_t data_largest_value(const struct data *d);
+/* ST_TOO_LARGE if that leaves no room for so large an element of a hash, a list or a stream. */
+enum status data_check_element(size_t largest_value_bytes, size_t bytes, struct error *err);
+
 /* A scan holds a slot while it has asked for a large page that has not arrived. No measurement shows such pages, and a thousand scans
  * may ask at once. So a node has only as many slots as pages of the largest size fit into its spare memory, and a few for each shard.
  * Scans wait for one in order. A holder waits for nothing but its answer. */

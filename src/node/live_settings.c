@@ -15,6 +15,7 @@
 #include "data/projects.h"
 #include "data/txn/deferred.h"
 #include "model/catalog/catalog_cluster_settings.h"
+#include "node/memory/largest_value.h"
 #include "node/memory/node_memory.h"
 #include "node/project/account_host.h"
 #include "node/removed_settings.h"
@@ -103,9 +104,12 @@ void live_settings_configure_router(struct shard *s)
 static void configure_front_ends(struct shard *s)
 {
     const struct node_options *o = &s->options;
+    size_t largest_bytes = largest_value_of_cluster(s);
+    if (s->index == 0) node_memory_account(s->node->memory)->largest_value_bytes = largest_bytes;
     if (s->resp != NULL)
-        resp_door_configure(s->resp, shard_places(s).clients, o->value_bytes_max, o->redirects, o->ordered_pipelines);
-    data_front_ends(s->data)->argument_bytes_max = o->value_bytes_max;
+        resp_door_configure(s->resp, shard_places(s).clients, o->value_bytes_max, largest_bytes, o->redirects,
+                            o->ordered_pipelines);
+    data_front_ends(s->data)->argument_bytes_max = MIN(o->value_bytes_max, largest_bytes);
     if (data_servers(s->data)->kafka != NULL)
         kafka_server_configure(data_servers(s->data)->kafka, o->auto_topics, o->kafka_session_ns);
     if (s->sql != NULL) s->sql->options.clients_max = o->clients_max;
@@ -213,7 +217,7 @@ static void apply_and_shed(struct shard *s)
 
 void live_settings_follow_catalog(struct shard *s)
 {
-    uint64_t digest = catalog_cluster_settings_digest(s->catalog);
+    uint64_t digest = catalog_cluster_settings_digest(s->catalog) ^ ~(uint64_t)largest_value_of_cluster(s);
     if (digest == s->live.stored_digest) return;
     s->live.stored_digest = digest;
     apply_and_shed(s);

@@ -26,7 +26,7 @@ struct live_settings {
     /* What was given to the running node, by setting_index. */
     bool is_overridden[NODE_SETTINGS_MAX];
     uint64_t overrides[NODE_SETTINGS_MAX];
-    uint64_t stored_digest; /* of the cluster's values that are in force */
+    uint64_t stored_digest; /* of the cluster's values that are in force, and of its largest value */
 };
 
 /* The row of a live setting, by its own name or that of Redis. */

@@ -14,6 +14,7 @@
 #include "env/file_cipher.h"
 #include "model/catalog/catalog_encryption.h"
 #include "node/init.h"
+#include "node/memory/largest_value.h"
 #include "node/memory/node_memory.h"
 #include "node/migrate/migrate.h"
 #include "node/pin_keeper.h"
@@ -168,6 +169,7 @@ static void on_tick(struct env_timer *timer)
         if (s->index == 0 && s->opened && !s->node->stopping) {
             replace_retire(s);
             shard_publish_networks(s);
+            largest_value_publish(s);
             redirect_splits_propose(s);
         }
     }

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "node/client_table_change.h"
+#include "node/memory/largest_value.h"
 #include "node/project/served.h"
 #include "node/shard_internal.h"
 #include "wire/cql/cql_server.h"
@@ -77,7 +78,7 @@ void shard_open_doors(struct shard *s)
     resp.count_users = users_count;
     resp.count_keys = shard_count_keys;
     resp.ctx = s;
-    resp_door_config_value_max(&resp, n->options.value_bytes_max);
+    resp_door_config_value_max(&resp, n->options.value_bytes_max, largest_value_of_cluster(s));
     s->resp = resp_door_new(&resp);
     data_use_multi(s->data, resp_door_multi(s->resp));
     struct http_door_options http = {.loop = s->loop,

@@ -29,7 +29,8 @@ struct row_cache_account {
 };
 
 struct memory_account {
-    uint64_t limit_bytes; /* 0: there is none */
+    uint64_t limit_bytes;               /* 0: there is none */
+    _Atomic size_t largest_value_bytes; /* see node/memory/largest_value.h */
     uint16_t stores;
     struct row_cache_account *row_caches; /* by store */
     struct engine_pool *engines;          /* NULL in the simulator, whose engine has no blocks */

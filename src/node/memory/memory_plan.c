@@ -135,3 +135,12 @@ uint64_t memory_freed_bytes_max(uint64_t limit_bytes, uint64_t resident_bytes)
     if (limit_bytes == 0 || resident_bytes <= limit_bytes / 2) return UINT64_MAX;
     return limit_bytes / (resident_bytes <= cache_mark(limit_bytes) ? 16 : 256);
 }
+
+/* The client's node holds a row up to eight times, if it has a replica too. The other third of the room is for memtables, and for what
+ * the caches and the allocator have yet to give up. The smallest limit still has room for a document of MongoDB. */
+size_t memory_largest_value(uint64_t limit_bytes)
+{
+    enum { IDLE_NODE_BYTES = 64 << 20, COPIES = 12, LEAST_BYTES = 16 << 20, FRAMING_BYTES = 128 << 10 };
+    if (limit_bytes == 0) return SIZE_MAX;
+    return MAX(less(limit_bytes, IDLE_NODE_BYTES) / COPIES, LEAST_BYTES) + FRAMING_BYTES;
+}

@@ -55,6 +55,9 @@ void memory_plan(const struct memory_state *state, struct memory_plan *out);
 /* How much freed memory the allocator may keep. UINT64_MAX: any amount, so nobody need look. */
 uint64_t memory_freed_bytes_max(uint64_t limit_bytes, uint64_t resident_bytes);
 
+/* The largest row or command that a node with this limit has room for. SIZE_MAX if there is no limit. */
+size_t memory_largest_value(uint64_t limit_bytes);
+
 /* One of several caches that share a total. */
 struct cache_claim {
     uint64_t needed_bytes, cap_bytes;

@@ -377,6 +377,7 @@ struct node_memory *node_memory_new(struct node *n, struct env_loop *first_loop)
     env_timer_init(first_loop, &m->timer, on_timer);
     set_caps(&m->state, n);
     m->account.limit_bytes = m->state.limit_bytes;
+    m->account.largest_value_bytes = memory_largest_value(m->state.limit_bytes);
     measure(m);
     limit_work(n, m->state.cap_bytes);
     n->share_uses = share_uses_new(&n->query_budget); /* while that has its caps */

@@ -7,6 +7,7 @@
  *   target   table (be32) | key
  *   note     enum command_kind u8 | the op's body */
 #include "base/mem.h"
+#include "data/memory_pressure.h"
 #include "data/txn/deferred.h"
 #include "data/txn/key_reads.h"
 #include "model/catalog/catalog.h"
@@ -156,6 +157,8 @@ static bool check_limits(struct model_call *call, const struct key_write *write)
                         show_key(write->key).text);
     if (table->is.retention_ms != 0) txn_keep_own_timestamp(call->txn->data);
     enum status st = demands_check(&demands, table, &call->txn->data_error);
+    if (st == ST_OK && write->kind != SET)
+        st = data_check_element(data_largest_value(data), bytes, &call->txn->data_error);
     return model_ok(call, st == ST_DENIED ? ST_TOO_LARGE : st);
 }
 

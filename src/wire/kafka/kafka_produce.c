@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "data/batcher.h"
 #include "data/clock.h"
+#include "data/memory_pressure.h"
 #include "data/shares.h"
 #include "topic/attached.h"
 #include "topic/gathering.h"
@@ -178,6 +179,8 @@ static struct queued_batch *prepare(struct kafka_request *request, const struct 
         refuse(request, partition, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, "the topic has no such partition");
     } else if ((int64_t)partition->records.n > topic_setting_number(&topic->settings, TOPIC_MAX_MESSAGE_BYTES)) {
         refuse(request, partition, KAFKA_MESSAGE_TOO_LARGE, "the batch is larger than the topic's max.message.bytes");
+    } else if (partition->records.n > data_largest_value(request->server->data)) {
+        refuse(request, partition, KAFKA_MESSAGE_TOO_LARGE, "the batch is larger than the nodes' memory-limit allows");
     } else if (message->acks == ALL_ACKS && topic_setting_number(&topic->settings, TOPIC_MIN_INSYNC_REPLICAS) > 1 &&
                topic_replica_count(request->server->data, topic->table) == 1) {
         refuse(request, partition, KAFKA_NOT_ENOUGH_REPLICAS, "there are fewer replicas than min.insync.replicas");

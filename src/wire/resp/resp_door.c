@@ -48,13 +48,14 @@ void resp_door_config_init(struct resp_door_config *c)
     };
 }
 
-void resp_door_config_value_max(struct resp_door_config *c, size_t value_max)
+void resp_door_config_value_max(struct resp_door_config *c, size_t value_max, size_t memory_max)
 {
-    c->limits.bulk_max = value_max;
+    c->limits.memory_max = memory_max;
+    c->limits.bulk_max = MIN(value_max, memory_max);
     c->limits.command_max = MAX(64u << 20, value_max + (1u << 20));
 }
 
-void resp_door_configure(struct resp_door *d, size_t clients_max, size_t value_max, bool redirects,
+void resp_door_configure(struct resp_door *d, size_t clients_max, size_t value_max, size_t memory_max, bool redirects,
                          bool ordered_pipelines)
 {
     for (; d != NULL; d = d->next) {
@@ -62,7 +63,7 @@ void resp_door_configure(struct resp_door *d, size_t clients_max, size_t value_m
         d->config.clients_max = clients_max;
         d->config.redirects = redirects;
         d->config.ordered_pipelines = ordered_pipelines;
-        resp_door_config_value_max(&d->config, value_max);
+        resp_door_config_value_max(&d->config, value_max, memory_max);
         /* A command that is half read must still pass. */
         d->config.limits.command_max = MAX(d->config.limits.command_max, command_max);
     }

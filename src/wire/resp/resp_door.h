@@ -75,8 +75,9 @@ struct resp_door_config {
 /* The defaults; gate must be set by the caller. */
 void resp_door_config_init(struct resp_door_config *c);
 
-/* Sets the largest value, and with it what has to hold one: a command's bytes, and a reply that waits to be read. */
-void resp_door_config_value_max(struct resp_door_config *c, size_t value_max);
+/* Sets the largest value, and with it what has to hold one: a command's bytes, and a reply that waits to be read. No
+ * value, command or transaction may be larger than `memory_max`, which the nodes' memory has room for. */
+void resp_door_config_value_max(struct resp_door_config *c, size_t value_max, size_t memory_max);
 
 struct map;
 
@@ -99,7 +100,7 @@ void resp_door_close_all(struct resp_door *d);
 /* To be called about ten times a second: looks after clients that are slow to read or to send. */
 void resp_door_tick(struct resp_door *d);
 /* Changes what may be changed while it runs. Connections that are open, and values that are stored, stay. */
-void resp_door_configure(struct resp_door *d, size_t clients_max, size_t value_max, bool redirects,
+void resp_door_configure(struct resp_door *d, size_t clients_max, size_t value_max, size_t memory_max, bool redirects,
                          bool ordered_pipelines);
 void resp_door_deliver(struct resp_door *d, const struct mesh_frame *f); /* MESH_REDIS */
 /* A partition of the table that this shard leads has removed a key, or fields of it, by itself. t may be NULL. */

@@ -6,6 +6,7 @@
 #include "table/place.h"
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/command_build.h"
+#include "wire/resp/elements.h"
 #include "wire/resp/resp_across.h"
 #include "wire/resp/resp_flush.h"
 #include "wire/resp/resp_internal.h"
@@ -258,6 +259,18 @@ static bool beyond_limits(struct resp_conn *c, const struct demands *d)
     return true;
 }
 
+/* True: the error is written. */
+static bool has_too_large_element(struct resp_conn *c, const struct command *command, const struct bytes *argv,
+                                  size_t argc)
+{
+    struct error err;
+    enum status st = elements_check(c->door->config.limits.memory_max, command, argv, argc, &err);
+    if (st == ST_OK) return false;
+    if (c->txn != NULL) resp_txn_spoil(c);
+    resp_put_status(resp_conn_out(c), true, st, err.text);
+    return true;
+}
+
 /* Does the table say no: is it full, are there too many arguments, is one larger than it allows, or what the session has seen lost? Then
  * the error is written. */
 static bool refused(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
@@ -277,6 +290,7 @@ static bool refused(struct resp_conn *c, const struct command *command, const st
                         .grows = may_grow(command, argv, argc),
                         .default_level = !c->session.own && c->session.once == NULL};
     for (size_t i = 1; i < argc; i++) d.argument_bytes = MAX(d.argument_bytes, argv[i].n);
+    if (has_too_large_element(c, command, argv, argc)) return true;
     demands_add(&c->demands, &d);
     return (c->full != 0 || c->value_max != 0) && beyond_limits(c, &d);
 }

@@ -109,6 +109,9 @@ static enum resp_parsed array_step(struct resp_parser *p, struct bytes in)
             case LINE_OK: break;
             }
             if (n < 0 || (uint64_t)n > RESP_BULK_MAX) return broken(p, "invalid bulk length");
+            if (p->limits->memory_max != 0 && p->at + (size_t)n > p->limits->memory_max)
+                return broken(p, "command larger than the nodes' --memory-limit allows (%zu bytes)",
+                              p->limits->memory_max);
             if ((uint64_t)n > p->limits->bulk_max)
                 return broken(p, "invalid bulk length: more than --value-max (%zu bytes)", p->limits->bulk_max);
             if (p->at + (size_t)n + 2 > p->limits->command_max)

@@ -25,6 +25,7 @@ struct resp_limits {
     size_t args_max;    /* <= RESP_ARGS_MAX */
     size_t bulk_max;    /* bytes of one argument */
     size_t command_max; /* bytes of one command with its framing */
+    size_t memory_max;  /* the same, as far as the nodes' memory has room for it; 0: any */
 };
 
 enum resp_parsed {

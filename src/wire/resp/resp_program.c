@@ -6,6 +6,7 @@
 #include "data/shares.h"
 #include "env/stall.h"
 #include "wire/resp/command_build.h"
+#include "wire/resp/elements.h"
 #include "wire/resp/resp_notify.h"
 #include "wire/resp/resp_peers.h"
 #include "wire/resp/tracking/tracking.h"
@@ -131,6 +132,7 @@ static bool beyond_limits(struct resp_program *p, const struct command *command,
     enum status st = table != NULL ? demands_check(&demands, table, &err) : ST_OK;
     if (st == ST_OK && demands.argument_bytes > p->door->config.limits.bulk_max)
         st = error_set(&err, ST_TOO_LARGE, "an argument is longer than %zu bytes", p->door->config.limits.bulk_max);
+    if (st == ST_OK) st = elements_check(p->door->config.limits.memory_max, command, argv, argc, &err);
     if (st != ST_OK) resp_put_status(out, true, st, err.text);
     return st != ST_OK;
 }

@@ -216,6 +216,12 @@ void resp_txn_queue(struct resp_conn *c, const struct command *command, const st
         return;
     }
     if (q.op) t->args += argc - 1;
+    size_t bytes = t->bytes.n;
+    for (size_t i = 0; i < argc; i++) bytes += argv[i].n;
+    if (cfg->limits.memory_max != 0 && bytes > cfg->limits.memory_max) {
+        refuse(c, "ERR not executed: the transaction is larger than the nodes' --memory-limit allows");
+        return;
+    }
     if (t->count >= cfg->txn_commands_max || t->bytes.n > cfg->limits.command_max || t->args > cfg->data_args_max) {
         refuse(c, "ERR not executed: the transaction is too large");
         return;

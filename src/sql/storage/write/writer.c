@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "data/changes/changes.h"
+#include "data/memory_pressure.h"
 #include "scalar/value/scalar.h"
 #include "sql/catalog/compatible_changes.h"
 #include "sql/catalog/indexes/exclusions.h"
@@ -313,9 +314,21 @@ static bool has_drawn_key(struct table_writer *writer, const struct value *value
            sequence_has_just_given(writer->txn, values[primary->keys[0].column].i);
 }
 
+/* Before the row is copied for the first time. */
+static bool check_nodes_have_room(const struct table_writer *writer, const struct value *values, struct sql_error *err)
+{
+    size_t bytes = 0, bytes_max = data_largest_value(data_of(writer->txn->data));
+    for (size_t i = 0; bytes_max != SIZE_MAX && i < writer->table->column_count; i++) bytes += values[i].n;
+    if (bytes <= bytes_max || writer->only_copies) return true;
+    sql_error_set(err, "54000", "row is too big for the nodes' memory-limit: size %zu, maximum size %zu", bytes,
+                  bytes_max);
+    return sql_hint(err, "A row may take about a twelfth of the smallest --memory-limit of the cluster's nodes.");
+}
+
 static bool add_new_row(struct table_writer *writer, const struct row_change *change, struct sql_error *err)
 {
     bool has_primary = relation_primary(writer->table) != NULL, replaces = false;
+    if (!check_nodes_have_room(writer, change->values, err)) return false;
     buf_clear(&writer->row);
     row_stamp_put(writer->stamp, &writer->row);
     row_encode(writer->table, change->values, &writer->row);
@@ -353,6 +366,7 @@ bool writer_store(struct table_writer *writer, const struct row_change *change, 
     if (writer->random_column != NULL) across_spare_random(txn, first_pending, writer->random_column);
     if (table->move.storage_id != 0 && !move_keep(txn, table, old, new_row, &writer->scratch, err)) return false;
     if (!journaling_note_row(writer, change, taken_at, err)) return false;
+    buf_clear_keep(&writer->row, 1 << 20);
     txn->storage->rows_removed += old != NULL;
     txn->storage->rows_deleted += values == NULL;
     writer->net_rows += (values != NULL) - (old != NULL);
