@@ -53,6 +53,8 @@ enum status session_check_memory(const struct data_session *s, struct error *err
     return error_set(err, ST_OVERLOADED, "out of memory: the node is near its memory-limit");
 }
 
+void session_free_results(struct data_session *s) { results_clear(&s->results); }
+
 size_t data_largest_value(const struct data *d)
 {
     return d->shard->options.memory != NULL ? d->shard->options.memory->largest_value_bytes : SIZE_MAX;

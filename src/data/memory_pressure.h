@@ -14,6 +14,9 @@ bool data_memory_is_exhausted(const struct data *d);
  * is about to hold much, and where it has run for long: the small ones go on, so that clients can end what they have begun. */
 enum status session_check_memory(const struct data_session *s, struct error *err);
 
+/* Frees the values that the session's last call has lent out, so that an idle session holds none. */
+void session_free_results(struct data_session *s);
+
 /* The largest row that a client may write: the memory of every node has room for it. */
 size_t data_largest_value(const struct data *d);
 /* ST_TOO_LARGE if that leaves no room for so large an element of a hash, a list or a stream. */

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "data/backends.h"
+#include "data/memory_pressure.h"
 #include "data/projects.h"
 #include "data/read_only.h"
 #include "data/shares.h"
@@ -374,6 +375,8 @@ char sql_session_ready(struct sql_session *session)
     statement_log_forget(session);
     catalog_end_statement(session->txn);
     if (serves_client(session)) arena_reset(&session->txn->arena);
+    session_free_results(session->txn->data);
+    session_free_results(session->txn->side);
     kept_settle(session);
     if (block != BLOCK_NONE && !has_running_portal(session)) txn_end_reading(session->txn->data);
     if (block == BLOCK_NONE) session->transaction.timed = false;
