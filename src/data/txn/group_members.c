@@ -37,7 +37,7 @@ static const struct { size_t offset, size; } shareable_fields[] = {
     FIELD(writes), FIELD(checks.ranges), FIELD(checks.guards), FIELD(deferred), FIELD(journal), FIELD(priority), FIELD(written),
     FIELD(locks.need_confirming), FIELD(locks.unconfirmed), FIELD(beat), FIELD(commit.feeds_changes),
     /* What stays with the member, or is made anew by the group's commit. */
-    FIELD(data), FIELD(options), FIELD(optimistic), FIELD(owner), FIELD(attempt), FIELD(began_ns), FIELD(tables),
+    FIELD(data), FIELD(options), FIELD(optimistic), FIELD(owner), FIELD(attempt), FIELD(began_ns), FIELD(tables), FIELD(process_id),
     FIELD(sequence), FIELD(key), FIELD(key_writes), FIELD(appends), FIELD(commit.unresolved), FIELD(failure),
     FIELD(locks.values), FIELD(locks.patch_bases), FIELD(locks.watch), FIELD(locks.grants), FIELD(locks.promised),
     /* What has served its statements. */
