@@ -56,6 +56,8 @@ enum cluster_feature {
     FEATURE_RANGE_STAMPS = CLUSTER_VERSION_7,     /* a backup asks which ranges of keys have changed */
     FEATURE_LONG_VALUES = CLUSTER_VERSION_7,      /* a scan reads only the long values that it needs */
     FEATURE_RECLAIMED_SPACE = CLUSTER_VERSION_7,  /* a table's replicas compact on request */
+    FEATURE_PIECE_PARTS = CLUSTER_VERSION_7,      /* a large prepared piece is stored in parts */
+    FEATURE_STANDBY_CLONES = CLUSTER_VERSION_7,   /* a standby clones a branch's rows from their relatives */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */

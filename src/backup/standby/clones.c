@@ -39,10 +39,7 @@ enum {
 };
 
 /* A runner of an earlier version would take a claimed table for empty. */
-bool standby_may_clone(const struct standby *s)
-{
-    return gate_cluster_version(s->gate) >= CLUSTER_VERSION_7; /* FEATURE_STANDBY_CLONES */
-}
+bool standby_may_clone(const struct standby *s) { return gate_has_feature(s->gate, FEATURE_STANDBY_CLONES); }
 
 /* ---- relatives ---- */
 

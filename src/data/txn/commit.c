@@ -455,8 +455,7 @@ static bool needs_parts(const struct commit *c, const struct piece *piece)
 {
     const struct data *d = c->txn->data;
     bool is_sampled = d->shard->options.few_intents && (c->txn->attempt + piece->items.n) % 4 == 0;
-    return (piece->items.n > WHOLE_PIECE_BYTES || is_sampled) &&
-           gate_has_feature(d->gate, CLUSTER_VERSION_7 /* FEATURE_PIECE_PARTS */);
+    return (piece->items.n > WHOLE_PIECE_BYTES || is_sampled) && gate_has_feature(d->gate, FEATURE_PIECE_PARTS);
 }
 
 static void build_prepare(struct commit *c, const struct piece *piece, struct call *call)
