@@ -38,6 +38,7 @@ add_compile_options($<$<AND:$<BOOL:${CAIRN_X86_64}>,$<C_COMPILER_ID:GNU>>:-mstri
 add_compile_options($<$<C_COMPILER_ID:GNU>:-fzero-init-padding-bits=all>)
 # With its assertions on, std::string is also compiled in, so the packages run with Debian's older libstdc++.
 add_compile_definitions(_GNU_SOURCE $<$<COMPILE_LANGUAGE:CXX>:_GLIBCXX_ASSERTIONS>)
+add_link_options(LINKER:--build-id) # which the report of a crash names
 if(CAIRN_SANITIZE)
   add_compile_options(-fsanitize=${CAIRN_SANITIZE} -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${CAIRN_SANITIZE})
