@@ -90,7 +90,7 @@ COMMANDS = [
     ("ANALYZE {s}.t", set()),
     ("VACUUM FULL {s}.t", set()),
     ("CLUSTER {s}.t USING t_pkey", set()),
-    ("ALTER TABLE {s}.t ALTER n TYPE bigint", {"index_key", "index_predicate"}),
+    ("ALTER TABLE {s}.t ALTER n TYPE numeric", {"index_key", "index_predicate"}),
     ("ALTER TABLE {s}.t ADD noise float8 DEFAULT random()", {"index_key", "generated"}),
     ("ALTER TABLE {s}.t ADD CONSTRAINT later CHECK ({s}.who('check', id)) NOT VALID; "
      "ALTER TABLE {s}.t VALIDATE CONSTRAINT later", {"check"}),

@@ -39,7 +39,8 @@ ROUTES = {
                      "DELETE /api/repartition", "POST /api/tenants", "DELETE /api/tenants", "POST /api/salted",
                      "DELETE /api/salted"], OWN),
     **dict.fromkeys([f"POST /api/{name}" for name in """
-        init nodes/decommission nodes/drain nodes/undrain moves/pause moves/resume moves/cancel moves/rate recover/meta
+        init nodes/decommission nodes/drain nodes/undrain moves/pause moves/resume moves/cancel moves/rate
+        moves/min-rate recover/meta
         recover settings partitions/split partitions/unsplit partitions/merge partitions/unmerge checkpoints
         users/create users/drop users/grant users/revoke users/password users/key users/drop-key users/share
         users/drop-share
