@@ -169,6 +169,8 @@ static bool choose_retyping(struct ddl *ddl, const struct relation *old, int pos
     const struct column *was = &old->columns[position];
     bool keeps = true;
     *out = CONVERTS;
+    /* That asks for a rewrite, which is how keys and values of older releases are brought up to date. */
+    if (using != NULL && has_same_type(was, column)) return true;
     if (using != NULL && !only_casts_column(ddl, column, using, &keeps)) return false;
     if (!keeps || was->collation != column->collation) return true;
     if (has_room_for_values(was, column)) *out = KEEPS_MEANING;
