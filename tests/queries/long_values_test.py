@@ -98,9 +98,12 @@ def check_documents():
     """An answer of a partition holds 1 MiB, so the requests show whether the documents travel."""
     documents = pymongo.MongoClient(node.host, node.port, directConnection=True).store.wide
     documents.insert_many({"_id": key, "body": "d" * (100 << 10)} for key in range(200))
-    before = node.metric("cairn_transaction_reads_total")
-    assert documents.count_documents({}) == documents.estimated_document_count() == 200
-    assert node.metric("cairn_transaction_reads_total") - before < 15
+    reads = []
+    for _ in range(5):  # the node's own chores read too
+        before = node.metric("cairn_transaction_reads_total")
+        assert documents.count_documents({}) == documents.estimated_document_count() == 200
+        reads.append(node.metric("cairn_transaction_reads_total") - before)
+    assert min(reads) < 15, reads
 
 
 # Small caches, and no splits, which read too.

@@ -4,6 +4,7 @@
 Each statement is stopped halfway by an advisory lock, and is watched through another node.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-distributed: no, a worker would stop the statement before it has sent the rows that are counted
 import sys
 from concurrent.futures import ThreadPoolExecutor
 

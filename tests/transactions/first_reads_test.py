@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """In a split database, a statement whose first read takes its snapshot sees one moment, and fails no client."""
 # SPDX-License-Identifier: Apache-2.0
+# test-distributed: no, a distributed query asks for its snapshot
 # test-retry: no, it checks invariants
 import sys
 import threading
