@@ -245,6 +245,7 @@ static void judge_level(const struct history *h, struct sim_levels_runs *runs)
 {
     struct history_sum sum = {0};
     FILE *nowhere = fopen("/dev/null", "w");
+    ASSERT(nowhere != NULL);
     bool ok = history_check(h, &sum, nowhere);
     fclose(nowhere);
     runs->judged += ok ? sum.given_up == 0 : 1;

@@ -26,7 +26,7 @@ look() {
         key=$seen/$({ echo "$common" "$file"; with_headers "$file"; } | sha256sum | cut -c1-40)
         [[ -e $key ]] && continue
         [[ $file =~ (_test|_fuzz|_test_util|/testing/.*)\.c$ || $file == tests/* || $file == bench/* ]] &&
-            checks=-clang-analyzer-*,-cert-err34-c,-cert-env33-c,-readability-inconsistent-declaration-parameter-name || checks=
+            checks=-clang-analyzer-*,-cert-err34-c,-bugprone-unchecked-string-to-number-conversion,-cert-env33-c,-readability-inconsistent-declaration-parameter-name || checks=
         clang-tidy-22 -p build/clang --quiet ${checks:+"--checks=$checks"} --extra-arg=-Xclang --extra-arg=-analyzer-config \
             --extra-arg=-Xclang --extra-arg=max-nodes=40000 "$file" 2> >(grep -v 'warnings\? .*generated\|^Suppressed\|^Use -header' >&2) || return 1
         touch "$key"

@@ -7,6 +7,6 @@
 
 #include "base/bytes.h"
 
-void shard_compact(void *shard, struct bytes question, struct buf *answer);
+void shard_compact(void *shard, struct bytes question, struct buf *out);
 
 #endif

@@ -49,7 +49,7 @@ struct shrink_outcome {
 };
 
 /* Starts the order, unless it is known. One that is not asked about for some seconds is given up. */
-struct shrink_outcome host_shrink(struct host *h, const struct shrink_order *order);
+struct shrink_outcome host_shrink(struct host *h, const struct shrink_order *asked);
 
 /* ---- for the store ---- */
 

@@ -209,7 +209,7 @@ static struct load_cut cut_of(struct ordered_load load)
     return cut;
 }
 
-static bool is_before(const struct point *at, char table) { return at->n == 1 && at->unit[0] == table; }
+static bool is_before(const struct point *at, char table) { return at->n == 1 && at->unit[0] == (uint8_t)table; }
 
 static bool cuts_between_tables(void)
 {
