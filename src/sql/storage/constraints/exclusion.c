@@ -338,7 +338,7 @@ bool exclusion_needs_check(struct sql_txn *txn, const struct relation *table, co
 static bool check_together(struct check *check, const struct table_row *rows, size_t count)
 {
     struct table_scan *scans[BATCH_ROWS] = {0};
-    const struct value *keys[BATCH_ROWS];
+    const struct value *keys[BATCH_ROWS] = {0};
     size_t keys_size = check->index->key_count * sizeof *check->keys;
     bool ok = true;
     for (size_t i = 0; ok && i < count; i++) {

@@ -106,7 +106,7 @@ bool segment_compare_versions(struct segment_scan *scan, struct buf *out_keys, e
 /* Sets scan->changes for all keys but scan->own_keys. WRITTEN_UNKNOWN: the segment is not worth bringing up to date. */
 bool segment_catch_up(struct segment_scan *scan, enum written_outcome *out, struct sql_error *err);
 /* Adds the rows of these keys, each lp, to scan->changes, as the transaction sees them, unless they take too much memory. */
-bool segment_lay_over(struct segment_scan *scan, struct bytes keys, bool *out_fits, struct sql_error *err);
+bool segment_lay_over(struct segment_scan *scan, struct bytes listed, bool *out_fits, struct sql_error *err);
 size_t segment_changes_max(const struct cached_segment *segment); /* with more, a scan of rows costs less */
 
 /* ---- segment_build.c ---- */
