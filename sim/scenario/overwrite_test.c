@@ -89,7 +89,7 @@ static void wait_for(struct world *w, struct talk *t, size_t bytes)
     assert_true(t->got >= bytes);
 }
 
-static bool has_flushed;
+static enum status flushed; /* ST_NOT_READY: the flush has yet to return */
 
 static void flush(void *ctx)
 {
@@ -97,21 +97,19 @@ static void flush(void *ctx)
     enum status st = ST_BUSY;
     for (unsigned i = 0; i < 100 && st != ST_OK; i++) st = rows_flush(h->rows, NULL); /* the twin refuses some */
     assert_int_equal(st, ST_OK);
-    st = engine_flush(h->engine, NULL);
-    has_flushed = st == ST_OK;
-    assert_true(has_flushed || st == ST_BUSY); /* a worker has the twin's file */
+    flushed = engine_flush(h->engine, NULL);
 }
 
 /* All is on the disk, nothing in memory; both clients are connected. */
 static void begin_anew(struct world *w, struct sim_cluster *c, struct talk *t)
 {
     struct sim_server *s = &c->servers[0];
-    has_flushed = false;
-    for (unsigned i = 0; !has_flushed; i++) {
-        assert_true(i < 100);
+    do {
+        flushed = ST_NOT_READY;
         world_call(world_loop(s->machine, 0), flush, s->node->shards[0].hosts[0]);
-        world_run(w, 100 * NS_PER_MS);
-    }
+        while (flushed == ST_NOT_READY) world_run(w, 100 * NS_PER_MS);
+    } while (flushed == ST_BUSY); /* a worker had the twin's file */
+    assert_int_equal(flushed, ST_OK);
     server_crash(s, SIM_KILL);
     server_restart_later(s, NS_PER_MS);
     world_run(w, 50 * NS_PER_MS);

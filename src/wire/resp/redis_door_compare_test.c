@@ -189,8 +189,9 @@ static void test_commands_cover_the_door(void **state)
                                        "config",
                                        "cluster",
                                        "object",
-                                       "table",   /* it closes; containers */
-                                       "changes", /* cmd_changes_test.c: it needs a clock that moves */
+                                       "table",         /* it closes; containers */
+                                       "changes",       /* cmd_changes_test.c: it needs a clock that moves */
+                                       "table|compact", /* tests/node/full/dead_rows_test.py: it needs stores */
                                        "siblings",
                                        "conflicts",
                                        "resolve", /* resp_multi_test.c: of multi tables */
