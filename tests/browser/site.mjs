@@ -7,7 +7,7 @@ import { launch } from './browser.mjs';
 const FOUND_BY = {
   '40003': 'reference/errors.html',
   'replace dead node': 'operations/nodes.html',
-  'memory-limit': 'operations/deploy.html',
+  'decommission': 'operations/nodes.html',
 };
 
 const browser = await launch();

@@ -152,7 +152,8 @@ def they_return_from_copies(cluster, client):
         kept += append(client, "kept", 2)
         archived, moment = list(kept), next_second()
         archiver.wait_for(moment)
-    for options, wanted in ([], archived[:2]), (["--at", time_text(moment)], archived):
+    backup, = (manifest.name for manifest in (place / "manifests").iterdir())
+    for options, wanted in ([backup], archived[:2]), (["--at", time_text(moment)], archived):
         with Cluster(sys.argv[1], options=OPTIONS) as other:
             cairn(other.nodes[0], "backup", "restore", "--from", place, *options)
             assert consumed(other.nodes[0], "kept") == wanted
