@@ -91,8 +91,9 @@ void account_close(struct data *d)
     account_unref(all, CONTAINER_OF(d->account, struct counted_account, account));
     bool is_last = all->of_project.count == 0;
     mutex_unlock(all->mutex);
-    ASSERT(map_get(&shard->cached, d->project) == NULL);
+    /* Plans may still be cached under this project's id: one whose drop was undone is served again before this is freed. */
     if (d->project != PROJECT_DEFAULT) return;
+    ASSERT(shard->cached.count == 0);
     ASSERT(shard->groups.count == 0);
     map_deinit(&shard->cached);
     map_deinit(&shard->groups);

@@ -353,6 +353,7 @@ static bool check_together(struct check *check, const struct table_row *rows, si
     for (size_t i = 0; i < count; i++) {
         if (!ok) table_scan_close(scans[i]);
         if (!ok || scans[i] == NULL) continue;
+        ASSERT(keys[i] != NULL);
         check->row_key = rows[i].key;
         memcpy(check->keys, keys[i], keys_size);
         ok = search(check, scans[i]);
