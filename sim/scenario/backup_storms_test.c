@@ -970,7 +970,7 @@ static void planted_bugs_are_caught(void **state)
         "archive_lets_chunks_go",        "archive_shares_names",         "archive_ignores_overlaps",
         "backup_misses_prepared_writes", "backup_trusts_memos",          "archive_claims_early",
         "archive_leaves_chunk_behind",   "backup_lists_rows_once",       "backup_misses_deletions",
-        "backup_heeds_one_layer"};
+        "backup_heeds_one_layer",        "backup_forgets_moved_changes"};
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
         uint64_t seed = bugs[i][0] == 'a' ? FIRST_ARCHIVE_SEED : 1, end = seed + 2 * SEEDS;
         while (seed < end && !caught(bugs[i], run_seed, seed)) seed++;

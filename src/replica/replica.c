@@ -79,8 +79,8 @@ void replica_encode_applied(const struct replica *r, struct buf *out)
     }
     /* A new member that is fed from the log's beginning has none until it applies its first one. */
     bool led = loss_keeps_led(r);
-    bool has_stamp = r->host !=
-                     NULL; /* a row that is made for a snapshot or a restore has none, and is read as just written */
+    /* A row that is made for a restore has no stamp, and is read as just written. */
+    bool has_stamp = r->host != NULL || r->write_stamp != 0;
     buf_put_u8(out, (uint8_t)((r->applied_config.n != 0 ? APPLIED_CONFIG : 0) | (led ? APPLIED_LED : 0) |
                               (r->is_copy ? APPLIED_COPY : 0) | (has_stamp ? APPLIED_STAMP : 0)));
     if (led) buf_put_u64(out, r->loss.led_last);

@@ -58,6 +58,7 @@ def scattered_rows_cost_the_same_at_two_sizes():
     shop("CREATE TABLE items (id int PRIMARY KEY, n int, body text)", "CREATE INDEX ON items (n)")
     for first, last in ((1, 2000), (2001, 8000)):
         add_items(first, last)
+        create()  # which waits for a large commit's last pieces; those that are written during a backup are listed
         create("--full")
         shop(f"UPDATE items SET n = n + 1 WHERE id % {last // CHANGES} = 0")
         check_cost(f"updates of {last} rows", CHANGES * ROW_BYTES)
@@ -122,12 +123,13 @@ def partitions(table):
     return [each["id"] for each in status["partitions"] if each["table"] == table_id]
 
 
-def splits_and_merges_cost_nothing():
+def splits_moves_and_merges_cost_nothing():
     client = keys_client(node, "keys")
     create()
-    for verb, count in (("split", 3), ("merge", 2), ("merge", 1)):
+    # Both merges first move a replica to the other store. It has been split, so that takes a snapshot.
+    for verb, which, count in (("split", 1, 3), ("merge", 0, 2), ("merge", 0, 1)):
         client.mset({number: verb for number in random.sample(range(2000), CHANGES)})
-        cairn(node, "partition", verb, partitions("keys")[0])
+        cairn(node, "partition", verb, partitions("keys")[which])
         wait_until(lambda: len(partitions("keys")) == count, f"the {verb} is done")
         client.delete(*random.sample(range(2000), 10))
         check_cost(f"a {verb}", 0)
@@ -194,7 +196,7 @@ with Cluster(sys.argv[1], 0, aged=False) as cluster:
     node.wait_ready()
     the_count_of_keys_is_right()
     keys_of_every_type()
-    splits_and_merges_cost_nothing()
+    splits_moves_and_merges_cost_nothing()
     layers_stay_few_and_old_ones_go()
     a_damaged_layer_is_found_and_replaced()
     scattered_rows_cost_the_same_at_two_sizes()

@@ -167,7 +167,7 @@ enum status data_export(struct data_session *s, const struct data_export *reques
     return call_export(s, request, request->keys_only ? TXN_FLAG_KEYS_ONLY : 0, out, err);
 }
 
-/* Another replica may lead by now, or the pages may be gone. Then the changes are not known. */
+/* It appends nothing if another replica leads by now, or if the pages are gone. */
 static enum status read_change_pages(struct data_session *s, struct data_export request, const struct point *at,
                                      const struct change_pages *pages, struct buf *out, struct error *err)
 {
@@ -183,7 +183,7 @@ static enum status read_change_pages(struct data_session *s, struct data_export 
 }
 
 static enum status put_changes(struct data_session *s, const struct data_export *request, const struct point *at,
-                               struct reader answer, struct buf *out, struct error *err)
+                               struct reader answer, struct buf *out, bool *out_lost_pages, struct error *err)
 {
     hlc_t stamp = reader_varint(&answer);
     uint64_t keys = reader_varint(&answer);
@@ -196,12 +196,13 @@ static enum status put_changes(struct data_session *s, const struct data_export 
     if (answer.failed) return ST_OK;
     if (pages.first == pages.end) buf_put_u8(out, 1);
     else st = read_change_pages(s, *request, at, &pages, out, err);
-    if (out->n != known_at) buf_put_bytes(out, reader_bytes(&answer, reader_left(&answer)));
+    *out_lost_pages = out->n == known_at;
+    if (!*out_lost_pages) buf_put_bytes(out, reader_bytes(&answer, reader_left(&answer)));
     return st;
 }
 
-enum status data_export_stamp(struct data_session *s, const struct data_export *request, struct buf *out,
-                              struct error *err)
+static enum status ask_for_stamp(struct data_session *s, const struct data_export *request, struct buf *out,
+                                 bool *out_lost_pages, struct error *err)
 {
     struct buf answer = {0};
     struct export_position from;
@@ -211,13 +212,25 @@ enum status data_export_stamp(struct data_session *s, const struct data_export *
     struct reader in = reader_of(buf_view(&answer));
     bool has_whole_range = reader_u8(&in) != 0;
     if (has_whole_range && has_question) {
-        st = put_changes(s, request, &from.at, in, out, err);
+        st = put_changes(s, request, &from.at, in, out, out_lost_pages, err);
     } else if (has_whole_range) {
         hlc_t stamp = reader_varint(&in);
         if (reader_done(&in) && stamp <= request->ts) buf_put_varint(out, stamp);
     }
     buf_deinit(&answer);
     return st;
+}
+
+/* A new leader has pages of its own, so it is asked from the start. */
+enum status data_export_stamp(struct data_session *s, const struct data_export *request, struct buf *out,
+                              struct error *err)
+{
+    size_t start = out->n;
+    bool lost_pages = false;
+    enum status st = ask_for_stamp(s, request, out, &lost_pages, err);
+    if (st != ST_OK || !lost_pages) return st;
+    out->n = start;
+    return ask_for_stamp(s, request, out, &lost_pages, err);
 }
 
 /* ---- import ---- */

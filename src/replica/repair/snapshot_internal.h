@@ -27,13 +27,15 @@
  * Rows:     lp key, lp value, …
  * Header:   index u64 | term u64 | ts u64 | keys u64 | expires u64 | garbage u64 | last delete u64 | forgotten u64 |
  *           slots (replica_encode_slots) | with CHUNK_HISTORY: retention u64, watermark u64 | lp config | varint sessions |
- *           (session u64, lp window row) by rising session
+ *           (session u64, lp window row) by rising session | with CHUNK_PACKED: the write stamp u64,
+ *           lp the list of changed rows (txn/changed_rows.h)
  * Ack:      enum snapshot_word u8
  * Note:     enum snapshot_word u8 | the sender's store u64 | the fields of struct snapshot_note, each u64 | lp last key */
 #ifndef CAIRN_REPLICA_REPAIR_SNAPSHOT_INTERNAL_H
 #define CAIRN_REPLICA_REPAIR_SNAPSHOT_INTERNAL_H
 
 #include "replica/host/host_internal.h"
+#include "replica/txn/changed_rows.h"
 #include "store/rows/history.h"
 #include "table/place.h"
 
@@ -121,7 +123,8 @@ struct snapshot_source {
     /* with STATE_HELD */
     struct engine_snapshot *snapshot;
     struct row_ranges rows;
-    struct buf header; /* of the origin */
+    struct buf header;                     /* of the origin */
+    struct changed_rows_copy changed_rows; /* likewise */
     bool has_history, counts_keys;
     uint64_t keys_all;
 

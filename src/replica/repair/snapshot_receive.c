@@ -73,14 +73,14 @@ struct snapshot_receive {
 
     /* the header */
     uint64_t index, term;
-    hlc_t ts;
+    hlc_t ts, write_stamp;
     struct op_counters counters;
     struct point lo, hi, mark;
     uint64_t plan_epoch, mark_index, gained, into;
     hlc_t split_ts;
     struct raft_config config;
     struct windows windows;
-    struct buf applied_key, applied_row;
+    struct buf applied_key, applied_row, changed_rows;
     struct row_ranges rows;
 };
 
@@ -173,6 +173,7 @@ void snapshot_receive_free(struct snapshot_receive *s)
     buf_deinit(&s->last_key);
     buf_deinit(&s->applied_key);
     buf_deinit(&s->applied_row);
+    buf_deinit(&s->changed_rows);
     row_ranges_deinit(&s->rows);
     row_ranges_deinit(&s->old);
     s->replica->installing = false;
@@ -238,7 +239,9 @@ static bool read_header(struct snapshot_receive *s, struct reader *in, bool hist
         if (in->failed || map_get(&s->windows.sessions, session) != NULL || !windows_load(&s->windows, session, row))
             return false;
     }
-    return true;
+    s->write_stamp = s->has_notes ? reader_u64(in) : s->ts;
+    if (s->has_notes) buf_put_bytes(&s->changed_rows, reader_lp(in));
+    return !in->failed;
 }
 
 /* ---- on the worker ---- */
@@ -435,8 +438,10 @@ static void installed(struct snapshot_receive *s)
     txn_leader_skipped_entries(r);
     recent_writes_end(r);
     r->applied_term = s->term;
-    r->applied_ts = r->last_ts = r->write_stamp = s->ts;
+    r->applied_ts = r->last_ts = s->ts;
+    r->write_stamp = s->write_stamp;
     r->counters = s->counters;
+    changed_rows_install_copy(r, buf_view(&s->changed_rows));
     recent_deletes_unknown(&r->host->deletes, r->counters.last_delete);
     if (had_rows && point_compare(&r->hi, &s->hi) > 0)
         host_delete_rows(r, &s->hi, &r->hi); /* it was split meanwhile; who has the rest gets it from its own leader */
@@ -710,6 +715,7 @@ static void encode_new_applied(struct snapshot_receive *s)
                             .applied = s->index,
                             .applied_term = s->term,
                             .applied_ts = s->ts,
+                            .write_stamp = s->write_stamp,
                             .counters = s->counters,
                             .lo = s->lo,
                             .hi = s->hi,
@@ -750,11 +756,11 @@ static bool begin(struct replica *r, const struct chunk_head *head, struct reade
     }
     if (r->copies.receive != NULL) return false;
     struct snapshot_receive *s = receive_new(r, from, head->id);
+    s->has_notes = (head->flags & CHUNK_PACKED) != 0;
     if (!read_header(s, in, (head->flags & CHUNK_HISTORY) != 0)) {
         snapshot_receive_abort(s, "its header can't be read");
         return false;
     }
-    s->has_notes = (head->flags & CHUNK_PACKED) != 0;
     encode_new_applied(s);
     if ((s->index > r->applied || r->fenced) && wanted(s)) return true;
     decline(s, head->sequence);

@@ -140,6 +140,8 @@ static void put_chunk(struct snapshot_send *s)
     snapshot_put_head(&s->chunk, source->replica, source->receiver.replica_id, s->id, s->sequence);
     buf_put_u8(&s->chunk, flags);
     if (flags & CHUNK_FIRST) buf_put_bytes(&s->chunk, buf_view(&source->header));
+    if ((flags & CHUNK_FIRST) && (flags & CHUNK_PACKED))
+        changed_rows_put_copy(&source->changed_rows, source->replica->host->engine, source->snapshot, &s->chunk);
     size_t estimate_at = s->chunk.n;
     if (flags & CHUNK_PACKED) buf_put_u64(&s->chunk, 0);
     if (flags & CHUNK_PACKED) pack(buf_view(&s->rows), &s->chunk);

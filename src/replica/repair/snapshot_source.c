@@ -142,6 +142,7 @@ static void put_header(const struct snapshot_source *source, struct buf *out)
         buf_put_u64(out, sessions[i]);
         buf_put_lp(out, buf_view(&window));
     }
+    if (source->has_notes) buf_put_u64(out, r->write_stamp);
     mem_free(sessions);
     buf_deinit(&window);
 }
@@ -166,6 +167,7 @@ bool snapshot_source_take_state(struct snapshot_source *source)
     source->counts_keys = scrub_counts_keys(r) && h->limits.scrub_ns != 0 && !MUTATION("snapshot_is_not_counted");
     row_ranges_init(&source->rows, r->table, &r->lo, &r->hi);
     if (source->is_origin) put_header(source, &source->header);
+    if (source->is_origin) changed_rows_begin_copy(r, &source->changed_rows);
     return true;
 }
 
@@ -208,6 +210,7 @@ void snapshot_source_unref(struct snapshot_source *source)
     release_state(source);
     row_ranges_deinit(&source->rows);
     buf_deinit(&source->header);
+    buf_deinit(&source->changed_rows.state);
     mem_free(source);
 }
 

@@ -13,6 +13,7 @@
  *
  *   state: stamp | is held | when the list began | the next page's number | count, periods | the open page's spans, to the end
  *   period: began | term | reached | its first page | bytes
+ *   copy, in a snapshot: lp state | lp page, for each closed one. Without a state there is no list
  * Numbers are varints. */
 #include "replica/txn/changed_rows.h"
 
@@ -67,16 +68,21 @@ static struct change_pages pages_from(const struct replica *r, uint64_t first)
 
 /* ---- periods ---- */
 
+static void put_page(struct replica *r, uint64_t number, struct bytes spans)
+{
+    struct change_pages pages = pages_from(r, 0);
+    struct buf row = {0};
+    change_page_row(&pages, number, &row);
+    rows_put_brief(r->host->rows, buf_view(&row), spans);
+    buf_deinit(&row);
+}
+
 static void close_page(struct replica *r)
 {
     struct changed_rows *list = list_of(r);
-    struct change_pages pages = pages_from(r, 0);
-    struct buf row = {0};
     if (list->open_page.n == 0) return;
-    change_page_row(&pages, list->next_page++, &row);
-    rows_put_brief(r->host->rows, buf_view(&row), buf_view(&list->open_page));
+    put_page(r, list->next_page++, buf_view(&list->open_page));
     buf_deinit(&list->open_page);
-    buf_deinit(&row);
 }
 
 /* The list ends with its last period. */
@@ -273,19 +279,24 @@ void changed_rows_merge(struct replica *left, struct replica *right, hlc_t ts)
 
 /* ---- the state's row ---- */
 
+static void put_state(const struct changed_rows *list, struct buf *out)
+{
+    const uint64_t front[] = {list->stamp, list->is_held, list->began, list->next_page, list->count};
+    for (size_t i = 0; i < ARRAY_COUNT(front); i++) buf_put_varint(out, front[i]);
+    for (const struct period *p = list->periods; p < list->periods + list->count; p++) {
+        const uint64_t numbers[] = {p->began, p->term, p->reached, p->first_page, p->bytes};
+        for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) buf_put_varint(out, numbers[i]);
+    }
+    buf_put_bytes(out, buf_view(&list->open_page));
+}
+
 void changed_rows_save(struct replica *r)
 {
     struct changed_rows *list = list_of(r);
     struct buf row = {0}, value = {0};
     if (list == NULL || !list->is_dirty) return;
     list->is_dirty = false;
-    const uint64_t front[] = {list->stamp, list->is_held, list->began, list->next_page, list->count};
-    for (size_t i = 0; i < ARRAY_COUNT(front); i++) buf_put_varint(&value, front[i]);
-    for (const struct period *p = list->periods; p < list->periods + list->count; p++) {
-        const uint64_t numbers[] = {p->began, p->term, p->reached, p->first_page, p->bytes};
-        for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) buf_put_varint(&value, numbers[i]);
-    }
-    buf_put_bytes(&value, buf_view(&list->open_page));
+    put_state(list, &value);
     row_system(&row, r->partition_id, SYSTEM_CHANGED_ROWS, BYTES_LIT(""));
     rows_put_brief(r->host->rows, buf_view(&row), buf_view(&value));
     buf_deinit(&row);
@@ -324,6 +335,53 @@ void changed_rows_free(struct replica *r)
     if (list != NULL) buf_deinit(&list->open_page);
     mem_free(list);
     if (r->host->changed_rows.count == 0) map_deinit(&r->host->changed_rows);
+}
+
+/* ---- snapshots ---- */
+
+void changed_rows_begin_copy(const struct replica *r, struct changed_rows_copy *out)
+{
+    const struct changed_rows *list = valid_list_of(r);
+    if (list == NULL) return;
+    put_state(list, &out->state);
+    out->pages = pages_from(r, list->periods[0].first_page);
+}
+
+void changed_rows_put_copy(const struct changed_rows_copy *copy, struct engine *engine,
+                           const struct engine_snapshot *snapshot, struct buf *out)
+{
+    struct buf all = {0}, row = {0};
+    struct error ignored;
+    enum status st = ST_OK;
+    buf_put_lp(&all, buf_view(&copy->state));
+    for (uint64_t number = copy->pages.first; number < copy->pages.end; number++, buf_clear(&row)) {
+        struct engine_value page;
+        change_page_row(&copy->pages, number, &row);
+        if ((st = engine_get_at(engine, snapshot, buf_view(&row), ENGINE_DISK, &page, &ignored)) != ST_OK) break;
+        buf_put_lp(&all, page.bytes);
+        engine_value_release(&page);
+    }
+    buf_put_lp(out, st == ST_OK ? buf_view(&all) : BYTES_LIT(""));
+    buf_deinit(&all);
+    buf_deinit(&row);
+}
+
+/* The periods stay as they are, as both replicas have one log. The list's new beginning gives its pages rows that no earlier list of
+ * this replica has used. */
+void changed_rows_install_copy(struct replica *r, struct bytes copy)
+{
+    struct reader in = reader_of(copy);
+    end_list(r);
+    changed_rows_load(r, reader_lp(&in));
+    struct changed_rows *list = list_of(r);
+    if (list == NULL) return;
+    list->began = r->applied_ts;
+    list->is_dirty = true;
+    struct change_pages pages = pages_from(r, list->periods[0].first_page);
+    for (uint64_t number = pages.first; number < pages.end; number++) put_page(r, number, reader_lp(&in));
+    if (MUTATION("backup_forgets_moved_changes")) buf_clear(&list->open_page);
+    if (reader_done(&in)) changed_rows_save(r); /* the applied row has come with the snapshot's files */
+    else end_list(r);
 }
 
 /* ---- answering ---- */

@@ -2,15 +2,15 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    a backup reads only the listed rows (model/txn/txn_stamp.h). The list begins with the first backup, and is kept by
- *             followers too, so it outlasts elections and restarts. It is not replicated state: a replica without one only costs
- *             a backup a read of its partition.
+ *             followers too, so it outlasts elections and restarts. A snapshot brings it to a new replica.
+ *             It is not replicated state: a replica without one only costs a backup a read of its partition.
  * Periods:    each backup's hold begins a *period*, and so does each term under that hold.
  *             A row is listed once in a period, however often it is written. A range deletion
  *             or an ingested file is listed as one span.
  * Bound:      CHANGED_SPANS_BYTES_MAX on disk, and less for a small partition. The oldest periods give way, and at last the list
  *             ends, until the next backup. In memory there is one page of half a KiB.
  * Invariant:  the list is used only while it names the replica's write stamp. So whatever changes the rows, and thus the stamp, in
- *             another way than through this module (a snapshot, a clone, an older binary) ends the list.
+ *             another way than through this module (a clone, a rebuild, an older binary) ends the list.
  * Threading:  the store's shard. */
 #ifndef CAIRN_REPLICA_TXN_CHANGED_ROWS_H
 #define CAIRN_REPLICA_TXN_CHANGED_ROWS_H
@@ -18,6 +18,8 @@
 #include "model/txn/txn_stamp.h"
 #include "replica/apply/stage.h"
 
+struct engine;
+struct engine_snapshot;
 struct replica;
 
 /* An entry whose ops have run, and whose stage is not committed yet. */
@@ -35,6 +37,17 @@ void changed_rows_note(struct replica *r, const struct applied_writes *writes, h
  * `left` the entry's time as its stamp afterwards. */
 void changed_rows_split(struct replica *parent, struct replica *child, hlc_t ts);
 void changed_rows_merge(struct replica *left, struct replica *right, hlc_t ts);
+
+/* A snapshot carries the whole list. The source notes it with the snapshot's state, and its worker appends
+ * it to the header, as one lp. The receiver installs that once it has its new rows and stamp. */
+struct changed_rows_copy {
+    struct buf state; /* the caller deinits it */
+    struct change_pages pages;
+};
+void changed_rows_begin_copy(const struct replica *r, struct changed_rows_copy *out);
+void changed_rows_put_copy(const struct changed_rows_copy *copy, struct engine *engine,
+                           const struct engine_snapshot *snapshot, struct buf *out);
+void changed_rows_install_copy(struct replica *r, struct bytes copy);
 
 /* The list's state goes into the same batch as the applied row. A state that can't be decoded is no list. */
 void changed_rows_save(struct replica *r);

@@ -3,7 +3,7 @@
  *
  * Purpose:    a backup does not read a partition whose stamp is the one that an earlier backup saw (model/txn/txn_stamp.h).
  * Invariants: two replicas with the same stamp have the same keys, in the range that both cover. Where rows come or go in another
- *             way than by ops (a snapshot, a split, a merge), the stamp becomes the time of that event.
+ *             way than by ops (a split, a merge), the stamp becomes the time of that event. A snapshot brings its source's.
  *             Stamps are compared for equality, and never for order. So a partition that went back in time, by a recovery or from an
  *             older disk, does not pass for unchanged. Replicas may differ in their stamps, which only costs a backup a read.
  * Threading:  the store's shard. */
