@@ -85,6 +85,7 @@ static void drop(struct rows *r, struct row *w)
     ASSERT(!w->dirty);
     row_index_remove(index_to_change(r), slot_of(r, w));
     overtake(w);
+    if (w->kind != ROW_ABSENT) tails_forget_row(&r->tails, key_of(w));
     r->stats.bytes -= cost(w);
     r->stats.count--;
     r->absent -= w->kind == ROW_ABSENT;
@@ -378,6 +379,7 @@ void rows_write_past(struct rows *r, struct bytes key, const struct bytes *value
     }
     if (w != NULL) drop(r, w);
     range_cache_forget_row(r->scanned, key);
+    tails_forget_row(&r->tails, key);
     buf_put_lp(&r->past, key);
     buf_put_u8(&r->past, value == NULL);
     buf_put_lp(&r->past, value != NULL ? *value : (struct bytes){0});
@@ -478,6 +480,19 @@ static struct bytes keep(struct rows *r, struct bytes key, uint32_t hash, struct
     return kept;
 }
 
+/* Rows that the engine does not have yet are dirty, and so in the table. */
+static void look_for_tail(struct rows *r, struct bytes key)
+{
+    uint8_t end[TAIL_GROUP_BYTES];
+    enum engine_read mode = rows_read_mode(r);
+    struct engine_iter *it = engine_iter_new(r->e, NULL, key, tails_group_end(key, end), mode);
+    engine_iter_first(it);
+    enum status st = engine_iter_valid(it) ? ST_EXISTS : engine_iter_status(it, NULL);
+    if (mode == ENGINE_PAGE_CACHE) rows_count_page_reads(r, engine_iter_blocks_read(it), st);
+    if (st == ST_OK) tails_begin(&r->tails, key);
+    engine_iter_free(it);
+}
+
 static enum status get(struct rows *r, struct bytes key, bool whole, struct bytes *out)
 {
     rows_take_in_past(r);
@@ -495,6 +510,11 @@ static enum status get(struct rows *r, struct bytes key, bool whole, struct byte
         if (w->kind == ROW_VALUE) *out = value_of(w);
         return w->kind == ROW_VALUE ? ST_OK : w->kind == ROW_ABSENT ? ST_NOT_FOUND : (enum status)w->status;
     }
+    if (w == NULL && tails_cover(&r->tails, key)) {
+        r->stats.hits++;
+        (void)keep(r, key, hash, NULL, ROW_ABSENT, (struct bytes){0});
+        return ST_NOT_FOUND;
+    }
     struct bytes scanned;
     enum status st = rows_has_read_ahead(r) ? range_cache_get(r->scanned, key, &scanned) : ST_NOT_READY;
     if (st != ST_NOT_READY) {
@@ -508,6 +528,7 @@ static enum status get(struct rows *r, struct bytes key, bool whole, struct byte
     st = ask_engine(r, key, hash, &v);
     if (st != ST_OK && st != ST_NOT_FOUND) return st;
     if (st == ST_OK) read_ahead_note_miss(r, key, false);
+    else if (tails_note_absent(&r->tails, key)) look_for_tail(r, key);
     struct bytes kept = keep(r, key, hash, w, st == ST_OK ? ROW_VALUE : ROW_ABSENT, v.bytes);
     if (st != ST_OK) return st;
     engine_value_release(&v);
@@ -562,6 +583,7 @@ void rows_through_put(struct rows *r, struct bytes key, struct bytes value)
     struct row *w = rows_find(r, key, hash_of(r, key));
     if (w != NULL) drop(r, w);
     range_cache_forget_row(r->scanned, key);
+    tails_forget_row(&r->tails, key);
     engine_batch_put(r->batch, key, value);
 }
 
@@ -617,6 +639,7 @@ static void drop_range(struct rows *r, struct bytes lo, struct bytes hi, bool di
     rows_take_in_past(r);
     rows_end_preloads(r, lo, hi);
     read_ahead_end_runs(r, lo, hi);
+    tails_forget(&r->tails, lo, hi);
     if (dirty_too || !MUTATION("range_complete_after_ingest"))
         range_cache_forget(r->scanned, (struct key_range){lo, hi});
     if (r->written != NULL && bytes_compare(lo, bytes_of(r->watched[1], 4)) < 0 &&

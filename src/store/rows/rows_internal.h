@@ -13,6 +13,7 @@
 #include "store/rows/range_cache.h"
 #include "store/rows/row_index.h"
 #include "store/rows/rows.h"
+#include "store/rows/tails.h"
 
 enum {
     NOT_READY_SLOTS = 1024,
@@ -179,6 +180,7 @@ struct rows {
     struct buf uncached;       /* the value that rows_get has last lent without caching it */
     struct read_ahead ahead;
     struct rows_stats stats;
+    struct tails tails;
 };
 
 static inline struct row_index *index_to_change(struct rows *r)

@@ -1291,6 +1291,87 @@ static void a_range_without_rows_is_found_absent_at_once(void **state)
     assert_row(f, "d", "stored");
 }
 
+static struct bytes event_key(unsigned id, char key[32])
+{
+    return bytes_of(key, (size_t)snprintf(key, 32, "some events/%06u", id));
+}
+
+static bool has_event(struct fixture *f, unsigned id)
+{
+    char key[32];
+    struct bytes value;
+    enum status st;
+    unsigned done = 0;
+    test_turn(f->t);
+    while ((st = rows_get(f->r, event_key(id, key), &value)) == ST_NOT_READY) {
+        fetch(f, key, &done);
+        test_run_all(f->t);
+    }
+    return st == ST_OK;
+}
+
+/* As from several nodes, each of which has drawn ten ids. */
+static unsigned nth_event(unsigned n) { return n - n % 40 + (3 - n % 40 / 10) * 10 + n % 10; }
+
+static void rising_keys_are_absent_without_a_read(void **state)
+{
+    struct fixture *f = *state;
+    char key[32];
+    for (unsigned n = 0; n < 4000; n++) {
+        if (n == 2000) memory_gets = 0;
+        assert_false(has_event(f, nth_event(n)));
+        rows_put(f->r, event_key(nth_event(n), key), s("new"));
+        if (n % 50 == 0) (void)!rows_flush(f->r, NULL);
+    }
+    assert_int_equal(memory_gets, 0);
+}
+
+static void write_event(struct fixture *f, struct rng *rng, struct bytes key)
+{
+    struct bytes value = s("new");
+    unsigned way = (unsigned)rng_below(rng, 40);
+    if (way == 0) {
+        rows_put_brief(f->r, key, value);
+    } else if (way == 1) {
+        rows_write_past(f->r, key, &value);
+    } else if (way > 3 || rows_flush(f->r, NULL) != ST_OK) {
+        rows_put(f->r, key, value);
+        if (!rng_chance(rng, 5)) return;
+    } else if (way == 2) {
+        do {
+            rows_through_begin(f->r);
+            rows_through_put(f->r, key, value);
+        } while (rows_through_end(f->r, NULL) != ST_OK);
+    } else { /* as an ingested file */
+        struct engine_batch *batch = engine_batch_new();
+        engine_batch_put(batch, key, value);
+        while (engine_write(f->e, batch, NULL) != ST_OK) continue;
+        engine_batch_free(batch);
+        rows_forget(f->r, key, s("some events0"));
+    }
+    (void)!rows_flush(f->r, NULL);
+}
+
+static void a_row_among_rising_keys_is_found_however_it_was_written(void **state)
+{
+    enum { EVENTS = 8000, AHEAD_MAX = 30 };
+    struct fixture *f = *state;
+    struct rng rng;
+    bool exists[EVENTS + AHEAD_MAX] = {0};
+    char key[32];
+    rng_init(&rng, 1);
+    reopen(f, 1, 5000, 2500);
+    for (unsigned id = AHEAD_MAX; id < EVENTS; id++) {
+        unsigned earlier = id - (unsigned)rng_below(&rng, AHEAD_MAX);
+        unsigned written = rng_chance(&rng, 50) ? id + (unsigned)rng_below(&rng, AHEAD_MAX) : id;
+        assert_int_equal(has_event(f, id), exists[id]);
+        assert_int_equal(has_event(f, earlier), exists[earlier]);
+        write_event(f, &rng, event_key(written, key));
+        exists[written] = true;
+    }
+    assert_true(stats(f).evictions > EVENTS / 4);
+}
+
 static void page_cache_reads_are_bounded_in_each_loop_iteration(void **state)
 {
     struct fixture *f = *state;
@@ -1420,6 +1501,8 @@ int main(void)
         TEST(absent_rows_are_remembered),
         TEST(a_row_that_comes_and_goes_between_batches_leaves_no_tombstone),
         TEST(a_range_without_rows_is_found_absent_at_once),
+        TEST(rising_keys_are_absent_without_a_read),
+        TEST(a_row_among_rising_keys_is_found_however_it_was_written),
         TEST(values_grow_and_shrink_in_place),
         TEST(many_rows_are_found),
         TEST(clean_rows_are_evicted_and_hot_ones_stay),
