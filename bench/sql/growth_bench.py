@@ -13,6 +13,7 @@ Every result is checked at the end. --only chooses among these, of which the fir
   keys       GET and SET through Redis's protocol
   documents  updates through MongoDB's protocol
   tpcc       TPC-C, unadvised, on six nodes and on three; each node has 16 clients, of all warehouses
+  advised    the same, but the six nodes follow cairn.advise_placement()
   split      the shop's CPU time on three nodes, after its first split and before
   clients    the CPU time of an insert across partitions, with 384 clients and with 24
   shards     inserts on one node with four shards and with one; here each thread is capped
@@ -67,6 +68,7 @@ class Side:
     clients: int  # on all nodes together
     ranges: int = 1  # into which its database is cut by hand
     shards: int = 1
+    follows_advice: bool = False  # of cairn.advise_placement()
 
 
 Preparer = Callable[[Cairn, Side], AbstractContextManager[Load]]
@@ -89,6 +91,10 @@ def from_folder(folder: Path, system: Cairn, side: Side, *words: str) -> Iterato
     if most_partitions(system) > 1:  # a large load has left its boundaries, whose merges a cap would drag out
         await_settled(system, time.sleep, MERGE_SECONDS)
     force_ranges(system, side.ranges)
+    if side.follows_advice:
+        with application.clients_of(system, folder, side.clients, *words) as load:
+            load(2)
+        tpcc.follow_advice(system.port, online=False)
     with application.clients_of(system, folder, side.clients, *words) as load:
         yield load
 
@@ -146,6 +152,9 @@ def comparisons(options: argparse.Namespace) -> dict[str, Comparison]:
         "documents": by_nodes("Updates of documents", updated_documents, "protocols"),
         "tpcc": Comparison(Work("TPC-C's five transactions", pairs=(Pair("6 nodes", "3 nodes", 1.7),), table="tpcc"),
                            [Side(f"{n} nodes", n, n * TPCC_CLIENTS, options.ranges) for n in (3, 6)], warehouses),
+        "advised": Comparison(Work("The same, in a table group", pairs=(Pair("6 nodes", "3 nodes"),), table="tpcc"),
+                              [Side(f"{n} nodes", n, n * TPCC_CLIENTS, follows_advice=n > 3) for n in (3, 6)],
+                              warehouses),
         "split": cost("The shop on three nodes", "shop", 1 / 1.25,
                       Side("after its first split", 3, clients, ranges=2), Side("before", 3, clients)),
         "clients": cost("An insert across partitions", "inserts", 1 / 1.1,
@@ -247,7 +256,8 @@ def parse() -> argparse.Namespace:
     parser = arguments(__doc__, rounds=5, seconds=4, percent=10, clients=64, quiet_seconds=30)
     parser.add_argument("--nodes", type=int, default=9, metavar="N", help="which are compared with three [9]")
     parser.add_argument("--only", nargs="+", default=[], metavar="NAME",
-                        choices=(*APPLICATIONS, "curve", "keys", "documents", "tpcc", "split", "clients", "shards"))
+                        choices=(*APPLICATIONS, "curve", "keys", "documents", "tpcc", "advised", "split", "clients",
+                                 "shards"))
     parser.add_argument("--application", type=Path, nargs="+", default=[], metavar="FOLDER")
     parser.add_argument("--delay-us", type=int, default=0, metavar="N", help="of each packet, as for sql/delay")
     parser.add_argument("--ranges", type=int, default=1, metavar="N", help="first cuts each database into so many")

@@ -107,7 +107,7 @@ static const struct row {
     {"job from a queue", {SQL, "SELECT id FROM orders ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED"}},
     {"subquery", {SQL, "SELECT (SELECT count(*) FROM orders WHERE customer = c.id) FROM customers c WHERE id = 7"}},
     {"function", {SQL, "DO $$ BEGIN PERFORM FROM customers WHERE email = 'c7'; END $$"}},
-    {"cursor", {SQL, "BEGIN\nDECLARE c CURSOR FOR " BY_EMAIL "FETCH c\nCOMMIT"}},
+    {"cursor", {SQL, "BEGIN\nDECLARE c CURSOR FOR " BY_EMAIL "FETCH c\nCOMMIT"}, 2}, /* it can't start again */
     {"delete with a foreign key", {SQL, "INSERT INTO customers (id) VALUES (-1)\nDELETE FROM customers WHERE id = -1"}},
     {"catalog", {SQL, "SELECT attname FROM pg_attribute WHERE attrelid = 'customers'::regclass"}},
     {"hashed table: lookup", {SQL, "SELECT * FROM hashed WHERE id = 7"}},
@@ -222,7 +222,6 @@ static const struct row {
 static const char *const failing[] = {
     /* Known fault: snapshots-ask-all-nodes */
     "SQL one partition: REPEATABLE READ",
-    "SQL cursor",
     "SQL one partition: SERIALIZABLE",
     "SQL one partition: SERIALIZABLE insert",
     /* Known fault: ddl-asks-all-nodes */

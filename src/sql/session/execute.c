@@ -30,6 +30,12 @@ enum { ATTEMPTS_MAX = 30, FAILURES_BEFORE_KEEPING_LOCKS = 2, FAILURES_BEFORE_HOL
 
 static bool is_query(const struct portal *portal) { return statement_is_query(portal->statement->node); }
 
+static bool runs_one_query(const struct portal *portal)
+{
+    const PgQuery__Node *node = portal->statement->node;
+    return is_query(portal) || (node != NULL && node->node_case == PG_QUERY__NODE__NODE_DECLARE_CURSOR_STMT);
+}
+
 static bool only_reads(const struct portal *portal)
 {
     return is_query(portal) && portal->plan != NULL && !query_describe(portal->plan->query)->writes &&
@@ -55,7 +61,7 @@ static bool run_attempt(struct sql_session *session, struct portal *portal, bool
     if (!portal_plan_to_run(session, portal, &is_left_to_read, err)) return false;
     bool freed = sql_txn_set_frees_space(session->txn, statement_frees_space(portal->statement->node));
     size_t kept_bytes = kept_transaction_bytes(session);
-    session->txn->run->is_query = is_query(portal);
+    session->txn->run->is_query = runs_one_query(portal);
     /* Statements other than queries never leave the check of their view to a guard. */
     if (!is_query(portal) || (session->txn->run->fresh && plan_fits_view(session, portal->plan)))
         txn_accept_compatible(session->txn->data, COMPATIBLE_ALL);
