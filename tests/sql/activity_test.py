@@ -116,6 +116,18 @@ def check_statements(cluster):
     assert shown.endswith("SELECT ' [2J  '"), top
     assert "SELECT $1, $2, pg_sleep($3)" in top, top
 
+    for length in (1, 2, 30, 20_000):
+        numbers = range(-length, 0)
+        watcher(f"SELECT 1 listed WHERE 1 IN ({', '.join(map(str, numbers))}) AND 2=2")
+        watcher(f"SELECT 1 listed FROM unnest(ARRAY[{','.join(f'{n}::int' for n in numbers)}]) LIMIT 0")
+        watcher(f"SELECT 1 listed FROM (VALUES {', '.join(f'({n}, now())' for n in numbers)}) v LIMIT 0")
+    watcher("SELECT 1 listed WHERE 1 IN (1, 2, 3 + 4, 5)")
+    counted = watcher("SELECT query, calls FROM pg_stat_statements WHERE query LIKE 'SELECT $1 listed%' ORDER BY 2, 1")
+    assert counted == [("SELECT $1 listed WHERE $2 IN ($3 /*, ... */, $4 + $5, $6)", 1),
+                       ("SELECT $1 listed FROM (VALUES ($2, now())) v LIMIT $3", 4),
+                       ("SELECT $1 listed FROM unnest(ARRAY[$2::int]) LIMIT $3", 4),
+                       ("SELECT $1 listed WHERE $2 IN ($3) AND $4=$5", 4)], counted
+
     sessions[2]("\n".join(f"SELECT 1 AS kind_{number};" for number in range(2500)))
     (kinds,), = watcher("SELECT count(*) FROM pg_stat_statements WHERE query LIKE '%AS kind%'")
     assert 1900 < kinds <= 2000, kinds

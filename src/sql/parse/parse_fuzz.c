@@ -24,6 +24,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     struct buf normalized = {0};
     sql_normalize(bytes_of(data, size), SIZE_MAX, &normalized);
+    sql_generalize(bytes_of(data, size), SIZE_MAX, &normalized);
     buf_deinit(&normalized);
     arena_deinit(&arena);
     return 0;

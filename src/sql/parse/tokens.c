@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/parse/tokens.h"
 
+#include "base/hash.h"
 #include "base/status.h"
 
 static bool is_digit(uint8_t c) { return c >= '0' && c <= '9'; }
@@ -176,17 +177,112 @@ static void complete_number(struct bytes text, size_t *at, struct sql_token last
     *at = end;
 }
 
-void sql_normalize(struct bytes text, size_t bytes_max, struct buf *out)
+/* A number is one token here. */
+struct cursor {
+    struct bytes text;
+    size_t at;
+    struct sql_token token; /* the last one */
+};
+
+static bool advance(struct cursor *c)
+{
+    struct sql_token last = c->token;
+    if (!sql_next_token(c->text, &c->at, &c->token)) return false;
+    complete_number(c->text, &c->at, last, &c->token);
+    return true;
+}
+
+static bool is_symbol(struct sql_token token, char symbol)
+{
+    return token.kind == SQL_SYMBOL && token.text.n == 1 && token.text.p[0] == (uint8_t)symbol;
+}
+
+static bool is_constant(struct sql_token token) { return token.kind == SQL_NUMBER || token.kind == SQL_STRING; }
+
+static bool is_value(struct sql_token token)
+{
+    return is_constant(token) || token.kind == SQL_PARAMETER || sql_token_among(token, "null true false default");
+}
+
+/* ---- lists ---- */
+
+enum { ITEM_TOKENS_MAX = 4096 };
+
+static bool begins_list(struct sql_token last, struct sql_token token)
+{
+    return sql_token_among(token, "values") || (is_symbol(token, '(') && sql_token_among(last, "in")) ||
+           (is_symbol(token, '[') && sql_token_among(last, "array"));
+}
+
+static bool ends_item(struct cursor c)
+{
+    return !advance(&c) || is_symbol(c.token, ',') || is_symbol(c.token, ')') || is_symbol(c.token, ']');
+}
+
+struct item {
+    size_t tokens;  /* 0: it is too long, or there is none */
+    uint64_t shape; /* the hash of its tokens, in which all values are alike */
+};
+
+/* Moves past a list's item. A row of VALUES ends with its parenthesis. */
+static struct item read_item(struct cursor *c, bool is_row)
+{
+    struct item item = {0};
+    for (int depth = 0; depth != 0 || !((is_row && item.tokens != 0) || ends_item(*c));) {
+        if (item.tokens++ == ITEM_TOKENS_MAX || !advance(c)) return (struct item){0};
+        item.shape = hash64(is_value(c->token) ? BYTES_LIT("$") : c->token.text, item.shape);
+        depth += is_symbol(c->token, '(') || is_symbol(c->token, '[');
+        depth -= is_symbol(c->token, ')') || is_symbol(c->token, ']');
+    }
+    return item;
+}
+
+struct list_fold {
+    struct item first;
+    size_t tokens_left; /* of the first item; 0 outside one */
+    bool has_rows;
+};
+
+/* Moves past a comma and an item that differs from the first only in its values. */
+static bool skip_like_item(struct cursor *c, const struct list_fold *list)
+{
+    struct cursor next = *c;
+    if (list->first.tokens == 0 || !advance(&next) || !is_symbol(next.token, ',') ||
+        read_item(&next, list->has_rows).shape != list->first.shape)
+        return false;
+    *c = next;
+    return true;
+}
+
+/* After each token. A list within the first item of another is not looked at, so no token is read more than a few times. */
+static void fold_list(struct list_fold *list, struct sql_token last, struct cursor *c, struct buf *out)
+{
+    if (list->tokens_left == 0 && begins_list(last, c->token)) {
+        struct cursor start = *c, item = *c;
+        if (!advance(&start) || sql_token_among(start.token, "select with values")) return;
+        list->has_rows = c->token.kind == SQL_WORD;
+        list->first = read_item(&item, list->has_rows);
+        list->tokens_left = list->first.tokens != 0 ? list->first.tokens : ITEM_TOKENS_MAX;
+    } else if (list->tokens_left != 0 && --list->tokens_left == 0 && skip_like_item(c, list)) {
+        while (skip_like_item(c, list)) continue;
+        buf_put_bytes(out, BYTES_LIT(" /*, ... */"));
+    }
+}
+
+static void normalize(struct bytes text, size_t bytes_max, bool folds_lists, struct buf *out)
 {
     uint32_t parameters = highest_parameter(text);
     size_t start = out->n;
-    struct sql_token token, last = {SQL_SYMBOL};
-    for (size_t at = 0; out->n - start < bytes_max && sql_next_token(text, &at, &token); last = token) {
-        bool adjoins = last.text.n == 0 || last.text.p + last.text.n == token.text.p;
-        complete_number(text, &at, last, &token);
-        if (token.kind == SQL_SYMBOL && token.text.p[0] == ';' && at == text.n) break;
-        if (!adjoins) buf_put_u8(out, ' ');
-        if (token.kind == SQL_NUMBER || token.kind == SQL_STRING) put_parameter(++parameters, out);
-        else buf_put_bytes(out, token.text);
+    struct list_fold list = {0};
+    struct cursor c = {text, .token = {SQL_SYMBOL}};
+    for (struct sql_token last = c.token; out->n - start < bytes_max && advance(&c); last = c.token) {
+        if (is_symbol(c.token, ';') && c.at == text.n) break;
+        if (last.text.n != 0 && last.text.p + last.text.n != c.token.text.p) buf_put_u8(out, ' ');
+        if (is_constant(c.token)) put_parameter(++parameters, out);
+        else buf_put_bytes(out, c.token.text);
+        if (folds_lists) fold_list(&list, last, &c, out);
     }
 }
+
+void sql_normalize(struct bytes text, size_t bytes_max, struct buf *out) { normalize(text, bytes_max, false, out); }
+void sql_generalize(struct bytes text, size_t bytes_max, struct buf *out) { normalize(text, bytes_max, true, out); }

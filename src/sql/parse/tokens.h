@@ -30,5 +30,7 @@ bool sql_precedes_operand(struct sql_token token);
 /* Appends the text without its comments, and with a parameter in place of each constant. Stops once it has appended bytes_max;
  * the last token may go beyond that. */
 void sql_normalize(struct bytes text, size_t bytes_max, struct buf *out);
+/* The same, but a comment replaces the items of IN, ARRAY or VALUES that follow the first and differ from it only in their values. */
+void sql_generalize(struct bytes text, size_t bytes_max, struct buf *out);
 
 #endif

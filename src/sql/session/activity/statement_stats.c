@@ -14,7 +14,7 @@
 #include "sql/session/session_internal.h"
 
 enum {
-    READ_BYTES_MAX = 64 << 10, /* of a statement's text; the rest does not tell kinds apart */
+    READ_BYTES_MAX = 1 << 20,  /* of a statement's text; the rest does not tell kinds apart */
     KIND_BYTES_MAX = 16 << 10, /* the same, without the constants */
     SHOWN_BYTES_MAX = 2048,
     SAMPLED_QUERY_BYTES_MAX = 1 << 20,
@@ -25,18 +25,19 @@ enum {
 static struct bytes normalized(struct statement_stats *stats, const struct statement *statement)
 {
     buf_clear(&stats->text);
-    sql_normalize(utf8_clip(statement_text(statement), READ_BYTES_MAX), KIND_BYTES_MAX, &stats->text);
+    sql_generalize(utf8_clip(statement_text(statement), READ_BYTES_MAX), KIND_BYTES_MAX, &stats->text);
     return buf_view(&stats->text);
 }
 
-/* A space before a constant does not count, because drivers put one before a negative number. */
+/* The numbers of parameters do not count, as they depend on the lengths of lists. Nor do spaces, and the comments for those lists. */
 static uint64_t query_id_of(struct statement_stats *stats, const struct statement *statement)
 {
     struct bytes text = normalized(stats, statement);
-    size_t kept = 0;
-    for (size_t i = 0; i < text.n; i++)
-        if (text.p[i] != ' ' || i + 1 == text.n || text.p[i + 1] != '$') stats->text.p[kept++] = text.p[i];
-    return hash64(bytes_of(text.p, kept), 0) | 1;
+    struct sql_token token;
+    uint64_t hash = 0;
+    for (size_t at = 0; sql_next_token(text, &at, &token);)
+        hash = hash64(token.kind == SQL_PARAMETER ? BYTES_LIT("$") : token.text, hash);
+    return hash | 1;
 }
 
 void statement_stats_begin(struct sql_session *session, struct statement *statement)

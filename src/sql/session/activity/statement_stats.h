@@ -1,7 +1,7 @@
 /* statement_stats.h - how often and how long each kind of statement has run: pg_stat_statements.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   statements are of one kind if they differ only in constants, comments and the amount of white space. Each shard counts
+ * Purpose:   statements are of one kind if they differ only in constants, comments, white space and the lengths of lists. Each shard counts
  *            for itself, in memory, by kind, user and database. The view adds up the shards.
  * Threading: the shard's loop. The two SQL functions block. */
 #ifndef CAIRN_SQL_SESSION_ACTIVITY_STATEMENT_STATS_H
