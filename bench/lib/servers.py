@@ -17,6 +17,7 @@ from rounds import Failed, Stopwatch, System, binary
 from slow_disk import SlowDisks
 
 PERIOD_US = 10_000  # of a control group's quota
+QUOTA_US_MIN = 1000  # the kernel's; a smaller share gets a longer period
 WEIGHT = 20  # of a control group, in usual processes
 
 
@@ -66,18 +67,19 @@ def capped_group(name: str, percent: int, of_threads: bool) -> Iterator[Path]:
     Yields the file that takes its members. That needs root."""
     is_version_1 = Path("/sys/fs/cgroup/cpu").is_dir()
     root = Path("/sys/fs/cgroup/cpu" if is_version_1 else "/sys/fs/cgroup")
-    group, quota_us = root / f"cairn-bench-{name}", PERIOD_US * percent // 100
+    group, quota_us = root / f"cairn-bench-{name}", max(PERIOD_US * percent // 100, QUOTA_US_MIN)
+    period_us = quota_us * 100 // percent
     members = "cgroup.procs" if not of_threads else "tasks" if is_version_1 else "cgroup.threads"
     group.mkdir()
     try:
         if is_version_1:
-            (group / "cpu.cfs_period_us").write_text(str(PERIOD_US))
+            (group / "cpu.cfs_period_us").write_text(str(period_us))
             (group / "cpu.cfs_quota_us").write_text(str(quota_us))
             (group / "cpu.shares").write_text(str(1024 * WEIGHT))
         else:
             if of_threads:
                 (group / "cgroup.type").write_text("threaded")
-            (group / "cpu.max").write_text(f"{quota_us} {PERIOD_US}")
+            (group / "cpu.max").write_text(f"{quota_us} {period_us}")
             (group / "cpu.weight").write_text(str(100 * WEIGHT))
         yield group / members
     finally:
