@@ -265,6 +265,7 @@ enum period { EARLIER, LATER, PERIODS };
 struct found_unit {
     const struct load_unit *unit;
     enum period period;
+    bool is_within_run; /* the border below it */
 };
 
 static int by_time(const void *a, const void *b)
@@ -327,14 +328,29 @@ static void keep_better(struct best_border *best, uint32_t cost, uint32_t lower_
     if (best->at.slot == 0 || cost < best->cost) *best = (struct best_border){cost, lower_permille, *at};
 }
 
-/* A cut within a run of rising keys may look even, but the run has passed it for good. In most of a run, the samples on both sides of
- * a border are all of one period. */
-static bool is_within_run(const struct found_unit *found, size_t count, size_t border)
+/* Whether one period has a third more samples than the other, and not by chance. */
+static bool is_lopsided(const uint32_t counts[PERIODS])
 {
-    enum { NEIGHBOURS = 6 };
-    for (size_t i = border - MIN(border, NEIGHBOURS); i < MIN(border + NEIGHBOURS, count); i++)
-        if (found[i].period != found[border].period) return false;
-    return !MUTATION("rising_keys_split");
+    uint32_t more = MAX(counts[EARLIER], counts[LATER]), fewer = MIN(counts[EARLIER], counts[LATER]);
+    return 3 * more >= 4 * fewer && (more - fewer) * (more - fewer) > 5 * (more + fewer);
+}
+
+/* A cut within a run of rising keys may look even, but the run has passed it for good. The rest of the run, above the cut, is mostly
+ * of the later period, even if slow commits have put the keys far out of order. Nothing tells where the run ends, so each prefix of
+ * the border is tried: the samples above it that have this prefix must not be lopsided. */
+static void find_borders_within_runs(struct found_unit *found, size_t count)
+{
+    enum { PREFIXES = 24 };
+    uint32_t above[PREFIXES][PERIODS] = {0}; /* by the length of the prefix */
+    for (size_t i = count - 1; i != 0 && !MUTATION("rising_keys_split"); i--) {
+        const struct point *below = &found[i - 1].unit->at, *at = &found[i].unit->at;
+        size_t shared = point_equal(below, at) ? PREFIXES : MAX(point_between(below, at).n, 1) - 1u;
+        for (size_t length = 0; length < PREFIXES; length++) {
+            above[length][found[i].period]++;
+            if (length > shared) above[length][EARLIER] = above[length][LATER] = 0;
+            else if (length != 0 && is_lopsided(above[length])) found[i].is_within_run = true;
+        }
+    }
 }
 
 /* Where a run's periods meet, they disagree most about how much lies below the cut. In permille of unevenness, beyond noise. */
@@ -358,6 +374,7 @@ struct load_cut load_cut_units(const struct load_units *u, uint64_t now_ns, uint
     bool looks_divided = false;
     if (n == 0) return out;
     crossings_init(&crossings, u, now_ns, table, lo, hi);
+    find_borders_within_runs(found, n);
     for (size_t i = 0; i < n; i++) {
         const struct load_unit *s = found[i].unit;
         bool is_border = i != 0 && !point_equal(&found[i - 1].unit->at, &s->at);
@@ -366,7 +383,7 @@ struct load_cut load_cut_units(const struct load_units *u, uint64_t now_ns, uint
         if (MUTATION("rising_keys_split")) earlier = later = overall;
         if (overall <= 500) median = i;
         looks_divided = looks_divided || (is_border && divides(overall));
-        if (is_border && divides(earlier) && divides(later) && !is_within_run(found, n, i)) {
+        if (is_border && divides(earlier) && divides(later) && !found[i].is_within_run) {
             struct point at = point_between(&found[i - 1].unit->at, &s->at);
             uint32_t handicap = handicap_of(&at, &crossings) + cost_of_drift(earlier, later);
             keep_better(&half, off_half(overall) + handicap, overall, &at);

@@ -179,6 +179,9 @@ struct ordered_load {
     unsigned permille[3]; /* of the tables a, b and c */
     bool b_rises;         /* its keys are out of order by a tenth of a second; each is written with one of c */
     bool pairs_a_with_b;  /* each commit writes both */
+    unsigned
+        late_ms; /* if b rises, its keys are out of order by so much more, as the commits of a saturated thread are */
+    uint64_t seed;
 };
 
 /* Six seconds of 20,000 requests each. */
@@ -189,13 +192,14 @@ static struct load_cut cut_of(struct ordered_load load)
     struct point lo, hi;
     struct rng rng;
     uint64_t now_ns = BEGIN;
-    rng_init(&rng, 1);
+    rng_init(&rng, 1 + load.seed);
     for (uint32_t i = 0; i < 6 * A_SECOND; i++, now_ns += NS_PER_S / A_SECOND) {
         uint64_t dice = rng_below(&rng, 1000);
         struct point at = {SLOT_ORDERED, 9, "a0000"};
         for (size_t k = 0; dice >= load.permille[k]; k++, at.unit[0]++) dice -= load.permille[k];
         bool rises = load.b_rises && at.unit[0] == 'b';
-        put_be32(at.unit + 5, (uint32_t)(rises ? i + rng_below(&rng, A_SECOND / 10) : rng_below(&rng, 1 << 16)));
+        uint64_t disorder = A_SECOND / 10 + load.late_ms * (A_SECOND / 1000);
+        put_be32(at.unit + 5, (uint32_t)(rises ? i + rng_below(&rng, disorder) : rng_below(&rng, 1 << 16)));
         load_units_add(&units, now_ns, 1, &at, 1, rng_next(&rng));
         if (rises && i % 100 == 0)
             load_units_add_commit(&units, &(struct load_commit){now_ns, 1, at, {SLOT_ORDERED, 2, "c1"}},
@@ -257,6 +261,18 @@ static void test_cut_units(void **state)
 #endif
 }
 
+static void test_no_cut_among_rising_keys_that_are_far_out_of_order(void **state)
+{
+    for (unsigned a = 0; a <= 200; a += 100)
+        for (unsigned b = 300; b <= 700; b += 200)
+            for (unsigned late_ms = 1000; late_ms <= 3000; late_ms += 1000) {
+                struct load_cut cut = cut_of(
+                    (struct ordered_load){{a, b, 1000 - a - b}, .b_rises = true, .late_ms = late_ms, .seed = a + b});
+                assert_true(cut.at.unit[0] != 'b' || cut.at.n == 1);
+                assert_true(cut.third.unit[0] != 'b' || cut.third.n == 1);
+            }
+}
+
 static void test_heaviest(void **state)
 {
     static uint32_t slots[SLOTS];
@@ -280,7 +296,7 @@ int main(void)
         cmocka_unit_test(test_slots_fade), cmocka_unit_test(test_tables_bounded),
         cmocka_unit_test(test_cut),        cmocka_unit_test(test_cut_random),
         cmocka_unit_test(test_heaviest),   cmocka_unit_test(test_third_of_slots),
-        cmocka_unit_test(test_cut_units),
+        cmocka_unit_test(test_cut_units),  cmocka_unit_test(test_no_cut_among_rising_keys_that_are_far_out_of_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
