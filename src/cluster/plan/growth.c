@@ -378,7 +378,12 @@ static void step_table(struct growth *g, struct look *l)
     }
     look_at_parts(l, s->measuring != 0);
     if (s->measuring != 0) s->measuring--;
-    if (s->is_spread && (splits || partition_count != s->partition_count)) s->measuring = MEASURING_SECONDS;
+    /* A split waits for open commits, which on a saturated thread may never all end. Moving the other groups relieves that thread. */
+    s->splitting = splits ? MIN(s->splitting + 1, CUTTING_SECONDS) : 0;
+    bool is_overdue = s->splitting == CUTTING_SECONDS;
+    if (is_overdue) s->cutting = 0;
+    if (s->is_spread && ((splits && !is_overdue) || partition_count != s->partition_count))
+        s->measuring = MEASURING_SECONDS;
     s->partition_count = partition_count;
     if (!s->is_spread && g->seconds <= ADOPTING_SECONDS && was_spread(l)) adopt(l);
     size_t heaviest = heaviest_saturated(l);

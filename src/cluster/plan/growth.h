@@ -47,6 +47,7 @@ struct growth_table {
     unsigned saturated, calm; /* for how long it has been that */
     unsigned lopsided;        /* for how long its goal has left it saturated beside threads with time */
     unsigned cutting;         /* how long it may still be cut toward its goal; no group moves meanwhile */
+    unsigned splitting;       /* for how long a split has been under way */
     unsigned measuring;       /* until the work of its partitions is known again, after a boundary has changed */
 };
 

@@ -23,6 +23,7 @@ struct model {
     double clients;      /* of the threads together for their own clients, as a part of the leaders' */
     double of_key[KEYS]; /* adds up to 1 */
     uint64_t clients_node;
+    size_t partitions_max; /* a split beyond that never ends; 0: all end */
 };
 
 static struct {
@@ -153,6 +154,11 @@ static void put(struct catalog_partition *p)
 static void split(const struct plan_step *step)
 {
     struct catalog_partition parent = partition_of(bed.catalog, step->partition_id), child = parent;
+    if (catalog_count(bed.catalog) == bed.is.partitions_max) {
+        parent.split = (struct catalog_split){.at = step->at};
+        put(&parent);
+        return;
+    }
     child.id = TABLE + catalog_count(bed.catalog);
     child.lo = parent.hi = step->at;
     child.preferred = 0;
@@ -305,6 +311,15 @@ static void test_limits(void **state)
     assert_true(stays_whole(model, GROWTH_KNOT));
 }
 
+static void test_groups_move_beside_a_split_that_does_not_end(void **state)
+{
+    struct model model = usual(12, 1);
+    model.partitions_max = 3;
+    begin(1, model);
+    run_for(60);
+    assert_true(end(partitions() == 3 && stores_in_use() == 9));
+}
+
 static void test_a_burst_splits_nothing(void **state)
 {
     begin(1, usual(9, 1));
@@ -417,6 +432,7 @@ int main(void)
         cmocka_unit_test(test_a_thread_for_each_replica),
         cmocka_unit_test(test_idle_followers_get_leaders_too),
         cmocka_unit_test(test_limits),
+        cmocka_unit_test(test_groups_move_beside_a_split_that_does_not_end),
         cmocka_unit_test(test_a_burst_splits_nothing),
         cmocka_unit_test(test_followers_that_seem_idle_split_nothing),
         cmocka_unit_test(test_it_merges_only_after_a_long_calm),

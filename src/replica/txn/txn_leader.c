@@ -44,18 +44,20 @@
 #include "replica/txn/txn_leader_internal.h"
 #include "replica/txn/write_stamp.h"
 
-#define TICK_NS         (50 * NS_PER_MS)
-#define POLL_NS         (TXN_LOCK_POLL_MS * NS_PER_MS)
-#define LATE_TICK_NS    (100 * NS_PER_MS) /* a tick that is later than this shows that the leader stood still */
-#define SUSPECT_NS      (750 * NS_PER_MS) /* between looks for records without a lease; the second look reports one */
-#define IDLE_NS         NS_PER_S
-#define DRAIN_NS        (300 * NS_PER_MS)
-#define DRAIN_STEPS_MAX 10u
-#define DRAIN_PAUSE_NS  NS_PER_S
-#define CLAIMED_ITEMS   256u /* of a piece: later ones wait for others' locks, but take none */
-#define CLAIMS_MAX      4096u
-#define CLAIMS_FEW      2u /* in the simulator */
-#define LISTED_MAX      1000u
+#define TICK_NS             (50 * NS_PER_MS)
+#define POLL_NS             (TXN_LOCK_POLL_MS * NS_PER_MS)
+#define LATE_TICK_NS        (100 * NS_PER_MS) /* a tick that is later than this shows that the leader stood still */
+#define SUSPECT_NS          (750 * NS_PER_MS) /* between looks for records without a lease; the second look reports one */
+#define IDLE_NS             NS_PER_S
+#define DRAIN_NS            (300 * NS_PER_MS)
+#define DRAIN_STEPS_MAX     10u
+#define DRAIN_DOUBLINGS_MAX 2u
+#define DRAIN_LASTING_MAX   2u /* so many records may be those of long commits */
+#define DRAIN_PAUSE_NS      NS_PER_S
+#define CLAIMED_ITEMS       256u /* of a piece: later ones wait for others' locks, but take none */
+#define CLAIMS_MAX          4096u
+#define CLAIMS_FEW          2u /* in the simulator */
+#define LISTED_MAX          1000u
 
 struct txn_leader *leader_needed(struct replica *r)
 {
@@ -890,17 +892,23 @@ static bool is_idle(const struct txn_leader *l, uint64_t now_ns)
 static void begin_drain_step(struct txn_leader *l, uint64_t now_ns)
 {
     l->drain_records = l->replica->counters.transactions + l->records_logging;
-    l->drain_until_ns = now_ns + DRAIN_NS;
+    l->drain_until_ns = now_ns + (DRAIN_NS << l->drain_doublings);
     l->drain_again_ns = l->drain_until_ns + DRAIN_PAUSE_NS + env_random_u64(l->replica->host->env) % DRAIN_PAUSE_NS;
 }
 
 /* In a saturated cluster the commits under way take longer than one step, so new ones wait for as long as the records get fewer.
- * A record that lasts, or two partitions that hold back each other's decisions, end the drain. */
+ * A record that lasts, or two partitions that hold back each other's decisions, end the drain. If many records are left, not even one
+ * commit may fit into a step, so the next drain takes fewer and longer ones. */
 static void end_drain_step(struct txn_leader *l, uint64_t now_ns)
 {
-    bool gets_on = l->replica->counters.transactions + l->records_logging < l->drain_records;
-    if (gets_on && ++l->drain_steps < DRAIN_STEPS_MAX) begin_drain_step(l, now_ns);
-    else l->drain_until_ns = 0;
+    uint64_t records = l->replica->counters.transactions + l->records_logging;
+    l->drain_steps += 1u << l->drain_doublings;
+    if (records < l->drain_records && l->drain_steps + (1u << l->drain_doublings) <= DRAIN_STEPS_MAX) {
+        begin_drain_step(l, now_ns);
+        return;
+    }
+    l->drain_until_ns = 0;
+    l->drain_doublings = records > DRAIN_LASTING_MAX ? MIN(l->drain_doublings + 1, DRAIN_DOUBLINGS_MAX) : 0;
 }
 
 void txn_leader_tick(struct replica *r, uint64_t now_ns)
@@ -997,7 +1005,7 @@ bool txn_leader_drained(struct replica *r)
     bool drained = !txn_leader_may_block(r);
     struct txn_leader *l = drained ? leader_of(r) : leader_needed(r);
     uint64_t now_ns = host_now(r->host);
-    if (drained && l != NULL) l->drain_until_ns = 0;
+    if (drained && l != NULL) l->drain_until_ns = l->drain_doublings = 0;
     if (!drained && now_ns >= l->drain_again_ns) {
         l->drain_steps = 0;
         begin_drain_step(l, now_ns);

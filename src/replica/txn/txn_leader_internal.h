@@ -74,11 +74,12 @@ struct txn_leader {
     uint64_t drain_until_ns, drain_again_ns;
     uint64_t drain_records; /* when the present step of the drain began */
     unsigned drain_steps;
-    uint64_t hold_until_ns; /* no commit begins before this, as a hand-over waits */
-    bool retries_held;      /* the next turn admits the tickets that are held back again */
-    bool awaits_endings;    /* one of those may be waiting for an ending holder */
-    bool serves_advisory;   /* it has been asked for an advisory lock, or taken over from a leader that had */
-    bool handed_outdated;   /* the last ENTRY_LOCKS has locks that were taken from a transaction which may go on */
+    unsigned drain_doublings; /* of a step's length, after drains that were too impatient */
+    uint64_t hold_until_ns;   /* no commit begins before this, as a hand-over waits */
+    bool retries_held;        /* the next turn admits the tickets that are held back again */
+    bool awaits_endings;      /* one of those may be waiting for an ending holder */
+    bool serves_advisory;     /* it has been asked for an advisory lock, or taken over from a leader that had */
+    bool handed_outdated;     /* the last ENTRY_LOCKS has locks that were taken from a transaction which may go on */
 };
 
 static inline struct txn_leader *leader_of(const struct replica *r)
