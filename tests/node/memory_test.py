@@ -88,6 +88,19 @@ def caches_yield_to_the_limit():
         assert memory["limit_bytes"] == 256 * MIB
 
 
+def large_updates_share_the_limit():
+    """Each would keep 16 MiB of old rows, from which to make patches. The savepoint frees the rows for the next one."""
+    with Cluster(sys.argv[1], 1, ["--shards", "2", "--memory-limit", "256MiB", *PATIENT], aged=False) as cluster:
+        node = cluster.nodes[0]
+        sessions = [connect(node) for _ in range(16)]
+        sessions[0].execute("CREATE TABLE t (k int PRIMARY KEY, n int, v text); "
+                            "INSERT INTO t SELECT i, 0, repeat(md5(i::text), 100) FROM generate_series(1, 4500) i")
+        for sql in sessions:
+            sql.execute("BEGIN; SAVEPOINT s; UPDATE t SET n = n + 1; ROLLBACK TO s")
+        print(f"{len(sessions)} large UPDATEs: at most {peak_mib(node):.0f} MiB")
+        assert peak_mib(node) < 256
+
+
 def health_tells_of_exhaustion():
     """The definitions of tables have no budget, so they can fill a node."""
     with Cluster(sys.argv[1], 1, ["--shards", "1", "--memory-limit", "256MiB", *PATIENT], aged=False) as cluster:
@@ -115,6 +128,7 @@ def a_tiny_limit_is_refused():
 
 a_tiny_limit_is_refused()
 one_database_fills_the_cache()
+large_updates_share_the_limit()
 if by_tier(False, True):  # these write hundreds of MiB
     stores_do_not_multiply_memory()
     caches_yield_to_the_limit()

@@ -6,9 +6,11 @@
 #include "base/bytes_map.h"
 #include "base/mem.h"
 #include "base/patch.h"
+#include "data/memory_pressure.h"
 
-#define VALUE_BYTES_MIN 2048u      /* a shorter value costs less to log than to keep and compare */
-#define HALF_BYTES_MIN  (1u << 20) /* the simulator's transactions may have almost no memory */
+#define VALUE_BYTES_MIN           2048u      /* a shorter value costs less to log than to keep and compare */
+#define HALF_BYTES_MIN            (1u << 20) /* the simulator's transactions may have almost no memory */
+#define HALF_BYTES_UNDER_PRESSURE (128u << 10)
 
 struct base {
     uint64_t version;
@@ -31,9 +33,11 @@ static void half_deinit(struct half *h)
     arena_deinit(&h->memory);
 }
 
-void patch_bases_free(struct patch_bases *bases)
+void patch_bases_forget(struct txn *t)
 {
+    struct patch_bases *bases = t->locks.patch_bases;
     if (bases == NULL) return;
+    t->locks.patch_bases = NULL;
     half_deinit(&bases->newer);
     half_deinit(&bases->older);
     buf_deinit(&bases->patch);
@@ -42,10 +46,20 @@ void patch_bases_free(struct patch_bases *bases)
 
 static struct bytes keep(struct half *h, struct bytes b) { return bytes_of(arena_copy(&h->memory, b.p, b.n), b.n); }
 
+/* While the node's memory is short, this also forgets what was kept under the higher bound. */
+static size_t half_bytes_max(struct txn *t)
+{
+    struct patch_bases *bases = t->locks.patch_bases;
+    if (!data_memory_is_short(t->data)) return MAX(t->data->shard->options.txn_memory_bytes / 2, HALF_BYTES_MIN);
+    if (bases != NULL && bases->newer.memory.bytes + bases->older.memory.bytes > HALF_BYTES_MIN) patch_bases_forget(t);
+    return HALF_BYTES_UNDER_PRESSURE;
+}
+
 void patch_bases_add(struct txn *t, const struct table_ref *table, struct bytes key, const struct txn_value *locked)
 {
-    size_t half_bytes = MAX(t->data->shard->options.txn_memory_bytes / 2, HALF_BYTES_MIN);
-    if (locked->value.n < VALUE_BYTES_MIN || locked->value.n > 2 * half_bytes || !table->internal) return;
+    if (locked->value.n < VALUE_BYTES_MIN || !table->internal) return;
+    size_t half_bytes = half_bytes_max(t);
+    if (locked->value.n > 2 * half_bytes) return;
     if (t->locks.patch_bases == NULL) {
         t->locks.patch_bases = mem_zalloc(sizeof *t->locks.patch_bases);
         t->locks.patch_bases->newer.by_key.seed = t->owner;

@@ -574,7 +574,7 @@ void txn_end(struct data_session *s)
     buf_deinit(&t->reads.proofs);
     buf_deinit(&t->reads.followed.rows);
     buf_deinit(&t->locks.values.all);
-    patch_bases_free(t->locks.patch_bases);
+    patch_bases_forget(t);
     buf_deinit(&t->reads.pinned_ranges);
     snapshot_forget_doubts(t, UINT64_MAX);
     buf_deinit(&t->checks.ranges);
@@ -713,6 +713,7 @@ enum status txn_commit(struct data_session *s, struct error *err)
     if (s->txn->written.has_any) snapshot_share_time(s);
     uint64_t computed_ns = fiber_hurry_begin(); /* its intents hold up even readers */
     s->is_committing = true;
+    patch_bases_forget(s->txn); /* a large commit may wait long for its turn */
     /* Deferred writes are merged before they are made, and other writes once they are complete. */
     enum status st = deferred_weight(s->txn) != 0 ? commit_in_group(s, commit_with_deferred, err)
                                                   : commit_with_deferred(s, err);
