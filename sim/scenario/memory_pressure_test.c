@@ -115,6 +115,20 @@ static void test_exhaustion_refuses_scans_and_ends_by_itself(void **state)
     assert_int_not_equal(node_memory_clients_max(&node(0)->shards[0]), 0);
 }
 
+static void test_a_scan_outlasts_a_short_peak(void **state)
+{
+    struct actor a = {0};
+    hold(LIMIT_BYTES, PRESSURE_CRITICAL);
+    actor_start(&g, 0, &a, scan_table);
+    world_run(g.w, NS_PER_S);
+    assert_false(a.done);
+    hold(0, PRESSURE_NONE);
+    world_run(g.w, NS_PER_S);
+    assert_true(a.done);
+    assert_int_equal(a.outcome, ST_OK);
+    assert_int_equal(node_memory_account(node(0)->memory)->refusals, 0);
+}
+
 static void write_half_a_megabyte(struct actor *a)
 {
     static const uint8_t value[4096];
@@ -142,6 +156,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_scans_take_turns_for_the_spare_memory, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_exhaustion_refuses_scans_and_ends_by_itself, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_scan_outlasts_a_short_peak, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_write_sets_spill_under_pressure, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

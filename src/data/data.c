@@ -309,7 +309,7 @@ enum status data_yield(struct data_session *s, struct error *err)
     enum status st = session_check(s, err);
     if (st == ST_OK && !s->is_committing) st = share_check_running(s->data, s->frees_space, err);
     if (st == ST_OK && data_memory_is_short(s->data) && fiber_request_ns() > SHORT_REQUEST_NS)
-        st = session_check_memory(s, err);
+        st = session_await_memory(s, err);
     if (st == ST_OK) fiber_leave_loop(worker);
     return st;
 }

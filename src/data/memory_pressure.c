@@ -7,6 +7,7 @@
 #include "store/memory_account.h"
 
 #define MEASURED_FOR_NS        (2 * NS_PER_MS)
+#define PATIENCE_NS            (3 * NS_PER_S)      /* for the caches to shrink, and for freed pages to be returned */
 #define PAGE_BYTES_MAX         (UINT64_C(4) << 20) /* READ_BYTES of model/txn/txn_read.c */
 #define OWN_PAGE_SLOTS         4u                  /* of each shard: these cost no write that shards share */
 #define WAITER_CHECK_NS        (100 * NS_PER_MS)
@@ -45,12 +46,27 @@ bool data_memory_is_short(const struct data *d) { return current_pressure(d) != 
 
 bool data_memory_is_exhausted(const struct data *d) { return current_pressure(d) == PRESSURE_CRITICAL; }
 
+static bool lacks_memory(const struct data_session *s)
+{
+    return data_memory_is_exhausted(s->data) && !s->is_committing && !s->frees_space && fiber_current_share() != NULL;
+}
+
 enum status session_check_memory(const struct data_session *s, struct error *err)
 {
-    if (!data_memory_is_exhausted(s->data)) return ST_OK;
-    if (s->is_committing || s->frees_space || fiber_current_share() == NULL) return ST_OK;
+    if (!lacks_memory(s)) return ST_OK;
     s->data->shard->options.memory->refusals++;
     return error_set(err, ST_OVERLOADED, "out of memory: the node is near its memory-limit");
+}
+
+enum status session_await_memory(const struct data_session *s, struct error *err)
+{
+    enum status st = ST_OK;
+    for (uint64_t until_ns = env_now_ns(s->data->env) + PATIENCE_NS; st == ST_OK && lacks_memory(s);) {
+        if (env_now_ns(s->data->env) >= until_ns) return session_check_memory(s, err);
+        fiber_sleep(WAITER_CHECK_NS);
+        st = session_check(s, err);
+    }
+    return st;
 }
 
 void session_free_results(struct data_session *s) { results_clear(&s->results); }
@@ -108,14 +124,14 @@ enum status page_slot_take(struct data_session *s, struct error *err)
 {
     struct data *d = s->data;
     struct page_waiter waiter = {.fiber = fiber_current()};
-    enum status st = session_check_memory(s, err);
+    enum status st = session_await_memory(s, err);
     if (st != ST_OK || page_slot_try_take(d)) return st;
     list_push_back(&d->shard->page_slots.waiters, &waiter.link);
     while (st == ST_OK && link_linked(&waiter.link)) {
         fiber_suspend_for(WAITER_CHECK_NS);
         st = session_check(s, err);
     }
-    if (st == ST_OK) st = session_check_memory(s, err);
+    if (st == ST_OK) st = session_await_memory(s, err);
     if (link_linked(&waiter.link)) link_remove(&waiter.link);
     else if (st != ST_OK) page_slot_give(d);
     return st;

@@ -13,6 +13,9 @@ bool data_memory_is_exhausted(const struct data *d);
 /* ST_OVERLOADED while the node's memory is exhausted, for a client's request that neither commits nor frees space. Ask where a request
  * is about to hold much, and where it has run for long: the small ones go on, so that clients can end what they have begun. */
 enum status session_check_memory(const struct data_session *s, struct error *err);
+/* The same after a pause of up to three seconds, which ends as soon as there is memory. A request that rests does not grow either, and a
+ * short peak must not end a load that has run for an hour. Also fails as session_check does. */
+enum status session_await_memory(const struct data_session *s, struct error *err);
 
 /* Frees the values that the session's last call has lent out, so that an idle session holds none. */
 void session_free_results(struct data_session *s);
@@ -24,10 +27,9 @@ enum status data_check_element(size_t largest_value_bytes, size_t bytes, struct 
 
 /* A scan holds a slot while it has asked for a large page that has not arrived. No measurement shows such pages, and a thousand scans
  * may ask at once. So a node has only as many slots as pages of the largest size fit into its spare memory, and a few for each shard.
- * Scans wait for one in order. A holder waits for nothing but its answer. */
+ * Scans wait for one in order. A holder waits for nothing but its answer, and briefly for memory. */
 bool page_slot_try_take(struct data *d);
-enum status page_slot_take(struct data_session *s,
-                           struct error *err); /* fails as session_check and session_check_memory do */
+enum status page_slot_take(struct data_session *s, struct error *err); /* fails as session_await_memory does */
 void page_slot_give(struct data *d);
 
 /* A commit is never refused for memory, and holds its pieces several times on their way into the log. So large ones take turns: one
