@@ -119,6 +119,7 @@ void mesh_set_incarnation(struct mesh *m, uint64_t node_id, struct incarnation k
 {
     struct mesh_peer *p = map_get(&m->peers, node_id);
     if (p == NULL || (known.boot == p->known.boot && known.id == p->known.id)) return;
+    if (p->known.boot != 0) mesh_peer_is_starting(p);
     p->known = known;
     mesh_conns_fence(m, node_id, known);
 }

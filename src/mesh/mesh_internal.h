@@ -28,6 +28,7 @@ enum {
 };
 #define MESH_CONNECT_NS       (5 * NS_PER_S)    /* to connect, then to greet */
 #define MESH_BACKOFF_MIN_NS   (100 * NS_PER_MS) /* the delay is random between half of it and all of it */
+#define MESH_STARTING_NS      (30 * NS_PER_S)   /* for so long after a peer's start the delay does not grow */
 #define MESH_BACKOFF_MAX_NS   (2 * NS_PER_S)
 #define MESH_MISMATCH_WAIT_NS (30 * NS_PER_S)
 #define MESH_MISDIRECTED_MAX  40u /* attempts, about a minute: a name may lead to another member while DNS is stale */
@@ -108,6 +109,7 @@ struct mesh_peer {
     char address[MESH_ADDRESS_MAX];
     struct incarnation known; /* the latest that is known of it */
     struct mesh_link links[MESH_LANES];
+    uint64_t starts_until_ns;
     uint64_t rtt_ns, pings, pongs;
     uint64_t broke_ns, mended_ns; /* see mesh_silence.h */
     uint64_t sent_frames, sent_bytes, dropped_frames, received_frames, received_bytes, reconnects;
@@ -162,6 +164,7 @@ enum status mesh_check_peer(const struct mesh *m, const struct mesh_hello *mine,
 
 /* mesh_peer.c */
 struct mesh_peer *mesh_peer_new(struct mesh *m, uint64_t node_id, const char *address);
+void mesh_peer_is_starting(struct mesh_peer *p); /* so it will take connections as soon as its stores are open */
 void mesh_peer_free(struct mesh_peer *p);
 void mesh_peer_reset(struct mesh_peer *p, const char *why); /* drops the connections; the next message opens new ones */
 /* Takes the body over (and sets its release to NULL) if it sends it from where it lies. */

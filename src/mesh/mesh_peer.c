@@ -215,7 +215,8 @@ static void link_end(struct mesh_link *l, bool mismatch, bool is_news, const cha
     if (l->lane == MESH_URGENT) m->broke_ns = l->peer->broke_ns = now_ns(l);
     link_close(l, LINK_WAITING);
     l->failures = was_ready ? 1 : l->failures + 1;
-    l->backoff_ns = l->failures == 1 ? MESH_BACKOFF_MIN_NS : MIN(2 * l->backoff_ns, MESH_BACKOFF_MAX_NS);
+    bool is_awaited = l->failures == 1 || now_ns(l) < l->peer->starts_until_ns;
+    l->backoff_ns = is_awaited ? MESH_BACKOFF_MIN_NS : MIN(2 * l->backoff_ns, MESH_BACKOFF_MAX_NS);
     uint64_t wait = mismatch && !maybe_stale ? MESH_MISMATCH_WAIT_NS : l->backoff_ns;
     uint64_t jitter = env_random_u64(env_loop_env(m->o.loop)) % (wait / 2);
     env_timer_start(&l->timer, wait / 2 + jitter);
@@ -470,6 +471,13 @@ void mesh_peer_reset(struct mesh_peer *p, const char *why)
         link_close(l, LINK_IDLE);
         l->failures = l->misdirected = 0;
     }
+}
+
+void mesh_peer_is_starting(struct mesh_peer *p)
+{
+    p->starts_until_ns = now_ns(p->links) + MESH_STARTING_NS;
+    for (struct mesh_link *l = p->links; l < p->links + MESH_LANES; l++)
+        if (l->state == LINK_WAITING) env_timer_start(&l->timer, 0);
 }
 
 void mesh_peer_free(struct mesh_peer *p)

@@ -1077,6 +1077,25 @@ static void catalog_says(struct world *w, uint64_t boot, uint64_t id)
 
 static size_t seen_by_1(struct world *w) { return shard(w, 1, 0)->seen_count + shard(w, 1, 1)->seen_count; }
 
+static void test_a_peer_that_is_starting_is_tried_often(void **state)
+{
+    struct world *w = world_of(2);
+    struct shard *a = shard(w, 1, 0);
+    catalog_says(w, 5, 55);
+    node_stop_listening(&w->nodes[2]);
+    while (link_of(a, 2, MESH_URGENT)->backoff_ns < MESH_BACKOFF_MAX_NS) {
+        send_number(a, 2, 0, MESH_URGENT, 1, 8);
+        fake_advance(w->f, 10 * NS_PER_MS);
+    }
+    be(w, 2, 66);
+    catalog_says(w, 6, 66);
+    for (int i = 0; i < 500; i++) fake_advance(w->f, 10 * NS_PER_MS);
+    node_listen(&w->nodes[2]);
+    fake_advance(w->f, MESH_BACKOFF_MIN_NS);
+    assert_true(peer_stats(a, 2).connected[MESH_URGENT]);
+    world_free(w);
+}
+
 /* A copy that said hello, and died before the catalog had its start, does not keep the original off. */
 static void test_a_hello_fences_nobody(void **state)
 {
@@ -1172,6 +1191,7 @@ int main(void)
         cmocka_unit_test(test_mailbox_bound),
         cmocka_unit_test(test_waits_only_for_little_while_unconnected),
         cmocka_unit_test(test_backs_off_and_comes_back),
+        cmocka_unit_test(test_a_peer_that_is_starting_is_tried_often),
         cmocka_unit_test(test_a_break_drops_what_is_queued),
         cmocka_unit_test(test_pings_measure),
         cmocka_unit_test(test_an_unused_connection_is_let_go),

@@ -176,6 +176,7 @@ static void hear_opened(struct shard *s, void *unused)
         }
     }
     for (uint16_t i = 0; i < n->shard_count; i++) node_on_shard(n, i, shard_go, NULL);
+    mesh_set_self(s->mesh, s->node_id, s->cluster_id); /* the next call comes before this shard's turn */
     node_founded(n);
 }
 
@@ -185,7 +186,6 @@ void shard_open_stores(struct shard *s, void *unused)
     struct node *n = s->node;
     struct error err = {0};
     shard_copy_identity(s);
-    mesh_set_self(s->mesh, s->node_id, s->cluster_id);
     gate_set_self(s->gate, s->node_id);
     size_t count = (n->identity.stores + n->shard_count - 1u - s->index) / n->shard_count;
     s->hosts = mem_zalloc((count + 1) * sizeof *s->hosts);
@@ -199,10 +199,13 @@ void shard_open_stores(struct shard *s, void *unused)
     node_on_shard(n, 0, hear_opened, NULL);
 }
 
+/* Only now do members reach this node. Opening a large store holds its shard for seconds, and they would take the answers of another shard
+ * as a sign to send it their clients' requests. */
 void shard_go(struct shard *s, void *unused)
 {
     (void)unused;
     if (s->node->stopping) return;
+    mesh_set_self(s->mesh, s->node_id, s->cluster_id);
     s->opened = true;
     shard_bound_copies(s);
     shard_reconcile_replicas(s);
