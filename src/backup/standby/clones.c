@@ -371,26 +371,6 @@ static enum status compare(struct standby *s, uint32_t table, struct key_changes
 
 /* ---- cloning ---- */
 
-/* For the partitions whose rows are copied. The list has a struct data_range for each range. */
-static enum status filter_row(void *ctx, const struct data_row *row, struct buf *resume, struct error *err)
-{
-    const struct buf *list = ctx;
-    const struct data_range *ranges = BUF_ITEMS(*list, struct data_range);
-    size_t count = BUF_COUNT(*list, struct data_range), low = 0;
-    for (size_t high = count; low < high;) {
-        size_t middle = low + (high - low) / 2;
-        if (bytes_compare(ranges[middle].hi, row->key) <= 0) low = middle + 1;
-        else high = middle;
-    }
-    if (low == count) {
-        buf_put_bytes(resume, row->key);
-        buf_put_u8(resume, 0);
-    } else if (bytes_compare(row->key, ranges[low].lo) < 0) {
-        buf_put_bytes(resume, ranges[low].lo);
-    }
-    return ST_OK;
-}
-
 static enum status check_rows(struct data_session *session, uint32_t table, struct row_sum expected, struct error *err)
 {
     struct data_range all = {0};
@@ -412,8 +392,8 @@ static enum status clone_ranges(struct standby *s, uint32_t table, const struct 
         range.hi = reader_lp(&in);
         buf_put(&list, &range, sizeof range);
     }
-    struct range_copy rows = {c->relative,         c->moment,  {table, COPY_MEMORY_BYTES},
-                              {reader_lp(&first)}, filter_row, &list};
+    struct range_copy rows = {
+        c->relative, c->moment, {table, COPY_MEMORY_BYTES}, {reader_lp(&first)}, range_copy_only_listed, &list};
     struct data_session *session = data_session_fork(s->session);
     data_see(session, c->moment + 1);
     enum status st = data_clone_rows(session, &(struct range_clone){rows, buf_view(&c->ranges), c->reader}, s->session,

@@ -95,6 +95,29 @@ static bool is_past_the_end(const struct worker *w, struct bytes key)
     return w->end.n != 0 && bytes_compare(key, buf_view(&w->end)) >= 0;
 }
 
+/* No key is above all others, but this one is above all that have no more leading bytes of 255. */
+static void put_key_far_after(struct bytes key, struct buf *out)
+{
+    for (size_t i = 0; i < key.n && key.p[i] == UINT8_MAX; i++) buf_put_u8(out, UINT8_MAX);
+    buf_put_u8(out, UINT8_MAX);
+    ASSERT(bytes_compare(buf_view(out), key) > 0);
+}
+
+enum status range_copy_only_listed(void *ctx, const struct data_row *row, struct buf *resume, struct error *err)
+{
+    const struct buf *list = ctx;
+    const struct data_range *ranges = BUF_ITEMS(*list, struct data_range);
+    size_t count = BUF_COUNT(*list, struct data_range), low = 0;
+    for (size_t high = count; low < high;) {
+        size_t middle = low + (high - low) / 2;
+        if (bytes_compare(ranges[middle].hi, row->key) <= 0) low = middle + 1;
+        else high = middle;
+    }
+    if (low == count) put_key_far_after(row->key, resume);
+    else if (bytes_compare(row->key, ranges[low].lo) < 0) buf_put_bytes(resume, ranges[low].lo);
+    return ST_OK;
+}
+
 static enum status copy_row(struct worker *w, const struct data_row *row, struct error *err)
 {
     const struct range_copy *copy = w->all->copy;

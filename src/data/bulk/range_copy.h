@@ -21,6 +21,9 @@ struct range_copy {
     struct bytes ordered_below; /* the filter sees the keys below this in their order, and before all others */
 };
 
+/* A filter whose ctx is a struct buf of struct data_range. They ascend, do not overlap, and each has an end. */
+enum status range_copy_only_listed(void *ctx, const struct data_row *row, struct buf *resume, struct error *err);
+
 /* It has the rights of `s`, and ends early if `caller` is cancelled. Nothing of it runs after it has returned. */
 enum status data_copy_rows(struct data_session *s, const struct range_copy *copy, struct data_session *caller,
                            struct error *err);

@@ -17,21 +17,6 @@ static int compare_ranges(const void *a, const void *b)
     return bytes_compare(((const struct data_range *)a)->lo, ((const struct data_range *)b)->lo);
 }
 
-static enum status filter_row(void *ctx, const struct data_row *row, struct buf *resume, struct error *err)
-{
-    const struct buf *list = ctx;
-    const struct data_range *ranges = BUF_ITEMS(*list, struct data_range);
-    size_t count = BUF_COUNT(*list, struct data_range), low = 0;
-    for (size_t high = count; low < high;) {
-        size_t middle = low + (high - low) / 2;
-        if (bytes_compare(ranges[middle].hi, row->key) <= 0) low = middle + 1;
-        else high = middle;
-    }
-    if (low == count) buf_put_u8(resume, UINT8_MAX); /* all keys begin with a letter */
-    else if (bytes_compare(row->key, ranges[low].lo) < 0) buf_put_bytes(resume, ranges[low].lo);
-    return ST_OK;
-}
-
 /* The list has at least one struct data_range. They do not overlap, and each has an end. */
 static enum status copy_ranges(struct branching *b, uint32_t from, struct buf *list)
 {
@@ -49,7 +34,7 @@ static enum status copy_ranges(struct branching *b, uint32_t from, struct buf *l
     struct range_copy rows;
     bool is_cloned;
     enum status st = branching_create_table(b, source, source->is, &rows, &is_cloned);
-    rows.filter = filter_row;
+    rows.filter = range_copy_only_listed;
     rows.ctx = list;
     if (st == ST_OK)
         st = is_cloned ? branching_clone_rows(b, &rows, buf_view(&encoded)) : branching_copy_rows(b, &rows);
