@@ -4,6 +4,8 @@
 
 void row_span_put(const struct row_span *span, struct buf *out)
 {
+    ASSERT(span->lo.n != 0);
+    ASSERT(span->hi.n == 0 || bytes_compare(span->lo, span->hi) < 0);
     buf_put_lp(out, span->lo);
     buf_put_lp(out, span->hi);
 }
@@ -20,6 +22,7 @@ bool row_span_get(struct reader *in, struct row_span *out)
 void change_pages_put(const struct change_pages *pages, struct buf *out)
 {
     const uint64_t numbers[] = {pages->partition_id, pages->replica_id, pages->list_began, pages->first, pages->end};
+    ASSERT(pages->first <= pages->end);
     for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) buf_put_varint(out, numbers[i]);
 }
 
@@ -57,6 +60,7 @@ enum status change_pages_read(const struct op_view *view, const struct change_pa
 {
     struct buf lo = {0}, hi = {0};
     struct page_scan scan = {out};
+    ASSERT(pages->first <= pages->end);
     change_page_row(pages, pages->first, &lo);
     change_page_row(pages, pages->end, &hi);
     enum status st = view->scan(view->ctx, buf_view(&lo), buf_view(&hi), false, add_page, &scan);
@@ -73,6 +77,7 @@ enum status txn_stamp_answer(struct op_view *view, struct bytes question, struct
     struct change_pages pages = change_pages_get(&in);
     if (asks_pages && (!reader_done(&in) || pages.first == pages.end)) return ST_OK;
     if (asks_pages && view->budget != NULL) return ST_TOO_LARGE; /* always a worker's job */
+    ASSERT(out->n == 0);                                         /* a missing page empties it */
     buf_put_u8(out, 1);
     enum status st = asks_pages ? change_pages_read(view, &pages, out) : ST_OK;
     if (st == ST_NOT_FOUND) buf_clear(out);

@@ -119,6 +119,8 @@ static void put_header(const struct snapshot_source *source, struct buf *out)
 {
     struct replica *r = source->replica;
     struct buf window = {0};
+    ASSERT(source->is_origin && out->n == 0);
+    ASSERT(r->applied == source->index || MUTATION("source_sends_later_rows"));
     buf_put_u64(out, r->applied);
     buf_put_u64(out, r->applied_term);
     buf_put_u64(out, r->applied_ts);
@@ -159,6 +161,7 @@ bool snapshot_source_take_state(struct snapshot_source *source)
         source->state = STATE_MISSED;
         return false;
     }
+    ASSERT(source->snapshot == NULL);
     source->state = STATE_HELD;
     source->snapshot = engine_snapshot_take_of(h->engine, r->table);
     source->has_history = r->counters.retention_ms != 0 || r->counters.watermark != 0;
@@ -185,6 +188,7 @@ static void release_state(struct snapshot_source *source)
 
 static struct snapshot_source *source_new(struct replica *r, uint64_t id, struct snapshot_peer receiver, uint64_t index)
 {
+    ASSERT(find_source(r, receiver.replica_id) == NULL); /* a member gets one copy at a time */
     struct snapshot_source *source = mem_alloc(sizeof *source);
     uint64_t now = host_now(r->host);
     *source = (struct snapshot_source){.replica = r,
@@ -204,7 +208,9 @@ static struct snapshot_source *source_new(struct replica *r, uint64_t id, struct
 
 void snapshot_source_unref(struct snapshot_source *source)
 {
+    ASSERT(source->refs != 0);
     if (--source->refs != 0) return;
+    ASSERT(source->send == NULL);
     release_state(source);
     row_ranges_deinit(&source->rows);
     buf_deinit(&source->header);
@@ -214,6 +220,7 @@ void snapshot_source_unref(struct snapshot_source *source)
 static void forget(struct snapshot_source *source)
 {
     struct snapshot_source **at = &source->replica->copies.sources;
+    ASSERT(find_source(source->replica, source->receiver.replica_id) == source);
     snapshot_send_end(source);
     while (*at != source) at = &(*at)->next;
     *at = source->next;
@@ -230,6 +237,7 @@ static void announce(struct snapshot_source *source, enum snapshot_word word)
     struct replica *r = source->replica;
     struct snapshot_note note = note_of(source);
     struct raft_view view;
+    ASSERT(source->has_notes); /* an older member would not understand */
     raft_view(r->raft, &view);
     for (const struct raft_member *m = view.config->members; m < view.config->members + view.config->count; m++)
         if (m->replica_id != r->replica_id && snapshot_may_serve(m, source->receiver.store))
@@ -262,6 +270,7 @@ void snapshot_source_end(struct snapshot_source *source, enum copy_end how)
 static void tell_receiver(struct snapshot_source *source, enum snapshot_word word)
 {
     struct snapshot_note note = note_of(source);
+    ASSERT(word >= NOTE_QUERY && word < SNAPSHOT_WORDS);
     snapshot_tell(source->replica, source->receiver, word, &note);
     source->told_ns = host_now(source->replica->host);
 }
@@ -452,6 +461,8 @@ static void source_tick(struct snapshot_source *source, uint64_t now)
 {
     struct replica *r = source->replica;
     bool rests = snapshot_source_rests(source);
+    ASSERT(source->state != STATE_HELD || source->snapshot != NULL);
+    ASSERT(source->state != STATE_SPOILED || source->send == NULL);
     if (snapshot_is_silent(source->begun_ns, source->heard_ns, now)) {
         snapshot_source_end(source, COPY_GIVEN_UP);
         return;

@@ -41,8 +41,11 @@ static bool choose(struct source_choice *c, const struct raft_config *config, st
         best = rank;
         *out = (struct snapshot_peer){m.replica_id, m.store};
     }
-    if (best != RANK_NONE) buf_put(&c->asked, &out->replica_id, sizeof out->replica_id);
-    return best != RANK_NONE;
+    if (best == RANK_NONE) return false;
+    ASSERT(out->store != self);
+    ASSERT(!has(&c->asked, out->replica_id)); /* so a round ends */
+    buf_put(&c->asked, &out->replica_id, sizeof out->replica_id);
+    return true;
 }
 
 bool source_choice_next(struct source_choice *c, const struct raft_config *config, store_addr_t self,
