@@ -304,6 +304,16 @@ static enum status check_broken(const struct twin *t, struct error *err)
 
 static bool wants_rewrite(const struct twin *t) { return t->file.bytes > 2 * t->file.image_bytes + REWRITE_BYTES; }
 
+/* RocksDB compacts about a tenth of its files at a time, and the twin can only rewrite all. So it leaves out a rewrite that would fail
+ * where such a compaction would not. */
+static bool only_a_part_fits(const struct twin *t, uint64_t bytes)
+{
+    enum { COMPACTED_PART = 10, FRAMING_BYTES = 8 << 10 };
+    uint64_t free_bytes;
+    return env_disk_free(t->base.env, t->dir, &free_bytes, NULL) == ST_OK && free_bytes < bytes + FRAMING_BYTES &&
+           free_bytes >= bytes / COMPACTED_PART;
+}
+
 static enum status append(struct twin *t, struct bytes ops, struct error *err)
 {
     struct error own = {0};
@@ -323,7 +333,7 @@ static enum status append(struct twin *t, struct bytes ops, struct error *err)
         buf_reserve(&b, t->file.bytes); /* which has all of it, and more */
         image(t, &b);
         buf_put_bytes(&b, ops);
-        st = twin_file_rewrite(&t->file, buf_view(&b), &own);
+        if (!only_a_part_fits(t, b.n)) st = twin_file_rewrite(&t->file, buf_view(&b), &own);
         if (st == ST_DISK_FULL) st = ST_OK; /* as a compaction that finds no space, it has changed nothing */
         buf_deinit(&b);
     }
