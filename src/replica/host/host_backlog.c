@@ -10,6 +10,7 @@
 #include "consensus/raft/raft_retention.h"
 #include "model/catalog/catalog_family.h"
 #include "replica/host/host_internal.h"
+#include "replica/reshape/cuts.h"
 #include "store/log/backlog.h"
 #include "store/log/log_tail.h"
 
@@ -50,13 +51,17 @@ uint64_t host_log_begins_after(const struct replica *r, const struct raft_view *
 bool host_backlog_is_moving(const struct host *h) { return backlog_stats(h->backlog.files).is_moving; }
 
 /* A member that gets a snapshot from after a split needs one of each child too, and a branch's ends the sharing of its files. Nobody
- * counts what these cost, so they count as the whole store. */
+ * counts what these cost, so they count as the whole store.
+ *
+ * History does not count, up to half of the size. It grows with the entries, so a rewrite of all rows would never outweigh it, and a member
+ * that applied those would hold the partition twice. */
 static uint64_t snapshot_cost(const struct replica *r)
 {
     const struct host *h = r->host;
     bool costs_more = (r->keeps_split && !MUTATION("split_log_weighed_alone")) ||
                       catalog_is_branch(catalog_table(h->catalog, r->table));
-    return MAX(r->bytes, costs_more ? h->space.engine_bytes : 0) + h->space.keep_bytes / SNAPSHOT_SHARE;
+    uint64_t bytes = r->bytes - MIN(replica_history_bytes(r), r->bytes / 2);
+    return MAX(bytes, costs_more ? h->space.engine_bytes : 0) + h->space.keep_bytes / SNAPSHOT_SHARE;
 }
 
 static void give_up(struct replica *r, const char *why)
