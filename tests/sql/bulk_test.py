@@ -54,13 +54,35 @@ class BulkTest(BulkCase):
                 self.sql("COMMIT")
                 self.expect_rows(table, range(1, 2100))
 
+    def test_a_rewrite_keeps_the_indexes_of_other_columns(self):
+        table = self.table(kind="kind int, twice int GENERATED ALWAYS AS (2 * name) STORED")
+        self.sql(f"INSERT INTO {table} (id, name, kind) SELECT g, -g, g % 7 FROM generate_series(1, {ROWS}) g")
+        indexes = {"plain": "(kind)", "covering": "(name) INCLUDE (kind)", "partial": "(name) WHERE kind = 1",
+                   "computed": "((kind + 1))", "generated": "(twice)"}
+        for name, keys in indexes.items():
+            self.sql(f"CREATE INDEX {name} ON {table} {keys}")
+        files = f"SELECT relname, relfilenode FROM pg_class WHERE relname IN {(*indexes, f'{table}_name_key')}"
+        of_other_columns = {"plain", "covering", f"{table}_name_key"}
+        for change, kept in [("filler TYPE int USING id", of_other_columns),
+                             ("kind TYPE numeric USING kind + 1", {f"{table}_name_key"}),
+                             ("kind TYPE bigint, ALTER filler TYPE text", {f"{table}_name_key"}),
+                             ("filler TYPE text USING filler", set()),
+                             ("id TYPE numeric", set())]:
+            before = set(self.sql(files))
+            for end in "ROLLBACK", "COMMIT":
+                self.sql(f"BEGIN; ALTER TABLE {table} ALTER {change}; {end}")
+                self.assertEqual(self.sql(f"SELECT * FROM cairn.check_table('{table}')"), [])
+            self.assertEqual({name for name, _ in before & set(self.sql(files))}, kept, change)
+            self.assertEqual(self.sql(f"SELECT id FROM {table} WHERE name = -5"), [(5,)])
+            self.expect_error("23505", self.sql, f"INSERT INTO {table} (id, name) VALUES (0, -5)")
+
     def test_statements_that_fill_new_storage(self):
         for placement in PLACEMENTS:
             table = self.table(placement)
             self.sql.copy(table, range(ROWS))
             copy = f"{table}_copy"
             for statement, keys in [(f"CREATE INDEX ON {table} (kind)", 1), (f"REINDEX TABLE {table}", 2),
-                                    (f"ALTER TABLE {table} ALTER kind TYPE numeric", 3),
+                                    (f"ALTER TABLE {table} ALTER kind TYPE numeric", 3 if placement else 2),
                                     (f"CREATE TABLE {copy} AS SELECT * FROM {table}", 1),
                                     (f"ALTER TABLE {copy} ADD PRIMARY KEY (name)", 1),
                                     (f"TRUNCATE {copy}; INSERT INTO {copy} SELECT * FROM {table}", 1),

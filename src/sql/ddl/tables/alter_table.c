@@ -22,47 +22,6 @@
 
 #define COMMAND(kind) PG_QUERY__ALTER_TABLE_TYPE__AT_##kind
 
-/* ---- rewriting ---- */
-
-/* A pending check names its row by its storage id, and would not find it under another. */
-bool table_renew_storage(struct ddl *ddl, struct relation *table)
-{
-    return ddl_check_nothing_pending(
-               ddl, table, ddl->tag != NULL && strncmp(ddl->tag, "TRUNCATE", 8) == 0 ? "TRUNCATE" : "ALTER TABLE") &&
-           catalog_renew_storage(ddl->txn, table, ddl->err);
-}
-
-/* The new definition has the old one's columns, and perhaps one more at the end. */
-struct conversion {
-    struct sql_txn *txn;
-    size_t old_count, new_count;
-    const struct row_expression *const *computed;
-};
-
-static bool convert_row(void *ctx, const struct value *old_values, struct value *new_values, struct arena *scratch,
-                        struct sql_error *err)
-{
-    const struct conversion *conversion = ctx;
-    for (size_t i = 0; i < conversion->new_count; i++) {
-        new_values[i] = i < conversion->old_count ? old_values[i] : value_null();
-        if (conversion->computed != NULL && conversion->computed[i] != NULL &&
-            !row_expression_eval(conversion->txn, conversion->computed[i], old_values, scratch, &new_values[i], err))
-            return false;
-    }
-    return true;
-}
-
-bool table_rewrite(struct ddl *ddl, struct relation *table, const struct row_expression *const *computed)
-{
-    const struct relation *old = ddl_object(ddl, table->oid);
-    struct conversion conversion = {ddl->txn, old->column_count, table->column_count, computed};
-    for (size_t i = 0; i < table->index_count; i++)
-        if (!index_choose_zone_rules(ddl, table, &table->indexes[i])) return false;
-    if (!placement_check(ddl, table) || !table_renew_storage(ddl, table) || !ddl_store(ddl, table)) return false;
-    prove_note_rewrite(ddl, table);
-    return storage_rewrite(ddl->txn, old, table, convert_row, &conversion, ddl->err);
-}
-
 /* ---- columns ---- */
 
 static bool compute_last_column(struct ddl *ddl, struct relation *table, const struct row_expression *expression)

@@ -15,6 +15,7 @@
 #include "sql/ddl/indexes/index_method.h"
 #include "sql/ddl/replication/publication_ddl.h"
 #include "sql/ddl/routines/routine.h"
+#include "sql/ddl/tables/rewrite.h"
 #include "sql/ddl/types/collation.h"
 #include "sql/ddl/types/types.h"
 
@@ -23,12 +24,13 @@ typedef const struct row_expression *expression_pointer;
 enum retyping {
     KEEPS_MEANING, /* the values stay, and so does all that is computed from them */
     KEEPS_VALUES, /* the values stay, but other operators and functions apply to them. Its constraints are proven again */
-    CONVERTS,     /* the table is rewritten */
+    CONVERTS,     /* the rows are rewritten, and the indexes that use the column */
+    RENEWS_ALL,   /* the rows are rewritten, and all indexes */
 };
 
 struct retyped_column {
     enum retyping how;
-    expression_pointer conversion; /* with CONVERTS */
+    expression_pointer conversion; /* from CONVERTS on */
 };
 
 static bool check_type_can_change(struct ddl *ddl, const struct relation *table, int position)
@@ -168,9 +170,9 @@ static bool choose_retyping(struct ddl *ddl, const struct relation *old, int pos
 {
     const struct column *was = &old->columns[position];
     bool keeps = true;
-    *out = CONVERTS;
     /* That asks for a rewrite, which is how keys and values of older releases are brought up to date. */
-    if (using != NULL && has_same_type(was, column)) return true;
+    *out = using != NULL && has_same_type(was, column) ? RENEWS_ALL : CONVERTS;
+    if (*out == RENEWS_ALL) return true;
     if (using != NULL && !only_casts_column(ddl, column, using, &keeps)) return false;
     if (!keeps || was->collation != column->collation) return true;
     if (has_room_for_values(was, column)) *out = KEEPS_MEANING;
@@ -261,6 +263,41 @@ static bool renew_all(struct ddl *ddl, struct relation *table, const struct rety
     return renew_constraints(ddl, table, table, retyped) && renew_references(ddl, table, retyped);
 }
 
+/* ---- indexes that a rewrite can spare ---- */
+
+/* A rewrite computes generated columns again. */
+static bool column_stays(const struct relation *table, int position, const struct retyped_column *retyped)
+{
+    return position >= 0 && retyped[position].how < CONVERTS && table->columns[position].generated_sql == NULL;
+}
+
+static bool entries_stay(const struct relation *table, const struct index *was, const struct index *index,
+                         const struct retyped_column *retyped)
+{
+    bool stay = index->method == INDEX_BTREE && index->valid && index->predicate_sql == NULL;
+    for (size_t k = 0; k < index->key_count; k++)
+        stay = stay && column_stays(table, index->keys[k].column, retyped) && index->keys[k].sort_locale == NULL &&
+               was->keys[k].sort_locale == NULL;
+    for (size_t k = 0; k < index->included_count; k++) stay = stay && column_stays(table, index->included[k], retyped);
+    return stay;
+}
+
+/* NULL: none. Rows without a primary key get new keys, and the entries of a placed table may lie with its rows. */
+static const bool *choose_kept_indexes(struct ddl *ddl, const struct relation *table,
+                                       const struct retyped_column *retyped)
+{
+    const struct relation *old = ddl_object(ddl, table->oid);
+    const struct index *primary = relation_primary(table);
+    ASSERT(old->index_count == table->index_count);
+    if (primary == NULL || table->placement.kind != PLACED_IN_DATABASE || table->move.storage_id != 0 ||
+        relation_is_partitioned(table) || !entries_stay(table, relation_primary(old), primary, retyped))
+        return NULL;
+    bool *kept = ARENA_ARRAY(ddl->arena, bool, table->index_count);
+    for (size_t i = 0; i < table->index_count; i++)
+        kept[i] = !table->indexes[i].primary && entries_stay(table, &old->indexes[i], &table->indexes[i], retyped);
+    return kept;
+}
+
 bool retype_columns(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCmd *const *commands, size_t count)
 {
     struct relation *table = ddl_edit(ddl, oid);
@@ -272,18 +309,19 @@ bool retype_columns(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCmd 
         if (!retype_column(ddl, table, commands[i], retyped)) return false;
     for (size_t i = 0; i < table->column_count; i++) {
         most = MAX(most, retyped[i].how);
-        if (retyped[i].how == CONVERTS) conversions[i] = retyped[i].conversion;
+        if (retyped[i].how >= CONVERTS) conversions[i] = retyped[i].conversion;
     }
     if (!texts_retype(ddl, table) || !retype_index_keys(ddl, table)) return false;
     if (most != KEEPS_MEANING && !renew_all(ddl, table, retyped)) return false;
-    if (most != CONVERTS) return ddl_store(ddl, table);
+    if (most < CONVERTS) return ddl_store(ddl, table);
     for (size_t i = 0; i < table->index_count; i++) {
         const struct constraint *exclusion = exclusion_of_index(table, &table->indexes[i]);
         if (table->indexes[i].method != INDEX_BTREE) index_choose_layout(&table->indexes[i], exclusion);
         if (exclusion == NULL) index_report_limits(ddl, &table->indexes[i]);
         if (!index_choose_sort_keys(ddl, table, &table->indexes[i])) return false;
     }
-    return table_rewrite(ddl, table, conversions);
+    return table_rewrite_but_indexes(ddl, table, conversions,
+                                     most == CONVERTS ? choose_kept_indexes(ddl, table, retyped) : NULL);
 }
 
 bool column_set_expression(struct ddl *ddl, struct relation *table, int position, PgQuery__Node *expression)
