@@ -3,12 +3,13 @@
 Each model has numbered items, whose content follows from the number and does not compress. Its client retries nothing.
 """
 # SPDX-License-Identifier: Apache-2.0
-import io
 import os
 import random
 import sys
 from base64 import b64encode
+from itertools import islice
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, Protocol
 
 import boto3
@@ -63,8 +64,9 @@ class Rows:
         return b64encode(content(number, self.item_bytes)).decode()
 
     def write(self, numbers: range) -> None:
-        lines = "".join(f"{number}\t{number * 7919 % 100003}\t{self.body(number)}\n" for number in numbers)
-        self.cursor.copy_expert("COPY events FROM STDIN", io.StringIO(lines), size=1 << 20)
+        lines = (f"{number}\t{number * 7919 % 100003}\t{self.body(number)}\n" for number in numbers)
+        file = SimpleNamespace(read=lambda _size: "".join(islice(lines, 500)), readline=None)
+        self.cursor.copy_expert("COPY events FROM STDIN", file)
 
     def check(self, number: int) -> None:
         """Every third row may have been deleted."""
@@ -73,7 +75,7 @@ class Rows:
 
 
 class Keys:
-    item_bytes, batch = 4096, 200
+    item_bytes, batch = 16384, 50
 
     def __init__(self, table: str, *options: str) -> None:
         self.name, self.options = table, options
@@ -152,5 +154,5 @@ def models() -> dict[Model, float]:
     replications = {"raft": ("raft",), "sync": ("primary:sync:2",), "semi-sync": ("primary:semi-sync:1",),
                     "async": ("primary:async",), "multi": ("multi",), "paxos": ("multi", "conflicts", "paxos")}
     keys = [Keys(table, "replication", *words) for table, words in replications.items()]
-    shares: dict[Model, float] = {Rows(): 0.55, Records(): 0.15, Files(): 0.18}
-    return shares | {table: 0.12 / len(keys) for table in keys}
+    shares: dict[Model, float] = {Rows(): 0.5, Records(): 0.18, Files(): 0.26}
+    return shares | {table: 0.06 / len(keys) for table in keys}

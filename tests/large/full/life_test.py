@@ -10,14 +10,15 @@ Usage: life_test.py CAIRN [MIB], where MIB is the larger size on each node. The 
 # SPDX-License-Identifier: Apache-2.0
 # test-kind: alone
 # test-rotation: no, it takes half an hour
+import itertools
 import json
+import multiprocessing
 import random
 import re
 import shutil
 import subprocess
 import sys
 import time
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
@@ -30,39 +31,65 @@ from models import Rows, models  # noqa: E402
 
 LIMIT_MIB = 256
 SIZE_MIB = int(sys.argv[2]) if len(sys.argv) > 2 else 20 * LIMIT_MIB
+FIRST_LOAD_SHARE = 0.85  # of the rows, which come in one COPY as from a dump. The others come in batches
 MISSED_SHARE = 0.02  # of the data, written while a node reboots
 READ_SECONDS_MAX = 1
 STEP_SECONDS_MAX = 3600
 # Ten times the data may cost this many times as much. A larger tree has more levels, and less of it is cached.
 GROWTH_MAX = 15
-NEGLIGIBLE = {"CPU seconds": 1, "MiB sent": 8}  # smaller costs count as these
+NEGLIGIBLE = {"CPU seconds": 1, "MiB sent": 8, "MiB written": 64}  # smaller costs count as these
+
+
+def fill(model, node, first, end):
+    model.connect(node)
+    if first == 0:
+        model.create()
+    if first == 0 and isinstance(model, Rows):
+        first = int(FIRST_LOAD_SHARE * end)
+        model.write(range(first))
+    for number in range(first, end, model.batch):
+        model.write(range(number, min(number + model.batch, end)))
 
 
 class Application:
-    """A client of each model, which reads old items and adds new ones."""
+    """A client of each model, which reads old items and adds new ones.
 
-    def __init__(self, node, counts):
-        self.counts, self.is_running, self.slowest = counts, True, (0, "")
-        self.models = list(models())
-        self.pool = ThreadPoolExecutor(len(self.models))
-        self.clients = [self.pool.submit(self.run, model, node) for model in self.models]
+    Each is a process, so that no read waits for another client's turn in Python.
+    """
+
+    def __init__(self, node, counts, does_write):
+        self.counts, self.does_write = counts, does_write
+        self.should_stop, self.reports = multiprocessing.Event(), multiprocessing.SimpleQueue()
+        self.clients = [multiprocessing.Process(target=self.run, args=(model, node)) for model in models()]
+        for client in self.clients:
+            client.start()
 
     def run(self, model, node):
-        model.connect(node)
-        while self.is_running:
-            for _ in range(5):
+        count, slowest, error = self.counts[model.name], (0, ""), None
+        try:
+            model.connect(node)
+            for turn in itertools.count(1):
+                if self.should_stop.wait(max(0.1, model.item_bytes / 1e6)):
+                    break
                 began = time.monotonic()
-                model.check(random.randrange(self.counts[model.name]))
-                self.slowest = max(self.slowest, (time.monotonic() - began, model.name))
-                time.sleep(max(0.1, model.item_bytes / 1e6))
-            model.write(range(self.counts[model.name], self.counts[model.name] + 1))
-            self.counts[model.name] += 1
+                model.check(random.randrange(count))
+                slowest = max(slowest, (time.monotonic() - began, f"{model.name} at {time.strftime('%T')}"))
+                if self.does_write and turn % 5 == 0:
+                    model.write(range(count, count + 1))
+                    count += 1
+        except Exception as exception:
+            error = f"{model.name} at {time.strftime('%T')}: {exception!r}"
+        self.reports.put((model.name, count, slowest, error))
 
     def stop(self):
-        self.is_running = False
-        self.pool.shutdown()
-        return [f"{model.name}: {client.exception()!r}" for model, client in zip(self.models, self.clients)
-                if client.exception()]
+        """Returns the slowest read, and the errors."""
+        self.should_stop.set()
+        names, counts, slowest, errors = zip(*(self.reports.get() for _ in self.clients))
+        for client in self.clients:
+            client.join()
+        if self.does_write:
+            self.counts.update(zip(names, counts))
+        return max(slowest), list(filter(None, errors))
 
 
 class Life:
@@ -91,9 +118,8 @@ class Life:
         node.wait_ready()
 
     def stop(self, node):
-        peak_mib = int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{node.process.pid}/status").read_text())[1]) >> 10
-        if peak_mib > LIMIT_MIB:
-            failures.append(f"{node.directory.name} took {peak_mib} MiB")
+        if peak_mib(node) > LIMIT_MIB:
+            failures.append(f"{self.size_mib} MiB: {node.directory.name} took {peak_mib(node)} MiB of memory")
         for name, cost in costs_of(node).items():
             self.ended[name] += cost
         node.stop()
@@ -103,22 +129,28 @@ class Life:
         return {name: cost + sum(costs[name] for costs in running) for name, cost in self.ended.items()}
 
     @contextmanager
-    def step(self, name, beside_application=True):
+    def step(self, name, application="reads and writes"):
         before, began = self.spent(), time.monotonic()
-        application = Application(self.cluster.nodes[0], self.counts) if beside_application else None
+        clients = application and Application(self.cluster.nodes[0], self.counts, "writes" in application)
         try:
             yield
         finally:
-            errors = application.stop() if application else []
-        seconds, model = application.slowest if application else (0, "nothing")
+            (seconds, read), errors = clients.stop() if clients else ((0, "nothing"), [])
         if seconds >= READ_SECONDS_MAX:
-            errors.append(f"a read of {model} took {seconds:.1f} s")
+            errors.append(f"a read of {read} took {seconds:.1f} s")
         failures.extend(f"{self.size_mib} MiB, {name}: {error}" for error in errors)
         self.costs[name] = {cost: total - before[cost] for cost, total in self.spent().items()}
         print(f"{self.size_mib} MiB, {name}: {time.monotonic() - began:.0f} s,",
               *(f"{total:.0f} {cost}," for cost, total in self.costs[name].items()),
-              "disks of", *(f"{node.disk_mib():.0f}" for node in self.cluster.nodes),
-              f"MiB; the slowest read, of {model}, took {seconds:.2f} s", *errors, flush=True)
+              "disks of", *(f"{node.disk_mib():.0f}" for node in self.cluster.nodes), "MiB, peaks of memory",
+              *(peak_mib(node) for node in self.cluster.nodes if node.is_started),
+              f"MiB; the slowest read, of {read}, took {seconds:.2f} s", *errors, flush=True)
+
+    def expect_at_most(self, what, found, most):
+        """At a tenth of the size, the application's own work is too large a part of such figures."""
+        print(f"    {what}: {found:.2f}, of at most {most:.2f}", flush=True)
+        if found > most and self.size_mib == SIZE_MIB:
+            failures.append(f"{self.size_mib} MiB, {what}: {found:.2f} is more than {most:.2f}")
 
     def cairn(self, *words):
         command = [self.cluster.binary, *words, "--address", self.cluster.nodes[0].address]
@@ -147,17 +179,17 @@ class Life:
                 calm_since = time.monotonic()
 
     def add(self, size_mib):
-        def fill(model, share):
-            model.connect(self.cluster.nodes[0])
-            if self.counts[model.name] == 0:
-                model.create()
-            end = self.counts[model.name] + 1 + int(share * size_mib * 2**20 / model.item_bytes)
-            for first in range(self.counts[model.name], end, model.batch):
-                model.write(range(first, min(first + model.batch, end)))
-            self.counts[model.name] = end
-
-        for model, share in models().items():
-            fill(model, share)
+        ends = {model: self.counts[model.name] + 1 + int(share * size_mib * 2**20 / model.item_bytes)
+                for model, share in models().items()}
+        loaders = [multiprocessing.Process(target=fill,
+                                           args=(model, self.cluster.nodes[0], self.counts[model.name], end))
+                   for model, end in ends.items()]
+        for loader in loaders:
+            loader.start()
+        for loader in loaders:
+            loader.join()
+        assert not any(loader.exitcode for loader in loaders)
+        self.counts.update((model.name, end) for model, end in ends.items())
 
     def check_all(self):
         for model in models():
@@ -180,16 +212,20 @@ class Life:
         with self.step("a node stops"):
             self.stop(second)
             time.sleep(2)
-        with self.step("it misses writes", beside_application=False):
+        with self.step("it misses writes", application="reads"):
             self.add(MISSED_SHARE * self.size_mib)
         with self.step("it returns"):
             self.start(second)
             self.settle()
+        self.expect_at_most("bytes sent for the returning node, over those that it missed",
+                            self.costs["it returns"]["MiB sent"] / (MISSED_SHARE * self.size_mib), 2)
         with self.step("a node is replaced"):
             self.stop(third)
             shutil.rmtree(third.directory)
             self.start(third)
             self.settle()
+        self.expect_at_most("bytes sent for the new node, over its size",
+                            self.costs["a node is replaced"]["MiB sent"] / third.disk_mib(), 1.1)
         with self.step("a node is added"):
             self.start(self.cluster.new_node())
             self.settle()
@@ -206,7 +242,7 @@ class Life:
         return deleted
 
     def run(self):
-        with self.step("the load", beside_application=False):
+        with self.step("the load", application=None):
             self.add(self.size_mib)
             self.settle()
         assert min(node.disk_mib() for node in self.cluster.nodes) >= self.size_mib
@@ -215,16 +251,20 @@ class Life:
         place = self.cluster.directory / "backup"
         with self.step("a backup"):
             self.cairn("backup", "create", "--to", place)
-        backed_up = dict(self.counts)
+        backed_up, first_mib = dict(self.counts), folder_mib(place)
         with self.step("a second backup"):
             self.cairn("backup", "create", "--to", place)
+        self.expect_at_most("the second backup, over the first", folder_mib(place) / first_mib - 1, 0.05)
+        with self.step("the database is restored beside its source"):
+            self.cairn("backup", "restore", "--from", place, "--database", "cairn", "--as", "earlier")
+            self.settle()
         self.check_all()
         assert self.sql("SELECT count(*) FROM events") == self.counts["rows"] - deleted
         for node in self.cluster.nodes:
             self.stop(node)
             shutil.rmtree(node.directory)
         self.cluster, self.counts = self.new_cluster(), backed_up
-        with self.step("a restore", beside_application=False):
+        with self.step("a restore", application=None):
             self.cairn("backup", "restore", "--from", place)
             self.settle()
         self.check_all()
@@ -233,9 +273,22 @@ class Life:
             self.stop(node)
 
 
+def process_figure(node, file, name):
+    return int(re.search(rf"^{name}:\s*(\d+)", Path(f"/proc/{node.process.pid}/{file}").read_text(), re.M)[1])
+
+
+def peak_mib(node):
+    return process_figure(node, "status", "VmHWM") >> 10
+
+
+def folder_mib(folder):
+    return sum(path.stat().st_size for path in folder.rglob("*") if path.is_file()) / 2**20
+
+
 def costs_of(node):
-    cpu_seconds = time.clock_gettime(~node.process.pid << 3 | 2)  # Linux's id of a process's clock
-    return {"CPU seconds": cpu_seconds, "MiB sent": node.metric("cairn_peer_sent_bytes_total") / 2**20}
+    return {"CPU seconds": time.clock_gettime(~node.process.pid << 3 | 2),  # Linux's id of a process's clock
+            "MiB sent": node.metric("cairn_peer_sent_bytes_total") / 2**20,
+            "MiB written": process_figure(node, "io", "write_bytes") / 2**20}
 
 
 def costs_at(size_mib):
