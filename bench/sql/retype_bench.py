@@ -1,7 +1,8 @@
 """ALTER COLUMN TYPE on a table of short rows and on one of long rows, beside PostgreSQL.
 
 The figure is the CPU time of one replica for each row, with the checkpoint that follows the statement. Cairn
-changes integer to bigint without a rewrite; the other change rewrites the table and its indexes in both systems.
+changes integer to bigint without a rewrite; the other change rewrites the table in both systems, and in PostgreSQL its
+indexes too.
 """
 # SPDX-License-Identifier: Apache-2.0
 # bench-packages: postgresql-15 python3-psycopg2
