@@ -347,6 +347,7 @@ enum status fetch_run(struct data_session *s, const struct fetch *asked, struct 
         while (first < f->count && f->keys[first].done) first++;
     }
     if (f->lock != LOCK_NONE) end_wait(s, &wait, st);
+    if (f->lock != LOCK_NONE && st == ST_OK && s->cancelled) st = session_check(s, err); /* just as it got the lock */
     if (calls != &one) mem_free(calls);
     return st;
 }
@@ -749,6 +750,7 @@ enum status data_lock_range(struct data_session *s, uint32_t table_id, struct da
         if (st == ST_OK) st = lock_range_at(s, &table, range, flags, &at, &wait, err);
     }
     end_wait(s, &wait, st);
+    if (st == ST_OK && s->cancelled) st = session_check(s, err);
     return txn_end_call(s, false, st, err);
 }
 
