@@ -40,6 +40,16 @@ static bool add_field(struct copy_reader *reader, struct copy_field field)
     return reader->fields.n <= COPY_FIELDS_MAX * sizeof field;
 }
 
+/* At the first CR or LF. Returns false if that depends on a byte that is yet to come. */
+static bool choose_line_end(struct copy_reader *reader)
+{
+    const uint8_t *at = reader->input.p + reader->scanned;
+    bool is_last = reader->scanned + 1 == reader->input.n;
+    if (*at == '\r' && is_last && !reader->input_ended) return false;
+    reader->line_end = *at == '\r' && (is_last || at[1] != '\n') ? COPY_ENDS_IN_CR : COPY_ENDS_IN_LF;
+    return true;
+}
+
 /* Moves `scanned` to the newline that ends the row. Returns false if the input holds none yet. */
 static bool find_line_end(struct copy_reader *reader)
 {
@@ -47,7 +57,10 @@ static bool find_line_end(struct copy_reader *reader)
     bool csv = format->encoding == COPY_CSV;
     for (; reader->scanned < reader->input.n; reader->scanned++) {
         uint8_t c = reader->input.p[reader->scanned];
-        if (c == '\n' && !reader->in_quotes) return true;
+        if ((c == '\n' || c == '\r') && !reader->in_quotes) {
+            if (reader->line_end == COPY_END_UNKNOWN && !choose_line_end(reader)) return false;
+            if (c == (reader->line_end == COPY_ENDS_IN_CR ? '\r' : '\n')) return true;
+        }
         if (csv ? reader->in_quotes && c == format->escape && c != format->quote : c == '\\') {
             if (reader->scanned + 1 == reader->input.n) return false;
             uint8_t next = reader->input.p[reader->scanned + 1];
@@ -93,6 +106,7 @@ static enum copy_step split_text(struct copy_reader *reader, struct bytes line, 
         while (at < line.n && line.p[at] != reader->format.delimiter) {
             uint8_t c = line.p[at++];
             if (c == '\r') return malformed(err, "literal carriage return found in data");
+            if (c == '\n') return malformed(err, "literal newline found in data");
             if (c != '\\') *out++ = c;
             else if (at < line.n && line.p[at] == '.') return malformed(err, "end-of-copy marker corrupt");
             else if (at < line.n) *out++ = unescape(line, &at);
@@ -123,6 +137,8 @@ static enum copy_step split_csv(struct copy_reader *reader, struct bytes line, s
                 field.quoted = true;
             } else if (c == '\r' && !in_quotes) {
                 return malformed(err, "unquoted carriage return found in data");
+            } else if (c == '\n' && !in_quotes) {
+                return malformed(err, "unquoted newline found in data");
             } else {
                 *out++ = c;
             }
@@ -145,7 +161,7 @@ static enum copy_step next_line(struct copy_reader *reader, struct sql_error *er
     if (!whole && end == reader->row_start) return COPY_END;
     struct bytes line = bytes_of(reader->input.p + reader->row_start, end - reader->row_start);
     reader->row_start = reader->scanned = end + whole;
-    if (line.n > 0 && line.p[line.n - 1] == '\r') line.n--;
+    if (reader->line_end != COPY_ENDS_IN_CR && line.n > 0 && line.p[line.n - 1] == '\r') line.n--;
     if (bytes_equal(line, BYTES_LIT("\\."))) {
         reader->marker_seen = true;
         return reader->input_ended ? COPY_END : COPY_NEED_INPUT;

@@ -28,13 +28,17 @@ struct copy_field {
     bool is_default; /* it was written as default_text */
 };
 
+/* The first line decides. A line that ends in LF may have CR before it. */
+enum copy_line_end { COPY_END_UNKNOWN, COPY_ENDS_IN_LF, COPY_ENDS_IN_CR };
+
 /* Zero it and set `format` to begin. */
 struct copy_reader {
     struct copy_format format;
     struct buf input;
     size_t row_start, scanned; /* offsets in input: the next row, and how far its end has been looked for */
     bool in_quotes;            /* at `scanned` */
-    bool header_read;          /* binary */
+    enum copy_line_end line_end;
+    bool header_read; /* binary */
     bool input_ended, marker_seen;
     struct buf unescaped;
     struct buf fields; /* of struct copy_field */

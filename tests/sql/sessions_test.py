@@ -2,8 +2,7 @@
 """Several sessions on three nodes: isolation, locks, cancel, COPY, the extended protocol, and bad input."""
 # SPDX-License-Identifier: Apache-2.0
 import io
-import socket
-import struct
+import select
 import subprocess
 import sys
 import unittest
@@ -14,7 +13,8 @@ from pathlib import Path
 import psycopg2
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
-from cluster import PATIENCE_SECONDS, Cluster, wait_until  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from raw_postgres import Wire, bind, execute, parse, query  # noqa: E402
 
 
 class Session:
@@ -28,46 +28,6 @@ class Session:
         self.cursor.execute(statement)
         row = self.cursor.fetchone() if self.cursor.description else None
         return row[0] if row else None
-
-
-class Wire:
-    """A client that sends the messages that it is told to."""
-
-    def __init__(self):
-        self.socket = socket.create_connection(("127.0.0.1", cluster.port), PATIENCE_SECONDS)
-        self.input = self.socket.makefile("rb")
-        body = struct.pack("!I", 3 << 16) + b"user\0u\0database\0cairn\0\0"
-        self.socket.sendall(struct.pack("!I", len(body) + 4) + body)
-        self.answers()
-
-    def send(self, *messages):
-        self.socket.sendall(b"".join(text[:1] + struct.pack("!I", len(text) + 3) + text[1:] for text in messages))
-
-    def answers(self, last="Z"):
-        """The types of the messages up to `last`, each error followed by its SQLSTATE."""
-        types = ""
-        while head := self.input.read(5):
-            body = self.input.read(struct.unpack("!I", head[1:])[0] - 4)
-            types += chr(head[0]) + (f"({body.split(bytes(1))[2][1:].decode()})" if head[:1] == b"E" else "")
-            if chr(head[0]) == last:
-                break
-        return types
-
-    def close(self):
-        self.input.close()
-        self.socket.close()
-
-
-def parse(name, text):
-    return b"P" + name + b"\0" + text + b"\0\0\0"
-
-
-def bind(portal, name):
-    return b"B" + portal + b"\0" + name + b"\0" + bytes(6)
-
-
-def execute(portal, rows=0):
-    return b"E" + portal + b"\0" + struct.pack("!I", rows)
 
 
 class Sessions(unittest.TestCase):
@@ -451,7 +411,7 @@ class Sessions(unittest.TestCase):
 
     def test_a_client_that_vanishes_leaves_nothing(self):
         for statement, last in ((b"SELECT 1", "Z"), (b"COPY t FROM STDIN", "G"), (b"SELECT pg_sleep(1000)", None)):
-            wire = Wire()
+            wire = Wire(cluster.port, "u")
             wire.send(b"QBEGIN; UPDATE t SET v = 100\0")
             wire.answers()
             wire.send(b"Q" + statement + b"\0")
@@ -467,7 +427,7 @@ class Sessions(unittest.TestCase):
     def test_a_portal_with_a_row_limit_locks_what_it_has_sent(self):
         free = "SELECT array_agg(id) FROM (SELECT id FROM t ORDER BY id FOR UPDATE SKIP LOCKED) free"
         self.a("INSERT INTO t VALUES (3, 0), (4, 0)")
-        wire = Wire()
+        wire = Wire(cluster.port, "u")
         wire.send(b"QBEGIN\0", parse(b"", b"SELECT id FROM t ORDER BY id FOR UPDATE"), bind(b"p", b""),
                   execute(b"p", 1), b"S")
         self.assertEqual(wire.answers() + wire.answers(), "CZ12DsZ")
@@ -484,7 +444,7 @@ class Sessions(unittest.TestCase):
         self.a("INSERT INTO t VALUES (3, 0), (4, 0); CREATE OR REPLACE FUNCTION count_up(n int) RETURNS int "
                "LANGUAGE sql AS 'UPDATE t SET v = v + 1 WHERE id = n RETURNING id'")
         query = parse(b"", b"SELECT count_up(id) FROM t ORDER BY id")
-        wire = Wire()
+        wire = Wire(cluster.port, "u")
         wire.send(query, bind(b"", b""), execute(b"", 1), b"S")
         self.assertEqual(wire.answers(), "12DsZ")
         wire.send(b"QBEGIN\0", query, bind(b"p", b""), execute(b"p", 2), execute(b"p", 1), b"S", b"QCOMMIT\0")
@@ -493,7 +453,7 @@ class Sessions(unittest.TestCase):
         wire.close()
 
     def test_portals_and_pipelines(self):
-        wire = Wire()
+        wire = Wire(cluster.port, "u")
         wire.send(parse(b"s", b"SELECT id FROM t"), b"DSs\0", bind(b"p", b"s"), bind(b"q", b"s"), execute(b"p", 1),
                   execute(b"q", 1), b"H")
         self.assertEqual(wire.answers("s") + wire.answers("s"), "1tT22DsDs")
@@ -505,8 +465,50 @@ class Sessions(unittest.TestCase):
         self.assertEqual(wire.answers(), "12nIZ")
         wire.close()
 
+    def test_output_is_kept_until_sync_or_flush(self):
+        wire = Wire(cluster.port, "u")
+        wire.send(parse(b"", b"SELECT pg_advisory_xact_lock(77)"), bind(b"", b""), execute(b""))
+        wait_until(lambda: not self.a("SELECT pg_try_advisory_xact_lock(77)"), "the statement has run")
+        self.assertEqual(select.select([wire.socket], [], [], 0.2)[0], [])
+        wire.send(b"H")
+        self.assertEqual(wire.answers("C"), "12DC")
+        wire.send(parse(b"", b"SELECT repeat('x', 100000)"), bind(b"", b""), execute(b""))
+        self.assertEqual(wire.answers("D"), "12D")  # too much to keep
+        wire.send(parse(b"", b"wrong"))
+        self.assertEqual(wire.answers("E"), "CE(42601)")  # an error waits for nothing
+        wire.close()
+
+    def test_a_portal_is_a_cursor(self):
+        wire = Wire(cluster.port, "u")
+        wire.send(query(b"BEGIN"), parse(b"", b"SELECT generate_series(1, $1::int)"), bind(b"p", b"", [b"5"]),
+                  bind(b"q", b"", [b"2"]), bind(b"r", b"", [b"2"]), b"S")
+        self.assertEqual(wire.answers() + wire.answers(), "CZ1222Z")
+        wire.send(query(b"MOVE 2 p; FETCH 1 p; FETCH ALL q; CLOSE r"), execute(b"p"), b"S")
+        answers = wire.messages() + wire.messages()
+        seen = [body[6:] if kind == "D" else body[:-1] for kind, body in answers if kind in "CD"]
+        self.assertEqual(b",".join(seen), b"MOVE 2,3,FETCH 1,1,2,FETCH 2,CLOSE CURSOR,4,5,SELECT 2")
+        # In each of these, the portal is the first of its transaction to need a snapshot.
+        for select_list in (b"id FROM t", b"pg_sleep(0) FROM t", b"id FROM t FOR UPDATE"):
+            for begin in (b"BEGIN", b"BEGIN ISOLATION LEVEL SERIALIZABLE", b"SELECT"):
+                wire.send(query(b"ROLLBACK"), query(begin), parse(b"", b"SELECT " + select_list), bind(b"p", b""),
+                          query(b"FETCH 2 p"))
+                self.assertEqual([wire.answers() for _ in range(3)][2], "12TDDCZ")
+        wire.close()
+
+    def test_a_waiter_that_is_cancelled_as_its_lock_is_freed_does_not_run(self):
+        waiter = Session(0)  # on the holder's node, so that the cancel is delivered before the commit
+        for statement in ("UPDATE t SET v = v + 1 WHERE id = 1", "SELECT pg_advisory_xact_lock(5)", "LOCK t") * 3:
+            self.a(f"BEGIN; {statement}")
+            waiting = self.blocked(waiter, f"BEGIN; {statement}" if statement == "LOCK t" else statement)
+            self.a(f"SELECT pg_cancel_backend({waiter.connection.info.backend_pid}); ROLLBACK")
+            with self.fails("57014"):
+                waiting.result()
+            waiter("ROLLBACK")
+        self.assertEqual(self.a("SELECT sum(v) FROM t"), 0)
+        waiter.connection.close()
+
     def test_malformed_messages(self):
-        wire = Wire()
+        wire = Wire(cluster.port, "u")
         for message, answer in ((b"Bno end", "08P01"), (b"P\0SELECT 1\0\xff\xff", "08P01"), (b"DX\0", "08P01"),
                                 (parse(b"", b"SELECT '\xff'"), "22021"), (parse(b"", b"SELECT 1; SELECT 2"), "42601")):
             wire.send(message, b"S")

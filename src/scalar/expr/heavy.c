@@ -17,6 +17,7 @@
 #include "env/fiber_away.h"
 #include "env/fiber_times.h"
 #include "env/yielding.h"
+#include "scalar/value/charset.h"
 #include "scalar/value/scalar.h"
 
 #define THREADS_MAX    8u /* of one pool; further computations wait */
@@ -341,7 +342,8 @@ static bool write_value(struct sql_context *context, void *ctx)
 {
     struct conversion *c = ctx;
     struct buf out = {0};
-    bool ok = (c->binary ? value_to_binary : value_to_text)(context, c->type, c->value, &out);
+    bool ok = (c->binary ? value_to_binary : value_to_text)(context, c->type, c->value, &out) &&
+              (c->binary || client_text_send(context, &out, 0));
     if (ok) c->written = out;
     else buf_deinit(&out);
     return ok;

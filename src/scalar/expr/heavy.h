@@ -43,7 +43,7 @@ static inline bool sql_error_is_about_resources(const struct sql_error *error)
 bool heavy_value_from(struct sql_context *context, uint32_t type, int32_t modifier, bool binary, struct bytes data,
                       struct value *out);
 bool heavy_finish(struct call *call, const struct value *state, struct value *out);
-/* What value_to_text or value_to_binary would append, made on a worker. On success the caller owns `out`. */
+/* What value_to_text or value_to_binary would append, in the context's client_charset, made on a worker. On success the caller owns `out`. */
 bool heavy_value_to(struct sql_context *context, uint32_t type, bool binary, struct value value, struct buf *out);
 /* Lets `put` append to `out`: on a worker, by way of a buffer of its own, if the input is large. The node's
  * budget does not apply, so that every row that could be stored can be exported. */

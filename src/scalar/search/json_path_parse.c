@@ -5,6 +5,7 @@
 #include "base/hex.h"
 #include "scalar/func/regex/regex.h"
 #include "scalar/search/json_path.h"
+#include "scalar/value/charset.h"
 #include "scalar/value/numeric.h"
 #include "scalar/value/type_io.h"
 
@@ -607,14 +608,15 @@ static bool parse(struct sql_context *context, uint32_t type, struct bytes text,
 static bool receive(struct sql_context *context, uint32_t type, struct reader *in, struct value *out)
 {
     if (reader_u8(in) != WIRE_VERSION) return sql_fail(context->error, "22P03", "unsupported jsonpath version number");
-    return value_from_text(context, type, -1, reader_bytes(in, reader_left(in)), out);
+    struct bytes text = reader_bytes(in, reader_left(in));
+    return client_text_receive(context, &text) && value_from_text(context, type, -1, text, out);
 }
 
 static bool send(struct sql_context *context, uint32_t type, struct value value, struct buf *out)
 {
     buf_put_u8(out, WIRE_VERSION);
     buf_put_bytes(out, value_view(value));
-    return true;
+    return client_text_send(context, out, out->n - value.n);
 }
 
 const struct type_io jsonpath_io = {parse, NULL, receive, send, .unordered = true};

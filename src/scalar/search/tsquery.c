@@ -5,6 +5,7 @@
  *   a lexeme     a byte of weights, with 16 added for a prefix; a varint length; the text
  *   an operator  a varint count; for each operand, a varint distance and its node */
 #include "scalar/search/lexemes.h"
+#include "scalar/value/charset.h"
 #include "scalar/value/type_io.h"
 
 enum { PREFIX_BIT = 16, DISTANCE_MAX = POSITION_MAX + 1 };
@@ -267,7 +268,7 @@ static struct query *receive_node(struct sql_context *context, struct reader *in
             bool prefix = reader_u8(in) != 0;
             struct bytes text = reader_bytes(in, strnlen((const char *)in->p, reader_left(in)));
             reader_u8(in);
-            if (!in->failed && text.n != 0 && text.n <= LEXEME_BYTES_MAX && sql_check_utf8(text, context->error))
+            if (!in->failed && text.n != 0 && client_text_receive(context, &text) && text.n <= LEXEME_BYTES_MAX)
                 result = arena_copy(context->arena, &(struct query){QUERY_LEXEME, text, detail % PREFIX_BIT, prefix},
                                     sizeof *result);
             break;
@@ -299,33 +300,34 @@ static bool receive(struct sql_context *context, uint32_t type, struct reader *i
     return query != NULL ? tsquery_make(context, query, out) : sql_fail(context->error, "22P03", "invalid tsquery");
 }
 
-static uint32_t send_node(const struct query *query, struct buf *out)
+static bool send_node(struct sql_context *context, const struct query *query, uint32_t *count, struct buf *out)
 {
     if (query->kind == QUERY_LEXEME) {
         buf_put(out, (uint8_t[]){WIRE_LEXEME, (uint8_t)query->weights, query->prefix}, 3);
         buf_put_bytes(out, query->text);
         buf_put_u8(out, 0);
-        return 1;
+        ++*count;
+        return client_text_send(context, out, out->n - query->text.n - 1);
     }
-    uint32_t count = 0;
     uint8_t code = 1;
     while (wire_operators[code] != query->kind) code++;
     for (size_t i = query->count; i-- > 0;) {
         if (i > 0 || query->kind == QUERY_NOT) {
             buf_put(out, (uint8_t[]){WIRE_OPERATOR, code}, 2);
             if (query->kind == QUERY_PHRASE) buf_put_be16(out, (uint16_t)query->operands[i].distance);
-            count++;
+            ++*count;
         }
-        count += send_node(query->operands[i].query, out);
+        if (!send_node(context, query->operands[i].query, count, out)) return false;
     }
-    return count;
+    return true;
 }
 
 static bool send(struct sql_context *context, uint32_t type, struct value value, struct buf *out)
 {
     size_t start = out->n;
     buf_put_be32(out, 0);
-    uint32_t count = value.n != 0 ? send_node(tsquery_read(context->arena, value), out) : 0;
+    uint32_t count = 0;
+    if (value.n != 0 && !send_node(context, tsquery_read(context->arena, value), &count, out)) return false;
     put_be32(out->p + start, count);
     return true;
 }

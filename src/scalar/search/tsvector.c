@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "scalar/search/lexemes.h"
+#include "scalar/value/charset.h"
 #include "scalar/value/type_io.h"
 
 size_t tsvector_count(struct value vector) { return get_u32(vector.p); }
@@ -195,7 +196,7 @@ static bool receive(struct sql_context *context, uint32_t type, struct reader *i
         unsigned count = reader_be16(in);
         if (in->failed) break;
         if (text.n == 0) return sql_fail(context->error, "22P03", "invalid tsvector: a lexeme is empty");
-        if (!sql_check_utf8(text, context->error) || !check_length(context, text)) return false;
+        if (!client_text_receive(context, &text) || !check_length(context, text)) return false;
         for (unsigned i = 0; i <= count && !in->failed; i++)
             if (!occurrences_add(context, &list, text, i == 0 ? 0 : reader_be16(in))) return false;
     }
@@ -208,6 +209,7 @@ static bool send(struct sql_context *context, uint32_t type, struct value value,
     for (size_t i = 0; i < tsvector_count(value); i++) {
         struct lexeme lexeme = tsvector_at(value, i);
         buf_put(out, lexeme.text.p, lexeme.text.n + 1);
+        if (!client_text_send(context, out, out->n - lexeme.text.n - 1)) return false;
         buf_put_be16(out, (uint16_t)lexeme.position_count);
         for (size_t k = 0; k < lexeme.position_count; k++) buf_put_be16(out, (uint16_t)lexeme_position(lexeme, k));
     }

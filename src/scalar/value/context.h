@@ -109,6 +109,8 @@ struct sql_context {
     bool *too_heavy;
     size_t work; /* since sql_work last polled */
     struct text_style style;
+    uint8_t
+        client_charset; /* of the text inside binary formats (charset.h). Only what reads or writes a client's bytes sets it */
     enum edition edition;
 };
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "scalar/value/array.h"
+#include "scalar/value/charset.h"
 #include "scalar/value/jsonb.h"
 #include "scalar/value/type_io.h"
 
@@ -151,12 +152,24 @@ static bool hstore_receive(struct sql_context *context, uint32_t type, struct re
         struct value parts[2];
         for (size_t i = 0; i < 2; i++) {
             uint32_t size = reader_be32(in);
-            parts[i] = size == UINT32_MAX ? value_null() : value_bytes(reader_bytes(in, size));
-            if (!sql_check_utf8(value_view(parts[i]), context->error)) return false;
+            struct bytes text = reader_bytes(in, size != UINT32_MAX ? size : 0);
+            if (!client_text_receive(context, &text)) return false;
+            parts[i] = size == UINT32_MAX ? value_null() : value_bytes(text);
         }
         hstore_add(context->arena, &store, parts[0], parts[1]);
     }
     return hstore_make(context, store, out);
+}
+
+static bool send_part(struct sql_context *context, struct value part, struct buf *out)
+{
+    buf_put_be32(out, UINT32_MAX);
+    if (part.null) return true;
+    size_t start = out->n;
+    buf_put_bytes(out, value_view(part));
+    if (!client_text_send(context, out, start)) return false;
+    put_be32(out->p + start - 4, (uint32_t)(out->n - start));
+    return true;
 }
 
 static bool hstore_send(struct sql_context *context, uint32_t type, struct value value, struct buf *out)
@@ -165,12 +178,8 @@ static bool hstore_send(struct sql_context *context, uint32_t type, struct value
     size_t start = out->n;
     uint32_t count = 0;
     buf_put_be32(out, 0);
-    for (struct hstore_pair pair; hstore_next(&in, &pair); count++) {
-        buf_put_be32(out, pair.key.n);
-        buf_put_bytes(out, value_view(pair.key));
-        buf_put_be32(out, pair.value.null ? UINT32_MAX : pair.value.n);
-        buf_put_bytes(out, value_view(pair.value));
-    }
+    for (struct hstore_pair pair; hstore_next(&in, &pair); count++)
+        if (!send_part(context, pair.key, out) || !send_part(context, pair.value, out)) return false;
     put_be32(out->p + start, count);
     return true;
 }

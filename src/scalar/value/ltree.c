@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "base/status.h"
+#include "scalar/value/charset.h"
 #include "scalar/value/citext.h"
 
 enum { LABEL_CHARACTERS_MAX = 255 };
@@ -164,14 +165,14 @@ static bool receive(struct sql_context *context, uint32_t type, struct reader *i
 {
     if (reader_u8(in) != 1) return sql_fail(context->error, "22P03", "unsupported ltree version number");
     struct bytes text = reader_bytes(in, reader_left(in));
-    return sql_check_utf8(text, context->error) && type_io_of(type)->parse(context, type, text, out);
+    return client_text_receive(context, &text) && type_io_of(type)->parse(context, type, text, out);
 }
 
 static bool send_versioned(struct sql_context *context, uint32_t type, struct value value, struct buf *out)
 {
     buf_put_u8(out, 1);
     buf_put_bytes(out, value_view(value));
-    return true;
+    return client_text_send(context, out, out->n - value.n);
 }
 
 const struct type_io ltree_io = {ltree_parse, NULL, receive, send_versioned};

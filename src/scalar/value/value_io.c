@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/hex.h"
+#include "scalar/value/charset.h"
 #include "scalar/value/composite.h"
 #include "scalar/value/datetime.h"
 #include "scalar/value/jsonb.h"
@@ -238,6 +239,19 @@ static bool receive_inet(struct sql_context *context, uint32_t type, struct read
     return true;
 }
 
+static bool receive_text(struct sql_context *context, uint32_t type, struct reader *in, struct value *out)
+{
+    struct bytes text = reader_bytes(in, reader_left(in));
+    return (!charset_converts(context->client_charset) || client_text_receive(context, &text)) &&
+           value_from_text(context, type, -1, text, out);
+}
+
+static bool send_text(struct sql_context *context, uint32_t type, struct value value, struct buf *out)
+{
+    size_t start = out->n;
+    return value_to_text(context, type, value, out) && client_text_send(context, out, start);
+}
+
 static bool receive(struct sql_context *context, uint32_t type, struct reader *in, struct value *out)
 {
     switch (type) {
@@ -281,7 +295,7 @@ static bool receive(struct sql_context *context, uint32_t type, struct reader *i
     }
     const struct type_io *io = type_io_of(type);
     if (io != NULL && io->receive != NULL) return io->receive(context, type, in, out);
-    if (io != NULL) return value_from_text(context, type, -1, reader_bytes(in, reader_left(in)), out);
+    if (io != NULL) return receive_text(context, type, in, out);
     if (type_is_composite(type)) return composite_receive(context, type, in, out);
     if (type_is_array(type)) return array_receive(context, type, in, out);
     if (type_representation(type) == REPR_INTEGER) {
@@ -289,7 +303,7 @@ static bool receive(struct sql_context *context, uint32_t type, struct reader *i
         return true;
     }
     if (type == TYPE_JSONB && reader_u8(in) != WIRE_JSONB_VERSION) return fail_binary(context, type);
-    return value_from_text(context, type, -1, reader_bytes(in, reader_left(in)), out);
+    return receive_text(context, type, in, out);
 }
 
 bool value_from_binary(struct sql_context *context, uint32_t type, int32_t modifier, struct bytes data,
@@ -342,14 +356,16 @@ bool value_to_binary(struct sql_context *context, uint32_t type, struct value va
     default: break;
     }
     const struct type_io *io = type_io_of(type);
-    if (io != NULL) return (io->send != NULL ? io->send : value_to_text)(context, type, value, out);
+    if (io != NULL) return (io->send != NULL ? io->send : send_text)(context, type, value, out);
     switch (type_representation(type)) {
     case REPR_INTEGER: buf_put_be32(out, (uint32_t)value.i); return true;
     case REPR_NUMERIC: numeric_send(value, out); return true;
-    case REPR_FLOAT: return enum_format(context, type, value, out);
-    case REPR_JSONB: buf_put_u8(out, WIRE_JSONB_VERSION); return jsonb_format(context, value_view(value), out);
+    case REPR_FLOAT: return send_text(context, type, value, out);
+    case REPR_JSONB: buf_put_u8(out, WIRE_JSONB_VERSION); return send_text(context, type, value, out);
     case REPR_ARRAY: return array_send(context, value, out);
     case REPR_RECORD: return record_send(context, type, value, out);
-    default: buf_put(out, value.p, value.n); return true;
+    default:
+        buf_put(out, value.p, value.n);
+        return type == TYPE_BYTEA || type == TYPE_UUID || client_text_send(context, out, out->n - value.n);
     }
 }

@@ -104,7 +104,7 @@ static struct compiled *compile(struct sql_txn *txn, const struct relation *obje
     if (!program_parse(routine, object != NULL ? object->name : "inline_code_block", &compiled->arena, program, err) ||
         (routine->language == LANGUAGE_SQL && !nested_parse(txn, bytes_str(routine->body), &compiled->arena,
                                                             &compiled->statements, &compiled->statement_count, err))) {
-        if (nested_blame_in_statement(txn, err, routine->body, 0)) err->context[0] = 0;
+        if (nested_blame_in_statement(txn, err, routine->body)) err->context[0] = 0;
         compiled_unref(compiled);
         return NULL;
     }
@@ -405,7 +405,7 @@ static bool frame_run_body(struct routine_frame *frame)
 {
     if (run_as_its_role(frame)) return true;
     frame_add_context(frame);
-    if (frame->statement_number != 0) nested_blame(frame->err, frame->compiled->routine->body, 0);
+    if (frame->statement_number != 0) nested_blame(frame->txn, frame->err, frame->compiled->routine->body, 0);
     frame->err->position = 0;
     return false;
 }
@@ -628,21 +628,29 @@ static bool check_final_statement(struct routine_frame *frame, const uint32_t *t
     return sql_detail(frame->err, "Actual return type is %s.", type_format(&frame->context, types[0], -1));
 }
 
+/* The error's position, if it has one, is in a text that is `offset` bytes after the start of the body. */
+static bool fail_in_body(struct routine_frame *frame, int32_t offset)
+{
+    if (frame->err->position != 0) frame->err->position = MAX(frame->err->position + offset, 1);
+    nested_blame_in_statement(frame->txn, frame->err, frame->compiled->routine->body);
+    return false;
+}
+
 static bool check_body(struct routine_frame *frame)
 {
     const struct compiled *compiled = frame->compiled;
     const struct program *program = &compiled->program;
     struct statement *statement;
     struct full_type type;
-    for (const struct sql_text *text = program->texts; text != NULL; text = text->next_in_program) {
-        if (frame_statement(frame, text, &statement) && sql_txn_poll(frame->txn, frame->err)) continue;
-        nested_blame_in_statement(frame->txn, frame->err, text->text, text->added_bytes);
-        return false;
-    }
+    for (const struct sql_text *text = program->texts; text != NULL; text = text->next_in_program)
+        if (!frame_statement(frame, text, &statement) || !sql_txn_poll(frame->txn, frame->err))
+            return fail_in_body(frame, text->offset);
     for (size_t i = 0; i < program->variable_count; i++) {
         enum type_source source = program->variables[i].source;
-        if ((source == TYPE_FROM_NAME || source == TYPE_FROM_TABLE) && !variable_find_type(frame, (int)i, &type))
-            return false;
+        if ((source != TYPE_FROM_NAME && source != TYPE_FROM_TABLE) || variable_find_type(frame, (int)i, &type))
+            continue;
+        frame->err->position = 1;
+        return fail_in_body(frame, program->variables[i].type_offset);
     }
     if (program->body != NULL) return true;
     for (size_t i = 0; i < compiled->routine->parameter_count; i++)
@@ -654,7 +662,7 @@ static bool check_body(struct routine_frame *frame)
         ok = nested_describe(frame->txn, compiled->statements[i], &frame->source, frame->scratch, &types, &count,
                              frame->err);
     if (ok && check_final_statement(frame, types, count)) return true;
-    if (!nested_blame_in_statement(frame->txn, frame->err, compiled->routine->body, 0)) frame_add_context(frame);
+    if (!nested_blame_in_statement(frame->txn, frame->err, compiled->routine->body)) frame_add_context(frame);
     return false;
 }
 

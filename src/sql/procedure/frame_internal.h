@@ -6,6 +6,7 @@
 #include "base/map.h"
 #include "data/plan_cache.h"
 #include "scalar/value/array_edit.h"
+#include "sql/catalog/txn/error_texts.h"
 #include "sql/catalog/txn/txn.h"
 #include "sql/procedure/program.h"
 #include "sql/session/nested.h"
@@ -68,6 +69,11 @@ struct compiled {
 void compiled_count_statement(struct compiled *compiled, struct sql_txn *txn,
                               const struct statement *statement); /* a new one */
 
+struct caught_error {
+    struct sql_error error;
+    const char *texts[ERROR_TEXT_COUNT]; /* whole */
+};
+
 struct routine_frame {
     struct variable_source source;
     struct sql_txn *txn;
@@ -85,8 +91,8 @@ struct routine_frame {
     bool read_only, may_commit;
     bool entered; /* it has suspended the statement that called it */
     struct suspended_statement suspended;
-    unsigned open_handlers;         /* blocks with an EXCEPTION clause whose bodies run */
-    const struct sql_error *caught; /* in a handler */
+    unsigned open_handlers;            /* blocks with an EXCEPTION clause whose bodies run */
+    const struct caught_error *caught; /* in a handler */
     const struct step *step, *leaving;
     size_t statement_number; /* of a body in SQL, from 1, once it runs */
     bool has_context;        /* the error names this frame already */

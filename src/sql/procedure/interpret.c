@@ -59,6 +59,16 @@ static bool run_attempt(void *ctx)
     return attempt->flow != FLOW_ERROR;
 }
 
+static const struct caught_error *catch_error(struct routine_frame *frame)
+{
+    struct caught_error *caught = ARENA_NEW(frame->scratch, struct caught_error);
+    caught->error = *frame->err;
+    for (enum error_text which = 0; which < ERROR_TEXT_COUNT; which++)
+        caught->texts[which] = arena_strdup(frame->scratch, error_text_peek(frame->txn, frame->err, which));
+    error_texts_forget(frame->txn);
+    return caught;
+}
+
 static enum flow run_with_handlers(struct routine_frame *frame, const struct step *block)
 {
     struct attempt attempt = {frame, block->body};
@@ -71,9 +81,11 @@ static enum flow run_with_handlers(struct routine_frame *frame, const struct ste
     if (handler == NULL) return FLOW_ERROR;
     frame_add_context(frame);
     frame->has_context = false;
-    const struct sql_error *outer = frame->caught, *caught = arena_copy(frame->scratch, frame->err, sizeof *frame->err);
-    if (!variable_assign(frame, block->variable - 2, (struct typed_value){TYPE_TEXT, value_string(caught->sqlstate)}) ||
-        !variable_assign(frame, block->variable - 1, (struct typed_value){TYPE_TEXT, value_string(caught->message)}))
+    const struct caught_error *outer = frame->caught, *caught = catch_error(frame);
+    if (!variable_assign(frame, block->variable - 2,
+                         (struct typed_value){TYPE_TEXT, value_string(caught->error.sqlstate)}) ||
+        !variable_assign(frame, block->variable - 1,
+                         (struct typed_value){TYPE_TEXT, value_string(caught->texts[ERROR_MESSAGE])}))
         return FLOW_ERROR;
     frame->caught = caught;
     enum flow flow = run_steps(frame, handler->body);

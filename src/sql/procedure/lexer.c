@@ -99,6 +99,14 @@ static const char *read_token(struct lexer *lexer, const char *p, struct token *
     return end;
 }
 
+static bool fail_unterminated(const struct lexer *lexer)
+{
+    const char *rest = lexer->text + lexer->at;
+    const char *what = *rest == '"' ? "quoted identifier" : *rest == '$' ? "dollar-quoted string" : "quoted string";
+    sql_error_set(lexer->err, "42601", "unterminated %s at or near \"%s\"", what, rest);
+    return sql_at(lexer->err, (int)lexer->at);
+}
+
 void body_pause(void)
 {
     if (fiber_current() != NULL) fiber_yield();
@@ -119,7 +127,7 @@ bool body_split(struct bytes body, struct arena *arena, const struct token **out
         tokens[count] = (struct token){TOKEN_END, line, lexer.at, lexer.at, ""};
         if (lexer.text[lexer.at] == 0) break;
         const char *end = read_token(&lexer, lexer.text + lexer.at, &tokens[count]);
-        if (end == NULL) return sql_fail(err, "42601", "unterminated quoted string or name at line %d", line);
+        if (end == NULL) return fail_unterminated(&lexer);
         lexer.at = tokens[count].end = (size_t)(end - lexer.text);
     }
     *out = tokens;

@@ -94,6 +94,7 @@ static void parse_branches(struct body_parser *parser, struct step *step)
             parser, arena_printf(parser->arena, step->value != NULL ? "SELECT \"case value\" IN (%s)" : "SELECT %s",
                                  body_text_until(parser, "then")));
         branch->condition->added_bytes = strlen("SELECT ");
+        branch->condition->offset += step->value != NULL; /* for the closing parenthesis */
         body_expect(parser, "then");
         branch->body = parse_steps(parser);
     } while (body_accept(parser, is_if ? "elsif elseif" : "when"));
@@ -138,6 +139,7 @@ static void parse_sql(struct body_parser *parser, struct step *step)
     }
     if (!parser->failed) parser->token = end;
     step->query.text = body_sql(parser, text);
+    for (size_t length = strlen(text); length > 0 && text[length - 1] == ' ';) text[--length] = 0;
 }
 
 static void parse_execute(struct body_parser *parser, struct step *step)

@@ -98,13 +98,15 @@ const char *body_text_until(struct body_parser *parser, const char *words)
     return arena_string(parser->arena, bytes_of(parser->body + first->start, parser->token[-1].end - first->start));
 }
 
+/* The text ends with the last token that was read. */
 struct sql_text *body_sql(struct body_parser *parser, const char *text)
 {
     struct sql_text *sql = ARENA_NEW(parser->arena, struct sql_text);
     if (parser->program->text_count >= SHORT_BODY_ITEMS) body_pause();
-    *sql = (struct sql_text){text, parser->scope, parser->program->text_count++,
-                             .next_in_program = parser->program->texts};
-    return parser->program->texts = sql;
+    *sql = (struct sql_text){text, parser->scope, parser->program->text_count++};
+    sql->offset = (int32_t)(parser->failed ? 0 : parser->token[-1].end) - (int32_t)strlen(text);
+    *(parser->last_text != NULL ? &parser->last_text->next_in_program : &parser->program->texts) = sql;
+    return parser->last_text = sql;
 }
 
 struct sql_text *body_expression(struct body_parser *parser, const char *until)
@@ -216,6 +218,7 @@ static void parse_type(struct body_parser *parser, struct declaration *out, cons
     while (token_is_name(percent) || token_among(percent, ".")) percent++;
     if (!token_among(percent, "%")) {
         out->source = TYPE_FROM_NAME;
+        out->type_offset = (int32_t)parser->token->start;
         out->type_text = body_text_until(parser, until);
         return;
     }

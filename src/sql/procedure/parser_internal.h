@@ -27,6 +27,7 @@ struct body_parser {
     struct arena *arena;
     struct sql_error *err;
     const char *name; /* of the routine */
+    struct sql_text *last_text;
 };
 
 /* ---- parser.c ---- */

@@ -27,6 +27,7 @@ struct sql_text {
     struct sql_text *next; /* in a list of arguments */
     struct sql_text *next_in_program;
     size_t added_bytes; /* at its start, which errors leave out */
+    int32_t offset;     /* added to a position in the text, it gives that in the body */
 };
 
 enum type_source {
@@ -42,6 +43,7 @@ struct declaration {
     const char *name;
     enum type_source source;
     const char *type_text;
+    int32_t type_offset;              /* in the body */
     const char *path[3], *type_field; /* of %TYPE and %ROWTYPE */
     size_t path_length;
     int type_variable;

@@ -51,7 +51,7 @@ static bool fail_in(struct routine_frame *frame, const char *text, size_t added_
 {
     enum { SHOWN_BYTES_MAX = 400 }; /* which leaves room in the context for the lines that name the routines */
     struct bytes whole = bytes_str(text + added_bytes), shown = utf8_clip(whole, SHOWN_BYTES_MAX);
-    if (!nested_blame(frame->err, text, added_bytes))
+    if (!nested_blame(frame->txn, frame->err, text, added_bytes))
         sql_error_context(frame->err, "SQL %s \"%.*s%s\"", added_bytes != 0 ? "expression" : "statement", (int)shown.n,
                           (const char *)shown.p, shown.n < whole.n ? "..." : "");
     return false;

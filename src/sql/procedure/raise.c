@@ -81,7 +81,7 @@ static bool evaluate_text(struct routine_frame *frame, const struct sql_text *te
     return frame_evaluate(frame, text, &value) && frame_to_text(frame, value, out);
 }
 
-static bool format_message(struct routine_frame *frame, const struct sql_text *format, struct sql_error *out)
+static bool format_message(struct routine_frame *frame, const struct sql_text *format, const char **out)
 {
     const struct sql_text *argument = format->next;
     const char *p, *text = NULL;
@@ -95,10 +95,10 @@ static bool format_message(struct routine_frame *frame, const struct sql_text *f
             continue;
         }
         ok = evaluate_text(frame, argument, &text);
-        if (ok && message.n < sizeof out->message) buf_put_text(&message, text != NULL ? text : "<NULL>");
+        if (ok && message.n <= ERROR_TEXT_BYTES_MAX) buf_put_text(&message, text != NULL ? text : "<NULL>");
         argument = argument->next;
     }
-    copy_text(out->message, sizeof out->message, arena_string(frame->scratch, buf_view(&message)));
+    *out = arena_string(frame->scratch, buf_view(&message));
     buf_deinit(&message);
     return ok;
 }
@@ -112,10 +112,10 @@ static const struct error_field {
     const char *option, *item;
     size_t offset, size;
 } error_fields[] = {
+    [ERROR_MESSAGE] = ERROR_FIELD("message", "message_text", message),
+    [ERROR_DETAIL] = ERROR_FIELD("detail", "pg_exception_detail", detail),
+    [ERROR_HINT] = ERROR_FIELD("hint", "pg_exception_hint", hint),
     ERROR_FIELD("errcode", "returned_sqlstate", sqlstate),
-    ERROR_FIELD("message", "message_text", message),
-    ERROR_FIELD("detail", "pg_exception_detail", detail),
-    ERROR_FIELD("hint", "pg_exception_hint", hint),
     ERROR_FIELD("", "pg_exception_context", context),
     ERROR_FIELD("column", "column_name", column),
     ERROR_FIELD("constraint", "constraint_name", constraint),
@@ -132,7 +132,21 @@ static const struct error_field *field_named(const char *name)
     return NULL;
 }
 
-static bool apply_option(struct routine_frame *frame, const struct option *option, struct sql_error *raised,
+static bool may_be_long(const struct error_field *field) { return field - error_fields <= ERROR_HINT; }
+
+static const char *caught_field(const struct caught_error *caught, const struct error_field *field)
+{
+    return may_be_long(field) ? caught->texts[field - error_fields] : (const char *)&caught->error + field->offset;
+}
+
+/* Only when nothing more is evaluated, as that could raise an error or a notice of its own. */
+static void set_texts(struct sql_txn *txn, struct sql_error *error, const char *const texts[ERROR_TEXT_COUNT])
+{
+    for (enum error_text which = 0; which < ERROR_TEXT_COUNT; which++)
+        error_text_set(txn, error, which, texts[which] != NULL ? texts[which] : "");
+}
+
+static bool apply_option(struct routine_frame *frame, const struct option *option, struct caught_error *raised,
                          const char **condition)
 {
     const struct error_field *field = field_named(option->name);
@@ -140,9 +154,11 @@ static bool apply_option(struct routine_frame *frame, const struct option *optio
     ASSERT(field != NULL); /* the parser takes no other option */
     if (!evaluate_text(frame, option->value, &text)) return false;
     if (text == NULL) return sql_fail(frame->err, "22004", "RAISE statement option cannot be null");
-    char *to = (char *)raised + field->offset;
-    if (*to != 0) return sql_fail(frame->err, "42601", "RAISE option already specified: %s", option->name);
-    if (to == raised->sqlstate) {
+    char *to = (char *)&raised->error + field->offset;
+    if (may_be_long(field) ? raised->texts[field - error_fields] != NULL : *to != 0)
+        return sql_fail(frame->err, "42601", "RAISE option already specified: %s", option->name);
+    if (may_be_long(field)) raised->texts[field - error_fields] = text;
+    if (to == raised->error.sqlstate) {
         *condition = text;
         if (!condition_is_sqlstate(text)) text = condition_sqlstate(text, 0);
         if (text == NULL) return sql_fail(frame->err, "42704", "unrecognized exception condition \"%s\"", *condition);
@@ -157,23 +173,26 @@ bool run_raise_step(struct routine_frame *frame, const struct step *step)
         if (frame->caught == NULL)
             return sql_fail(frame->err, "0Z002",
                             "RAISE without parameters cannot be used outside an exception handler");
-        *frame->err = *frame->caught;
+        *frame->err = frame->caught->error;
+        set_texts(frame->txn, frame->err, frame->caught->texts);
         frame->has_context = true;
         return false;
     }
-    struct sql_error *raised = ARENA_NEW(frame->scratch, struct sql_error);
+    struct caught_error *whole = ARENA_NEW(frame->scratch, struct caught_error);
+    struct sql_error *raised = &whole->error;
     const char *condition = step->condition, *level = step->level;
     if (step->sqlstate != NULL) copy_text(raised->sqlstate, sizeof raised->sqlstate, step->sqlstate);
-    if (step->value != NULL && !format_message(frame, step->value, raised)) return false;
+    if (step->value != NULL && !format_message(frame, step->value, &whole->texts[ERROR_MESSAGE])) return false;
     for (const struct option *option = step->options; option != NULL; option = option->next)
-        if (!apply_option(frame, option, raised, &condition)) return false;
+        if (!apply_option(frame, option, whole, &condition)) return false;
     bool is_error = strcmp(level, "exception") == 0, is_warning = strcmp(level, "warning") == 0;
     bool is_log = strcmp(level, "log") == 0;
     if (raised->sqlstate[0] == 0)
         copy_text(raised->sqlstate, sizeof raised->sqlstate, is_error ? "P0001" : is_warning ? "01000" : "00000");
-    if (step->value == NULL && raised->message[0] == 0)
-        copy_text(raised->message, sizeof raised->message, condition != NULL ? condition : raised->sqlstate);
+    if (whole->texts[ERROR_MESSAGE] == NULL)
+        whole->texts[ERROR_MESSAGE] = condition != NULL ? condition : raised->sqlstate;
     struct sql_txn *txn = frame->txn;
+    set_texts(txn, raised, whole->texts);
     if (!is_error) sql_error_context(raised, "%s", describe_frame(frame, &frame->context));
     if (is_error) *frame->err = *raised;
     else if (is_warning && txn->settings->warnings) txn->notice(txn, "WARNING", raised);
@@ -196,7 +215,9 @@ bool run_assert_step(struct routine_frame *frame, const struct step *step)
     if (!frame_evaluate_as(frame, step->value, TYPE_BOOL, &holds)) return false;
     if (value_is_true(holds)) return true;
     if (step->message != NULL && !evaluate_text(frame, step->message, &message)) return false;
-    return sql_fail(frame->err, "P0004", "%s", message != NULL ? message : "assertion failed");
+    sql_error_set(frame->err, "P0004", "assertion failed");
+    if (message != NULL) error_text_set(frame->txn, frame->err, ERROR_MESSAGE, message);
+    return false;
 }
 
 static const char *describe_stack(struct routine_frame *frame)
@@ -216,8 +237,7 @@ bool run_diagnostics_step(struct routine_frame *frame, const struct step *step)
         return sql_fail(frame->err, "0Z002", "GET STACKED DIAGNOSTICS cannot be used outside an exception handler");
     for (const struct option *item = step->options; item != NULL; item = item->next) {
         const struct error_field *field = field_named(item->name);
-        struct typed_value value = {TYPE_TEXT,
-                                    value_string(field != NULL ? (const char *)frame->caught + field->offset : "")};
+        struct typed_value value = {TYPE_TEXT, value_string(field != NULL ? caught_field(frame->caught, field) : "")};
         if (strcmp(item->name, "row_count") == 0)
             value = (struct typed_value){TYPE_INT8, value_int((int64_t)frame->row_count)};
         if (strcmp(item->name, "pg_context") == 0) value.value = value_string(describe_stack(frame));

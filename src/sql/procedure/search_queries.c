@@ -64,7 +64,7 @@ static bool read_query(const struct call *call, struct value text, struct row_re
     bool ok = is_parsed && (count == 1 ? run_statement(call, statements[0], reader)
                                        : sql_fail(context->error, "42P11", "%s takes one query", call->function->name));
     for (size_t i = 0; is_parsed && i < count; i++) nested_release(statements[i]);
-    if (!ok) nested_blame(context->error, arena_string(context->arena, value_view(text)), 0);
+    if (!ok) nested_blame(context->txn, context->error, arena_string(context->arena, value_view(text)), 0);
     return ok;
 }
 

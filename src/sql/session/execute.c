@@ -18,6 +18,7 @@
 #include "sql/catalog/schema_lease.h"
 #include "sql/session/definitions.h"
 #include "sql/session/detached.h"
+#include "sql/session/execute.h"
 #include "sql/session/functions/large_object_functions.h"
 #include "sql/session/locks/lost_locks.h"
 #include "sql/session/memory_wait.h"
@@ -149,6 +150,18 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
         sequence_repeat_statement(session->txn);
         descriptors_repeat_statement(session);
     }
+}
+
+bool portal_start_for_fetch(struct sql_session *session, struct portal *portal, struct sql_error *err)
+{
+    struct savepoint mark;
+    if (!statement_check_names(session, portal->statement, err)) return false;
+    session->txn->run->alone = false; /* so that nothing commits while FETCH has the portal */
+    portal->rows_wanted = 1;
+    portal->opens_idle = true;
+    bool ok = start(session, portal, &mark, err);
+    sequence_end_statement(session->txn);
+    return ok;
 }
 
 /* Sends up to rows_max rows. *out_ended says whether the last has gone. */
@@ -322,6 +335,7 @@ static bool bind_parameters(struct sql_session *session, struct portal *portal, 
     if (bind->binary_result_count > 0)
         portal->binary_results = arena_copy(&portal->arena, bind->binary_results, bind->binary_result_count);
     struct sql_context context = sql_txn_local_context(session->txn, &portal->arena, err);
+    context.client_charset = session->settings.client_charset;
     for (size_t i = 0; i < count; i++) {
         uint32_t type = portal->parameter_types[i];
         if (read_parameter(&context, type, &bind->parameters[i], &portal->parameters[i])) continue;
@@ -377,8 +391,7 @@ bool sql_session_bind(struct sql_session *session, const struct sql_bind *bind, 
     return false;
 }
 
-/* Afterwards the portal's result can't change its types unnoticed. */
-static bool describe(struct sql_session *session, struct portal *portal, struct sql_error *err)
+bool portal_describe(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
     const PgQuery__Node *node = portal->statement->node;
     if (portal->state != PORTAL_READY) return true;
@@ -399,7 +412,7 @@ bool sql_session_describe_statement(struct sql_session *session, const char *nam
     struct portal *portal;
     if (prepared == NULL || !portal_new(session, NULL, prepared->statement, &portal, err)) return false;
     portal->shape_hash = prepared->shape_hash;
-    bool ok = describe(session, portal, err);
+    bool ok = portal_describe(session, portal, err);
     if (ok) {
         struct query_column *columns = ARENA_ARRAY(&session->txn->arena, struct query_column,
                                                    portal->shape.column_count);
@@ -429,7 +442,7 @@ bool sql_session_describe_portal(struct sql_session *session, const char *name, 
                                  struct sql_error *err)
 {
     struct portal *portal = find_portal(session, name, err);
-    if (portal == NULL || !describe(session, portal, err)) return false;
+    if (portal == NULL || !portal_describe(session, portal, err)) return false;
     *out = portal->shape;
     return true;
 }

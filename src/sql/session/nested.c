@@ -21,6 +21,7 @@
 #include "data/txn/read_guards.h"
 #include "scalar/expr/eval.h"
 #include "sql/catalog/snapshot_schema.h"
+#include "sql/catalog/txn/error_texts.h"
 #include "sql/continuous/compile/routines.h"
 #include "sql/session/cursor_row.h"
 #include "sql/session/session_internal.h"
@@ -43,26 +44,45 @@ static bool restore_blame(struct sql_session *session, struct source *blamed, bo
     return ok;
 }
 
-bool nested_blame(struct sql_error *err, const char *text, size_t skipped)
+bool nested_blame(struct sql_txn *txn, struct sql_error *err, const char *text, size_t skipped)
 {
-    bool has_position = err->position > (int32_t)skipped && strlen(text + skipped) < sizeof err->internal_query;
+    bool has_position = err->position > (int32_t)skipped && strlen(text + skipped) <= ERROR_TEXT_BYTES_MAX;
     if (has_position) {
-        snprintf(err->internal_query, sizeof err->internal_query, "%s", text + skipped);
+        error_text_set(txn, err, ERROR_INTERNAL_QUERY, text + skipped);
         err->internal_position = err->position - (int32_t)skipped;
     }
     err->position = 0;
     return has_position;
 }
 
-bool nested_blame_in_statement(struct sql_txn *txn, struct sql_error *err, const char *text, size_t skipped)
+/* Turns a position in a body into one in the statement that has the body between dollar signs or quotes. */
+static bool find_body(struct bytes statement, const char *body, int32_t *position)
+{
+    struct buf written = {0};
+    const uint8_t *found = NULL;
+    for (const char *quote = "$'"; found == NULL && *quote != 0; quote++) {
+        int32_t doubled = 0;
+        buf_clear(&written);
+        buf_put_u8(&written, (uint8_t)*quote);
+        for (const char *p = body; *p != 0; p++) {
+            buf_put_u8(&written, (uint8_t)*p);
+            if (*p != '\'' || *quote != '\'') continue;
+            buf_put_u8(&written, '\'');
+            doubled += p - body + 1 < *position;
+        }
+        buf_put_u8(&written, (uint8_t)*quote);
+        found = memmem(statement.p, statement.n, written.p, written.n);
+        if (found != NULL) *position += (int32_t)(found - statement.p) + 1 + doubled;
+    }
+    buf_deinit(&written);
+    return found != NULL;
+}
+
+bool nested_blame_in_statement(struct sql_txn *txn, struct sql_error *err, const char *body)
 {
     struct bytes outer = sql_session_error_text(session_of_txn(txn));
-    bool may_be_inside = err->position > (int32_t)skipped && txn->run == &txn->bottom && !txn->run->is_query &&
-                         outer.n > 0;
-    const uint8_t *found = may_be_inside ? memmem(outer.p, outer.n, text + skipped, strlen(text + skipped)) : NULL;
-    if (found == NULL) return nested_blame(err, text, skipped);
-    err->position += (int32_t)(found - outer.p) - (int32_t)skipped;
-    return true;
+    bool may_be_inside = err->position > 0 && txn->run == &txn->bottom && !txn->run->is_query && outer.n > 0;
+    return (may_be_inside && find_body(outer, body, &err->position)) || nested_blame(txn, err, body, 0);
 }
 
 bool nested_parse(struct sql_txn *txn, struct bytes text, struct arena *arena, struct statement ***out,

@@ -15,9 +15,9 @@ struct statement;
 
 /* Makes the text, without its first `skipped` bytes, the error's internal query. False if the error has no position there, or the
  * text is too long. Either way it has no other position afterwards. */
-bool nested_blame(struct sql_error *err, const char *text, size_t skipped);
+bool nested_blame(struct sql_txn *txn, struct sql_error *err, const char *text, size_t skipped);
 /* For a routine that is being defined: if the client's statement holds the text, the error gets a position in that instead. */
-bool nested_blame_in_statement(struct sql_txn *txn, struct sql_error *err, const char *text, size_t skipped);
+bool nested_blame_in_statement(struct sql_txn *txn, struct sql_error *err, const char *body);
 
 /* The array lies in the arena. */
 bool nested_parse(struct sql_txn *txn, struct bytes text, struct arena *arena, struct statement ***out,

@@ -19,6 +19,7 @@
 #include "sql/catalog/settings/setting_rights.h"
 #include "sql/catalog/settings/setting_sources.h"
 #include "sql/catalog/settings/spill_limit.h"
+#include "sql/catalog/txn/error_texts.h"
 #include "sql/catalog/txn/project_scope.h"
 #include "sql/catalog/txn/usage.h"
 #include "sql/ddl/ddl.h"
@@ -373,6 +374,7 @@ char sql_session_ready(struct sql_session *session)
     session->wait_graph = NULL;
     source_blame(session, NULL);
     statement_log_forget(session);
+    error_texts_forget(session->txn);
     catalog_end_statement(session->txn);
     if (serves_client(session)) arena_reset(&session->txn->arena);
     session_free_results(session->txn->data);

@@ -19,6 +19,7 @@
 #include "sql/session/commands/node_settings.h"
 #include "sql/session/commands/stored_settings.h"
 #include "sql/session/commands/vacuum.h"
+#include "sql/session/execute.h"
 #include "sql/session/locks/table_locks.h"
 #include "sql/session/parked_portal.h"
 #include "sql/session/roles/connection_limits.h"
@@ -312,17 +313,29 @@ static bool run_declare(struct sql_session *session, struct portal *portal, cons
 static struct portal *find_cursor(struct sql_session *session, const char *name, struct sql_error *err)
 {
     struct portal *cursor = portal_find(session, name);
-    if (cursor == NULL || cursor->in_use) sql_error_set(err, "34000", "cursor \"%s\" does not exist", name);
-    else if (cursor->state == PORTAL_READY)
-        sql_unsupported(err, "FETCH or CLOSE of a portal that has not been executed");
-    else return cursor;
+    if (cursor != NULL && !cursor->in_use) return cursor;
+    sql_error_set(err, "34000", "cursor \"%s\" does not exist", name);
+    return NULL;
+}
+
+/* A portal of the protocol has no plan until it is first used. */
+static struct portal *find_planned_cursor(struct sql_session *session, const char *name, struct sql_error *err)
+{
+    struct portal *cursor = find_cursor(session, name, err);
+    if (cursor == NULL || cursor->state != PORTAL_READY) return cursor;
+    bool may_start = session->txn->run->depth == 0 && statement_is_query(cursor->statement->node);
+    if (may_start && !portal_describe(session, cursor, err)) return NULL;
+    if (may_start && query_describe(cursor->plan->query)->kind == QUERY_SELECT) return cursor;
+    sql_unsupported(err, session->txn->run->depth != 0
+                             ? "FETCH or MOVE by a routine in a portal that has not been executed"
+                             : "FETCH or MOVE in a portal that is no SELECT and has not been executed");
     return NULL;
 }
 
 static bool describe_fetch(struct sql_session *session, struct portal *portal, const PgQuery__FetchStmt *node,
                            struct sql_error *err)
 {
-    const struct portal *cursor = find_cursor(session, node->portalname, err);
+    const struct portal *cursor = find_planned_cursor(session, node->portalname, err);
     if (cursor == NULL || node->ismove) return cursor != NULL;
     size_t count = cursor->shape.column_count;
     struct query_column *columns = ARENA_ARRAY(&portal->arena, struct query_column, count);
@@ -352,8 +365,9 @@ static bool move(struct sql_session *session, struct portal *cursor, bool forwar
 static bool run_fetch(struct sql_session *session, struct portal *portal, const PgQuery__FetchStmt *node,
                       struct sql_error *err)
 {
-    struct portal *cursor = find_cursor(session, node->portalname, err), *into = node->ismove ? NULL : portal;
+    struct portal *cursor = find_planned_cursor(session, node->portalname, err), *into = node->ismove ? NULL : portal;
     if (cursor == NULL) return false;
+    if (cursor->state == PORTAL_READY && !portal_start_for_fetch(session, cursor, err)) return false;
     if (session->txn->run->depth == 0) catalog_pin(session->txn, cursor->view);
     int64_t distance = node->how_many;
     uint64_t moved = 0;

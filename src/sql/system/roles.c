@@ -8,6 +8,7 @@
  * The connected user has OID_USER, also in a cluster without users, where it is no role of the policy. */
 #include "data/access/access.h"
 #include "data/access/role_options.h"
+#include "sql/catalog/indexes/system_keys.h"
 #include "sql/catalog/roles/database_owner.h"
 #include "sql/catalog/roles/defaults.h"
 #include "sql/catalog/roles/listed_grants.h"
@@ -15,6 +16,7 @@
 #include "sql/catalog/roles/role_references.h"
 #include "sql/catalog/settings/announced_version.h"
 #include "sql/catalog/settings/setting_rights.h"
+#include "sql/catalog/txn/project_scope.h"
 #include "sql/catalog/txn/txn.h"
 #include "sql/system/catalogs/large_object_catalogs.h"
 #include "sql/system/catalogs/routine_catalogs.h"
@@ -29,7 +31,8 @@ struct shown_role {
     const char *name;
     bool is_administrator, can_log_in, bypasses_row_security, inherits_nothing;
     struct password_expiry expiry;
-    bool is_stranger; /* it is shown only for dumps */
+    bool is_stranger;  /* it is shown only for dumps */
+    const char *login; /* not NULL: it is shown under this name */
 };
 
 struct shown_roles {
@@ -450,14 +453,39 @@ static bool may_replicate(struct system_scan *scan, const struct shown_role *rol
     return role->is_administrator || ((held & MAY_ADMINISTER) != 0 && (held & MAY_READ) != 0);
 }
 
+/* A program looks for the name with which it has logged in. In a project that is not the role's own name, so a look-up by a login also
+ * gets the role under that name. A listing has each role once. */
+static struct shown_roles roles_of_scan(struct system_scan *scan)
+{
+    struct shown_roles roles = shown_roles(scan->txn, scan->context.arena);
+    const struct system_lookup *lookup = virtual_rows_lookup(scan->rows);
+    if (lookup == NULL || lookup->is_prefix) return roles;
+    struct shown_roles all = {ARENA_ARRAY(scan->context.arena, struct shown_role, roles.count + lookup->count),
+                              roles.count};
+    memcpy(all.items, roles.items, roles.count * sizeof *roles.items);
+    for (size_t i = 0; i < lookup->count; i++) {
+        const char *login = arena_string(scan->context.arena, value_view(lookup->values[i]));
+        const char *name = project_role_name(scan->txn, login);
+        bool is_new_login = name != login;
+        for (size_t r = roles.count; is_new_login && r < all.count; r++)
+            is_new_login = strcmp(all.items[r].login, login) != 0;
+        for (size_t r = 0; is_new_login && r < roles.count; r++) {
+            if (strcmp(roles.items[r].name, name) != 0 || !roles.items[r].can_log_in) continue;
+            all.items[all.count] = roles.items[r];
+            all.items[all.count++].login = login;
+        }
+    }
+    return all;
+}
+
 bool pg_roles_rows(struct system_scan *scan)
 {
     struct default_list settings;
     if (!defaults_read(scan->txn, DEFAULT_SETTINGS, false, &settings, scan->context.error)) return false;
-    struct shown_roles roles = shown_roles(scan->txn, scan->context.arena);
+    struct shown_roles roles = roles_of_scan(scan);
     for (const struct shown_role *role = roles.items; role < roles.items + roles.count; role++) {
         row_begin(scan);
-        row_text(scan, "rolname", role->name);
+        row_text(scan, "rolname", role->login != NULL ? role->login : role->name);
         row_int(scan, "rolsuper", role->is_administrator);
         row_int(scan, "rolinherit", !role->inherits_nothing);
         row_int(scan, "rolcreaterole", has_option(scan, role, ROLE_OPTION_CREATEROLE));
@@ -480,11 +508,11 @@ bool pg_user_rows(struct system_scan *scan)
 {
     struct default_list settings;
     if (!defaults_read(scan->txn, DEFAULT_SETTINGS, false, &settings, scan->context.error)) return false;
-    struct shown_roles roles = shown_roles(scan->txn, scan->context.arena);
+    struct shown_roles roles = roles_of_scan(scan);
     for (const struct shown_role *role = roles.items; role < roles.items + roles.count; role++) {
         if (!role->can_log_in) continue;
         row_begin(scan);
-        row_text(scan, "usename", role->name);
+        row_text(scan, "usename", role->login != NULL ? role->login : role->name);
         row_int(scan, "usesysid", role->oid);
         row_int(scan, "usecreatedb", has_option(scan, role, ROLE_OPTION_CREATEDB));
         row_int(scan, "usesuper", role->is_administrator);

@@ -35,7 +35,6 @@ enum {
     OID_ARRAY_IN = 750,
     OID_ENUM_IN = 3506,
     OID_FIRST_FUNCTION = 7000, /* plus the function's number; operators too */
-    ENCODING_UTF8 = 6,
     SYSTEM_COLUMNS_MAX = 96,
 };
 

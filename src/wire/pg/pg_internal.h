@@ -18,7 +18,9 @@ struct pg_connection {
     bool simple;       /* the message being handled is a simple query */
     bool is_call;      /* … or a function call */
     bool has_streamed; /* it has started a stream of changes, whose duration is no latency */
+    bool holds_output; /* the client has yet to ask for it, by Sync or Flush */
     struct arena scratch;
+    struct arena decoded;       /* the texts of the message being handled, if the client's encoding is not UTF-8 */
     struct admission_turn turn; /* from a large message until the session is ready again */
 };
 
@@ -45,9 +47,12 @@ void pg_close(struct pg_connection *connection, const struct sql_error *cause);
 bool pg_log_in(struct pg_connection *connection, const char *user, bool offers_token, struct sql_error *err);
 /* The session is made before the login, so the connection enters the project of the user that it claims to be, as nobody. */
 bool pg_enter_project(struct pg_connection *connection, const char *user, struct sql_error *err);
+/* Turns a string of the message being handled from the client's encoding into UTF-8. It may yield. */
+bool pg_decode_string(struct pg_connection *connection, const char **string, struct sql_error *err);
 void pg_handle_startup(struct pg_connection *connection, struct bytes body);
 void pg_handle_message(struct pg_connection *connection, const struct pg_message *message);
 
+int pg_client_charset(const struct pg_connection *connection);
 extern const struct sql_frontend pg_frontend;
 void pg_put_error(struct pg_connection *connection, char type, const char *severity, const struct sql_error *error);
 void pg_put_description(struct pg_connection *connection, const struct sql_result_shape *shape);

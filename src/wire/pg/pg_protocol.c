@@ -1,6 +1,7 @@
 /* pg_protocol.c - the messages that a client sends in a session.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/txn/release.h"
+#include "scalar/value/charset.h"
 #include "sql/catalog/txn/txn.h"
 #include "sql/session/activity/statement_log.h"
 #include "wire/pg/pg_replication.h"
@@ -8,6 +9,28 @@
 static bool well_formed(const struct reader *in, struct sql_error *err)
 {
     return reader_done(in) || sql_fail(err, "08P01", "invalid message format");
+}
+
+static bool decode_text(struct pg_connection *connection, struct bytes *text, struct sql_error *err)
+{
+    int charset = pg_client_charset(connection);
+    if (!charset_converts(charset)) return true;
+    struct buf decoded = {0};
+    bool ok = true;
+    for (struct bytes rest = *text; ok && rest.n != 0; fiber_yield())
+        ok = charset_decode_piece(charset, &rest, true, &decoded, err);
+    if (ok) *text = bytes_of(arena_string(&connection->decoded, buf_view(&decoded)), decoded.n);
+    buf_deinit(&decoded);
+    return ok;
+}
+
+bool pg_decode_string(struct pg_connection *connection, const char **string, struct sql_error *err)
+{
+    if (!charset_converts(pg_client_charset(connection))) return true;
+    struct bytes text = bytes_str(*string);
+    if (!decode_text(connection, &text, err)) return false;
+    *string = (const char *)text.p;
+    return true;
 }
 
 static bool reply(struct pg_connection *connection, char type)
@@ -27,8 +50,9 @@ static size_t read_count(struct reader *in, size_t item_bytes)
 static bool handle_query(struct pg_connection *connection, struct reader *in, struct sql_error *err)
 {
     const char *text = pg_read_string(in);
-    if (connection->replication != NULL) return well_formed(in, err) && pg_replication_query(connection, text, err);
-    return well_formed(in, err) && sql_session_query(connection->session, bytes_str(text), err);
+    if (!well_formed(in, err) || !pg_decode_string(connection, &text, err)) return false;
+    if (connection->replication != NULL) return pg_replication_query(connection, text, err);
+    return sql_session_query(connection->session, bytes_str(text), err);
 }
 
 static bool handle_parse(struct pg_connection *connection, struct reader *in, struct sql_error *err)
@@ -40,8 +64,9 @@ static bool handle_parse(struct pg_connection *connection, struct reader *in, st
         types[i] = reader_be32(in);
         if (types[i] == TYPE_UNKNOWN) types[i] = 0;
     }
-    return well_formed(in, err) && sql_session_prepare(connection->session, name, bytes_str(text), types, count, err) &&
-           reply(connection, '1');
+    return well_formed(in, err) && pg_decode_string(connection, &name, err) &&
+           pg_decode_string(connection, &text, err) &&
+           sql_session_prepare(connection->session, name, bytes_str(text), types, count, err) && reply(connection, '1');
 }
 
 static bool read_formats(struct pg_connection *connection, struct reader *in, const bool **out_binary,
@@ -73,7 +98,9 @@ static bool read_parameters(struct pg_connection *connection, struct reader *in,
         uint32_t length = reader_be32(in);
         parameters[i].null = length == UINT32_MAX;
         parameters[i].binary = format_count > 0 && binary[format_count > 1 ? i : 0];
-        if (!parameters[i].null) parameters[i].data = reader_bytes(in, length);
+        if (parameters[i].null) continue;
+        parameters[i].data = reader_bytes(in, length);
+        if (!parameters[i].binary && !decode_text(connection, &parameters[i].data, err)) return false;
     }
     bind->parameters = parameters;
     return true;
@@ -85,6 +112,7 @@ static bool handle_bind(struct pg_connection *connection, struct reader *in, str
     bind.statement = pg_read_string(in);
     if (!read_parameters(connection, in, &bind, err)) return false;
     return read_formats(connection, in, &bind.binary_results, &bind.binary_result_count, err) && well_formed(in, err) &&
+           pg_decode_string(connection, &bind.portal, err) && pg_decode_string(connection, &bind.statement, err) &&
            sql_session_bind(connection->session, &bind, err) && reply(connection, '2');
 }
 
@@ -108,7 +136,8 @@ static bool handle_execute(struct pg_connection *connection, struct reader *in, 
     struct pg_message next;
     execute.rows_max = rows_max > 0 ? (uint64_t)rows_max : 0;
     execute.then_sync = pg_peek_message(connection, &next) && next.type == 'S';
-    return well_formed(in, err) && sql_session_execute(connection->session, &execute, err);
+    return well_formed(in, err) && pg_decode_string(connection, &execute.portal, err) &&
+           sql_session_execute(connection->session, &execute, err);
 }
 
 /* Drivers describe a portal and execute it in one go. Answering both from the execution saves checking the schema twice. */
@@ -122,7 +151,9 @@ static bool describe_portal(struct pg_connection *connection, const char *name, 
         return handle_execute(connection, &in, true, err);
     }
     struct sql_result_shape shape;
-    if (!sql_session_describe_portal(connection->session, name, &shape, err)) return false;
+    if (!pg_decode_string(connection, &name, err) ||
+        !sql_session_describe_portal(connection->session, name, &shape, err))
+        return false;
     pg_put_description(connection, &shape);
     return true;
 }
@@ -149,7 +180,9 @@ static bool handle_describe_or_close(struct pg_connection *connection, struct re
     if (!well_formed(in, err)) return false;
     if (kind != 'S' && kind != 'P')
         return sql_fail(err, "08P01", "invalid %s message subtype %u", close ? "CLOSE" : "DESCRIBE", kind);
-    if (!close) return kind == 'S' ? describe_statement(connection, name, err) : describe_portal(connection, name, err);
+    if (!close && kind == 'P') return describe_portal(connection, name, err);
+    if (!pg_decode_string(connection, &name, err)) return false;
+    if (!close) return describe_statement(connection, name, err);
     if (kind == 'S') sql_session_close_statement(connection->session, name);
     else sql_session_close_portal(connection->session, name);
     return reply(connection, '3');
@@ -213,6 +246,8 @@ void pg_handle_message(struct pg_connection *connection, const struct pg_message
     struct sql_error err;
     connection->simple = type == 'Q';
     connection->is_call = type == 'F';
+    connection->holds_output = strchr("PBDEC", type) != NULL &&
+                               (connection->holds_output || connection->base.output.n == 0);
     arena_reset(&connection->scratch);
     connection->skipping = !await_turn(connection, message, &err) || !dispatch(connection, message, &err);
     if (connection->skipping) {
@@ -220,6 +255,7 @@ void pg_handle_message(struct pg_connection *connection, const struct pg_message
         statement_log_failure(connection->session, &err);
         sql_session_fail(connection->session);
     }
+    arena_deinit(&connection->decoded);
     data_await_releases(sql_session_txn(connection->session)->data);
     if (type != 'Q' && type != 'S' && type != 'F') return;
     connection->skipping = false;

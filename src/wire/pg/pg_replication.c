@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "data/changes/versions.h"
 #include "data/changes/wakeup.h"
+#include "scalar/value/charset.h"
 #include "sql/catalog/replication/slots.h"
 #include "sql/session/functions/replication.h"
 #include "wire/pg/pg_replication_command.h"
@@ -331,6 +332,8 @@ bool pg_replication_query(struct pg_connection *connection, const char *text, st
     struct replication_command command;
     if (!replication_command_parse(text, &connection->scratch, &command, err)) return false;
     if (command.verb == REPLICATION_SQL) return sql_session_query(connection->session, bytes_str(text), err);
+    if (command.verb == REPLICATION_START && charset_converts(pg_client_charset(connection)))
+        return sql_unsupported(err, "a stream of changes in a client_encoding other than UTF8");
     if (!replication_begin_command(connection->session, text, command.verb == REPLICATION_START, err)) return false;
     switch (command.verb) {
     case REPLICATION_CREATE_SLOT: return create_slot(connection, &command, err);

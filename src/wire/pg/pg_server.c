@@ -4,6 +4,7 @@
 #include "env/fiber_times.h"
 #include "env/stall.h"
 #include "sql/catalog/txn/txn.h"
+#include "wire/intake.h"
 #include "wire/pg/pg_replication.h"
 
 enum { SEND_AT_BYTES = 64 << 10, PIECE_BYTES = 1 << 20 };
@@ -139,7 +140,9 @@ static void work(struct connection *base)
     }
     while (base->stream != NULL && !connection_is_backed_up(base) && pg_put_notifications(connection))
         connection_flush(base);
-    connection_flush(base);
+    /* A client whose input has overflowed is closed once it has its answers, and its Sync may be among what was lost. */
+    if (!connection->holds_output || base->stream == NULL || intake_overflow(base->intake) != NULL)
+        connection_flush(base);
     if (base->stream != NULL) return;
     pg_replication_end(connection);
     if (connection->session != NULL) sql_session_end(connection->session);
@@ -171,6 +174,7 @@ static void on_deinit(struct connection *base)
     pg_replication_free(pg_of(base));
     sql_session_free(pg_of(base)->session);
     arena_deinit(&pg_of(base)->scratch);
+    arena_deinit(&pg_of(base)->decoded);
 }
 
 static bool on_drain(struct connection *base)

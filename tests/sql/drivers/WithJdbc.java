@@ -51,6 +51,20 @@ public class WithJdbc {
             ResultSet primary = connection.getMetaData().getPrimaryKeys(null, "public", "invoice");
             check(primary.next() && primary.getString("COLUMN_NAME").equals("id"), "metadata");
 
+            connection.createStatement().execute("CREATE FUNCTION halves(whole int, OUT low int, OUT high int) "
+                + "LANGUAGE sql AS 'SELECT whole / 2, whole - whole / 2'");
+            java.sql.CallableStatement halves = connection.prepareCall("{call halves(?, ?, ?)}");
+            halves.setInt(1, 5);
+            halves.registerOutParameter(2, java.sql.Types.INTEGER);
+            halves.registerOutParameter(3, java.sql.Types.INTEGER);
+            halves.execute();
+            check(halves.getInt(2) == 2 && halves.getInt(3) == 3, "a function's outputs");
+            java.sql.CallableStatement upper = connection.prepareCall("{? = call upper(?)}");
+            upper.registerOutParameter(1, java.sql.Types.VARCHAR);
+            upper.setString(2, "a");
+            upper.execute();
+            check(upper.getString(1).equals("A"), "a function's result");
+
             // Hibernate's @Lob makes these calls.
             String text = "large ".repeat(9000);
             connection.createStatement().execute("CREATE TABLE scan (image oid, words oid)");

@@ -94,5 +94,5 @@ SELECT pg_try_advisory_lock(1), pg_try_advisory_lock(1), pg_advisory_unlock(1), 
 DISCARD ALL;
 SHOW search_path;
 -- refused
-SET client_encoding = LATIN1;
+SET client_encoding = MULE_INTERNAL;
 PREPARE TRANSACTION 'x';

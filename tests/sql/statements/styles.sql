@@ -47,3 +47,41 @@ SET max_connections = 1;
 SET statement_timeout = '2min';
 SELECT setting, unit, source, context, min_val FROM pg_settings WHERE name = 'statement_timeout';
 SELECT enumvals FROM pg_settings WHERE name = 'bytea_output';
+CREATE TYPE stay AS (since date, length interval);
+CREATE TABLE printed (i interval DEFAULT '3 years -2 days' CHECK (i < '1 mon 02:00'), d date DEFAULT '2024-03-01',
+  t timestamp DEFAULT '2024-03-01 10:00', z timestamptz DEFAULT '2024-03-01 10:00Z', b bytea DEFAULT '\x41ff',
+  f float8 DEFAULT '0.12345678901234567', r daterange DEFAULT '[2024-03-01,2024-04-02)', a interval[] DEFAULT '{1 day}',
+  s stay DEFAULT '(2024-03-01,2 days)', p point DEFAULT '(0.12345678901234567,1)') PARTITION BY RANGE (d);
+CREATE TABLE printed_march PARTITION OF printed FOR VALUES FROM ('2024-03-01') TO ('2024-04-02');
+CREATE INDEX printed_late ON printed ((t + interval '1 hour')) WHERE d > '2024-03-01';
+CREATE VIEW printed_view AS SELECT date '2024-03-01' AS d, interval '1 day' AS i;
+CREATE POLICY recent ON printed USING (d > '2024-03-01');
+CREATE DOMAIN brief AS interval DEFAULT '1 day' CHECK (VALUE < '2 days');
+CREATE FUNCTION printed_function(i interval DEFAULT '1 day') RETURNS date LANGUAGE sql
+  BEGIN ATOMIC SELECT date '2024-03-01' AS d; END;
+CREATE TRIGGER late BEFORE UPDATE ON printed_march FOR EACH ROW WHEN (NEW.d > '2024-03-01')
+  EXECUTE FUNCTION suppress_redundant_updates_trigger();
+CREATE VIEW definitions AS
+  SELECT pg_get_expr(adbin, adrelid) AS text FROM pg_attrdef WHERE adrelid = 'printed'::regclass
+  UNION SELECT column_default FROM information_schema.columns WHERE table_name = 'printed'
+  UNION SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conname IN ('printed_i_check', 'brief_check')
+  UNION SELECT pg_get_expr(relpartbound, oid) FROM pg_class WHERE relname = 'printed_march'
+  UNION SELECT pg_get_partition_constraintdef('printed_march'::regclass)
+  UNION SELECT pg_get_indexdef('printed_late'::regclass) UNION SELECT pg_get_viewdef('printed_view')
+  UNION SELECT qual FROM pg_policies WHERE tablename = 'printed'
+  UNION SELECT pg_get_expr(typdefaultbin, 0) FROM pg_type WHERE typname = 'brief'
+  UNION SELECT pg_get_functiondef('printed_function'::regproc)
+  UNION SELECT pg_get_triggerdef(oid) FROM pg_trigger WHERE tgname = 'late';
+BEGIN;
+SET LOCAL IntervalStyle = iso_8601;
+SET LOCAL DateStyle = 'SQL, DMY';
+SET LOCAL TimeZone = 'Europe/Berlin';
+SET LOCAL bytea_output = escape;
+SET LOCAL extra_float_digits = -3;
+TABLE definitions ORDER BY 1;
+SET LOCAL IntervalStyle = sql_standard;
+SET LOCAL DateStyle = 'German, YMD';
+TABLE definitions ORDER BY 1;
+COMMIT;
+SELECT routine_schema, routine_type, data_type, is_deterministic FROM information_schema.routines
+  WHERE routine_name IN ('gen_random_uuid', 'initcap', 'bool_and', 'row_number') ORDER BY routine_name;

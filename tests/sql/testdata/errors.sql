@@ -178,6 +178,22 @@ CREATE FUNCTION bad() RETURNS int LANGUAGE sql AS $$ SELECT nothing $$;
 CREATE FUNCTION bad() RETURNS int LANGUAGE sql AS $$ SELECT now() $$;
 CREATE OR REPLACE FUNCTION add_user(n int) RETURNS text LANGUAGE sql AS $$ SELECT '' $$;
 DROP FUNCTION refuse;
+CREATE FUNCTION bad() RETURNS int LANGUAGE plpgsql AS $$ BEGIN /* 1 + */ PERFORM 1 + 2; RETURN 1 +; RETURN 1 1; END $$;
+CREATE FUNCTION bad() RETURNS int LANGUAGE plpgsql AS $$ DECLARE n int; BEGIN SELECT 1 INTO n FROM WHERE; END $$;
+CREATE FUNCTION bad() RETURNS int LANGUAGE plpgsql AS $$ DECLARE n int; BEGIN SELECT 1 1; n := 1 +; END $$;
+CREATE FUNCTION bad() RETURNS int LANGUAGE plpgsql AS $$ DECLARE n nothing; BEGIN END $$;
+CREATE FUNCTION bad() RETURNS int LANGUAGE plpgsql AS $$ BEGIN RETURN 'open; END $$;
+CREATE FUNCTION bad() RETURNS int LANGUAGE plpgsql AS E' BEGIN\n RETURN 1 1; END';
+CREATE FUNCTION bad() RETURNS int LANGUAGE sql AS ' SELECT ''é'', unknown_name ';
+DO $$ DECLARE n int; BEGIN SELECT 1, unknown_name INTO n; END $$;
+DO $$ BEGIN EXECUTE 'SELECT ' || repeat(' ', 600) || 'unknown_name'; END $$;
+DO $$ BEGIN RAISE '%', repeat('é', 5000) USING DETAIL = repeat('d', 5000), HINT = repeat('h', 5000); END $$;
+DO $$ BEGIN ASSERT false, repeat('x', 5000); END $$;
+DO $$ DECLARE d text; BEGIN RAISE USING MESSAGE = repeat('m', 700), DETAIL = repeat('d', 800); EXCEPTION WHEN OTHERS THEN
+  GET STACKED DIAGNOSTICS d = PG_EXCEPTION_DETAIL; RAISE '% %', length(SQLERRM), length(d); END $$;
+DO $$ BEGIN RAISE '%1', repeat('m', 700); EXCEPTION WHEN OTHERS THEN RAISE NOTICE '%2', repeat('m', 700); RAISE; END $$;
+CREATE TABLE long_keys (k text PRIMARY KEY);
+INSERT INTO long_keys VALUES (repeat('k', 600)), (repeat('k', 600));
 
 -- These differ in a text or a position, so only the SQLSTATE and the names are compared.
 INSERT INTO adults VALUES (3, 'cy', 3);

@@ -1,4 +1,4 @@
-/* encodings.h - conversion between UTF-8 and the encodings of one byte a character, and Unicode's tables.
+/* encodings.h - conversion between UTF-8 and other encodings, and Unicode's tables.
  * SPDX-License-Identifier: Apache-2.0 */
 #ifndef CAIRN_SCALAR_FUNC_TEXT_ENCODINGS_H
 #define CAIRN_SCALAR_FUNC_TEXT_ENCODINGS_H

@@ -566,8 +566,32 @@ static bool check_sequence_schema(struct binder *binder, const PgQuery__FuncCall
     return sequence == NULL || bind_check_schema_of(binder, sequence, syntax->location);
 }
 
+static bool is_void_parameter(const struct binder *binder, const PgQuery__Node *node)
+{
+    if (!NODE_IS(node, PARAM_REF) || binder->variables != NULL || binder->no_parameters) return false;
+    size_t index = (size_t)node->param_ref->number - 1;
+    return index < binder->statement->description.parameter_count &&
+           binder->statement->parameter_types[index] == TYPE_VOID;
+}
+
+/* A driver that can't tell a function's inputs from its outputs passes the outputs as parameters of the type void, as JDBC does. */
+static const PgQuery__FuncCall *without_void_parameters(struct binder *binder, const PgQuery__FuncCall *syntax)
+{
+    size_t kept = 0;
+    while (kept < syntax->n_args && !is_void_parameter(binder, syntax->args[kept])) kept++;
+    if (kept == syntax->n_args) return syntax;
+    PgQuery__FuncCall *copy = arena_copy(binder->arena, syntax, sizeof *syntax);
+    copy->args = (PgQuery__Node **)arena_copy(binder->arena, (const void *)syntax->args,
+                                              syntax->n_args * sizeof(PgQuery__Node *));
+    for (size_t i = kept; i < syntax->n_args; i++)
+        if (!is_void_parameter(binder, syntax->args[i])) copy->args[kept++] = syntax->args[i];
+    copy->n_args = kept;
+    return copy;
+}
+
 struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
 {
+    syntax = without_void_parameters(binder, syntax);
     const size_t *references = count_references(binder);
     if (is_hypothetical(syntax)) return bind_hypothetical(binder, syntax, references);
     if (bind_is_json_call(binder, syntax)) return bind_json_call(binder, syntax, references);

@@ -1,6 +1,7 @@
 /* print.c - the printer's entry points, and its smallest parts: names, types and constants.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "env/fiber.h"
+#include "scalar/value/range.h"
 #include "sql/bind/names/bind_schemas.h"
 #include "sql/bind/print/print_schemas.h"
 #include "sql/bind/stored/user_types.h"
@@ -202,6 +203,7 @@ static const char *evaluated(struct printer *printer, const char *text, uint32_t
     struct sql_context context = *printer->context;
     struct qualifying_hooks hooks = {*context.hooks, context.hooks};
     struct value value;
+    if (printer->options.for_reader) context.style = (struct text_style){0}; /* the text is a stored one */
     if (!literal_in_text(&context, type, type == TYPE_INTERVAL ? typmod : -1, bytes_str(text),
                          printer_reads_stored_text(printer), &value))
         return NULL;
@@ -210,8 +212,10 @@ static const char *evaluated(struct printer *printer, const char *text, uint32_t
         context.hooks = &hooks.hooks;
         context.time_zone = NULL;
         context.style = (struct text_style){0};
+        context.extra_float_digits = 1;
+    } else {
+        context.style = printer->context->style;
     }
-    context.extra_float_digits = 1;
     return value_describe(&context, type, value);
 }
 
@@ -281,6 +285,26 @@ void print_constant(struct printer *printer, const PgQuery__AConst *constant)
     }
 }
 
+/* Whether the reader may print a value of this type otherwise than it is stored. */
+static bool depends_on_reader(const struct sql_context *context, uint32_t type)
+{
+    uint32_t element = type_is_array(type) ? type_element(type) : type;
+    if (range_kind_of(element) != NULL) element = range_kind_of(element)->element;
+    switch (element) {
+    case TYPE_TIMESTAMPTZ:
+    case TYPE_REGCONFIG: return true;
+    case TYPE_DATE:
+    case TYPE_TIMESTAMP: return context->style.dates != DATES_ISO;
+    case TYPE_INTERVAL: return context->style.intervals != INTERVALS_POSTGRES;
+    case TYPE_BYTEA: return context->style.escapes_bytea;
+    case TYPE_FLOAT4:
+    case TYPE_FLOAT8: return context->extra_float_digits <= 0;
+    default:
+        return type_is_object_name(element) || type_is_composite(element) ||
+               (type_category(element) == 'G' && context->extra_float_digits <= 0);
+    }
+}
+
 void print_cast_literal(struct printer *printer, const PgQuery__TypeCast *cast)
 {
     const PgQuery__AConst *literal = cast->arg->a_const;
@@ -288,11 +312,8 @@ void print_cast_literal(struct printer *printer, const PgQuery__TypeCast *cast)
     uint32_t type;
     int32_t typmod;
     if (printer->options.for_reader && literal->val_case == PG_QUERY__A__CONST__VAL_SVAL &&
-        printer_knows_type(printer, cast->type_name, &type, &typmod)) {
-        uint32_t element = type_is_array(type) ? type_element(type) : type;
-        if (element == TYPE_TIMESTAMPTZ || element == TYPE_REGCONFIG || type_is_object_name(element))
-            text = evaluated(printer, literal->sval->sval, type, typmod);
-    }
+        printer_knows_type(printer, cast->type_name, &type, &typmod) && depends_on_reader(printer->context, type))
+        text = evaluated(printer, literal->sval->sval, type, typmod);
     if (text != NULL) print_string(printer, text);
     else print_constant(printer, literal);
     print_text(printer, "::");

@@ -13,8 +13,8 @@
 
 struct sql_print_options {
     bool pretty;
-    /* The text is for the context's session to read: it leaves out the schemas that search_path finds, and has times
-     * in the session's zone. Otherwise only the context's arena and error are used. */
+    /* The text is for the context's session to read: it leaves out the schemas that search_path finds, and prints constants
+     * by the session's settings. Otherwise only the context's arena and error are used. */
     bool for_reader;
     const char *const *result_names; /* if not NULL, they replace the names of a query's results */
     size_t result_name_count;

@@ -29,6 +29,8 @@ static const struct system_key keys[] = {
     {2611, "inhparent", SYSTEM_KEY_PARENT, 8},
     {2995, "oid", SYSTEM_KEY_OID, 1},         /* pg_largeobject_metadata */
     {2613, "loid", SYSTEM_KEY_OID, 8},        /* pg_largeobject */
+    {12001, "rolname", SYSTEM_KEY_NAME, 1},   /* pg_roles */
+    {12002, "usename", SYSTEM_KEY_NAME, 1},   /* pg_user */
     {12005, "tablename", SYSTEM_KEY_NAME, 1}, /* pg_tables */
     {12006, "viewname", SYSTEM_KEY_NAME, 1},  /* pg_views */
     {12007, "indexname", SYSTEM_KEY_NAME, 1}, /* pg_indexes */

@@ -323,6 +323,8 @@ bool locale_of_database(struct sql_txn *txn, struct arena *arena, uint32_t oid, 
 const char *sql_txn_setting(struct sql_txn *txn, const char *name)
 {
     struct collation locale;
+    if (strcasecmp(name, "cron.database_name") == 0 && *sql_settings_get(txn->settings, name, NULL) == 0)
+        return sql_txn_database(txn); /* every database may have the extension */
     bool is_ctype = strcasecmp(name, "lc_ctype") == 0;
     if (!is_ctype && strcasecmp(name, "lc_collate") != 0) return sql_settings_get(txn->settings, name, NULL);
     collation_describe(txn, &txn->arena, COLLATION_DEFAULT, &locale);

@@ -74,7 +74,7 @@ bool locale_is_implied(struct sql_txn *txn);
 /* Of any database; may block. */
 bool locale_of_database(struct sql_txn *txn, struct arena *arena, uint32_t oid, struct collation_definition *out,
                         struct sql_error *err);
-/* As sql_settings_get, but it knows lc_collate and lc_ctype. */
+/* As sql_settings_get, but it knows those that depend on the database: lc_collate, lc_ctype and cron.database_name. */
 const char *sql_txn_setting(struct sql_txn *txn, const char *name);
 
 #endif

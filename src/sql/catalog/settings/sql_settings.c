@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/release.h"
+#include "scalar/value/charset.h"
 #include "scalar/value/value.h"
 #include "sql/catalog/settings/announced_version.h"
 #include "sql/catalog/settings/authorization.h"
@@ -234,6 +235,7 @@ static void derive(struct sql_settings *settings)
                *user = sql_settings_get(settings, "session_authorization", NULL);
     if (settings->role == NULL && *login != 0 && strcmp(login, user) != 0) settings->role = user;
     settings->style = style_of(settings);
+    settings->client_charset = (uint8_t)charset_find(bytes_str(sql_settings_get(settings, "client_encoding", NULL)));
     settings->statement_timeout_ns = sql_settings_timeout_ns(settings, "statement_timeout");
     settings->lock_timeout_ns = sql_settings_timeout_ns(settings, "lock_timeout");
     settings->idle_in_transaction_timeout_ns = sql_settings_timeout_ns(settings, "idle_in_transaction_session_timeout");
@@ -426,9 +428,11 @@ static bool normalise(const struct sql_settings *settings, const struct setting_
         return choose("on|off", as_switch(given), buffer) ||
                sql_fail(err, "22023", "parameter \"%s\" requires a Boolean value", definition->name);
     case KIND_TEXT:
-        if (strcmp(definition->name, "client_encoding") == 0 && choose("utf-8|'utf-8'|utf_8|unicode", given, buffer))
-            given = "UTF8";
-        break;
+        if (strcmp(definition->name, "client_encoding") != 0) break;
+        int charset = charset_find(bytes_str(given));
+        if (charset == CHARSET_UNKNOWN) return invalid_value(definition, given, err);
+        *value = charset_name(charset);
+        return charset_check_available(charset, err);
     }
     *value = given;
     return true;

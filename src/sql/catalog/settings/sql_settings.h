@@ -42,6 +42,7 @@ struct sql_settings {
     const char *role; /* of SET ROLE, or NULL */
     int extra_float_digits;
     struct text_style style;
+    uint8_t client_charset; /* client_encoding, by its number (scalar/value/charset.h) */
     uint64_t statement_timeout_ns, lock_timeout_ns, idle_in_transaction_timeout_ns, idle_session_timeout_ns;
     enum sql_isolation isolation;
     bool read_only;

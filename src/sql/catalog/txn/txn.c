@@ -12,6 +12,7 @@
 #include "env/fiber_away.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/indexes/editions.h"
+#include "sql/catalog/txn/error_texts.h"
 #include "sql/catalog/txn/usage.h"
 
 uint64_t engine_node_id(const struct sql_engine *engine) { return gate_self(data_gate(engine->options.data)); }
@@ -37,6 +38,7 @@ void sql_txn_free(struct sql_txn *txn)
 {
     ASSERT(txn->run == &txn->bottom);
     sequence_forget(txn);
+    error_texts_forget(txn);
     data_session_close(txn->data);
     data_session_close(txn->side);
     catalog_session_deinit(txn);

@@ -111,6 +111,7 @@ struct sql_txn {
     struct sql_run bottom;
     struct arena arena; /* of the client's statement */
     struct sql_context context;
+    struct error_texts *error_texts; /* see error_texts.h; or NULL */
 };
 
 /* The caller sets `notice`, and `storage` (storage_session_new), which it frees again before sql_txn_free. */

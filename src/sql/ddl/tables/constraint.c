@@ -1,5 +1,6 @@
 /* constraint.c - adds primary keys, unique and check constraints, and foreign keys.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/catalog/links.h"
 #include "sql/catalog/placement/table_group.h"
 #include "sql/ddl/indexes/exclusion.h"
 #include "sql/ddl/partitions/partition_ddl.h"
@@ -86,6 +87,36 @@ static bool is_redundant(const struct relation *table, const struct index *index
     return false;
 }
 
+static bool is_referenced_through(const struct relation *child, uint32_t index_oid)
+{
+    for (size_t i = 0; i < child->constraint_count; i++)
+        if (child->constraints[i].kind == CONSTRAINT_FOREIGN && child->constraints[i].index_oid == index_oid)
+            return true;
+    return false;
+}
+
+/* A deferrable key has an index that allows duplicates, so the entries are built anew. The index is the table's last. */
+static bool make_index_deferrable(struct ddl *ddl, struct relation *table, struct index *index)
+{
+    size_t count;
+    const struct relation *const *children = schema_linked(&ddl->txn->names, ddl->arena,
+                                                           link_of_id(LINK_PARENT, table->oid), &count);
+    bool is_needed = is_referenced_through(table, index->oid) || table->identity_index_oid == index->oid;
+    for (size_t i = 0; i < count; i++) is_needed |= is_referenced_through(children[i], index->oid);
+    if (is_needed || index->buckets != 0 || index->local_id != 0)
+        return sql_unsupported(
+            ddl->err,
+            "DEFERRABLE with an index that is hashed, local, a replica identity or referenced by a foreign key");
+    for (size_t i = 0; i < index->key_count; i++) {
+        struct column *column = &table->columns[index->keys[i].column];
+        if (index->primary && !column->not_null)
+            return sql_unsupported(ddl->err, "a DEFERRABLE primary key with USING INDEX on a column without NOT NULL");
+    }
+    index->primary = index->unique = false;
+    return catalog_new_oid(ddl->txn, &index->storage_id, ddl->err) && placement_check(ddl, table) &&
+           index_finish(ddl, table);
+}
+
 static bool adopt_index(struct ddl *ddl, struct relation *table, struct constraint *constraint, const char *index_name)
 {
     size_t at = 0;
@@ -108,6 +139,7 @@ static bool adopt_index(struct ddl *ddl, struct relation *table, struct constrai
     for (size_t i = 0; i < index.key_count; i++) add_column(table, constraint, index.keys[i].column);
     OBJECT_REMOVE(table->indexes, table->index_count, at);
     table->indexes[table->index_count++] = index;
+    if (constraint->deferrable) return make_index_deferrable(ddl, table, &table->indexes[table->index_count - 1]);
     return index.primary ? index_finish(ddl, table) : ddl_store(ddl, table);
 }
 
@@ -116,7 +148,6 @@ static bool add_key(struct ddl *ddl, struct relation *table, struct constraint *
 {
     bool primary = node->contype == PG_QUERY__CONSTR_TYPE__CONSTR_PRIMARY;
     constraint->kind = primary ? CONSTRAINT_PRIMARY : CONSTRAINT_UNIQUE;
-    if (node->deferrable && *node->indexname != 0) return sql_unsupported(ddl->err, "DEFERRABLE with USING INDEX");
     if (primary && relation_primary_constraint(table) != constraint)
         return sql_fail(ddl->err, "42P16", "multiple primary keys for table \"%s\" are not allowed", table->name);
     constraint->deferrable = node->deferrable;

@@ -7,6 +7,7 @@
 #include "data/txn/writers.h"
 #include "format/copy_format.h"
 #include "scalar/expr/heavy.h"
+#include "scalar/value/charset.h"
 #include "scalar/value/scalar.h"
 #include "sql/catalog/locks/reader_waits.h"
 #include "sql/catalog/names/user_types.h"
@@ -29,6 +30,7 @@ struct copy {
     struct sql_session *session;
     const PgQuery__CopyStmt *node;
     struct copy_format format;
+    uint8_t charset; /* of the whole stream; or in the binary format, of the text inside its values */
     enum header_mode header;
     const PgQuery__Node *force_quote, *force_null, *force_not_null; /* lists of names, or `*`; NULL: none */
     bool skips_bad_rows, reports_each_skip;                         /* ON_ERROR ignore, LOG_VERBOSITY verbose */
@@ -168,6 +170,18 @@ static bool read_default(struct copy *copy, const char *text, struct sql_error *
            sql_fail(err, "0A000", "NULL specification and DEFAULT specification cannot be the same");
 }
 
+static bool read_encoding(struct copy *copy, const char *name, bool binary, struct sql_error *err)
+{
+    int of_client = copy->session->settings.client_charset;
+    int charset = name != NULL ? charset_find(bytes_str(name)) : copy->to_files ? CHARSET_UTF8 : of_client;
+    if (charset == CHARSET_UNKNOWN)
+        return sql_fail(err, "22023", "argument to option \"encoding\" must be a valid encoding name");
+    if (copy->to_files && charset_converts(charset))
+        return sql_unsupported(err, "COPY to files in an encoding other than UTF8");
+    copy->charset = (uint8_t)(binary ? of_client : charset);
+    return charset_check_available(charset, err);
+}
+
 static bool read_options(struct copy *copy, struct sql_error *err)
 {
     struct copy_texts texts = {0};
@@ -178,8 +192,7 @@ static bool read_options(struct copy *copy, struct sql_error *err)
          binary = texts.format != NULL && strcmp(texts.format, "binary") == 0;
     if (texts.format != NULL && !csv && !binary && strcmp(texts.format, "text") != 0)
         return sql_fail(err, "22023", "COPY format \"%s\" not recognized", texts.format);
-    if (texts.encoding != NULL && strcasecmp(texts.encoding, "utf8") != 0 && strcasecmp(texts.encoding, "utf-8") != 0)
-        return sql_unsupported(err, "a COPY encoding other than UTF8");
+    if (!read_encoding(copy, texts.encoding, binary, err)) return false;
     if (binary && (texts.delimiter != NULL || texts.null != NULL || copy->header != HEADER_NONE))
         return sql_fail(err, "42601", "cannot specify DELIMITER, NULL or HEADER in BINARY mode");
     bool forces_input = copy->force_null != NULL || copy->force_not_null != NULL;
@@ -268,6 +281,8 @@ struct copy_in {
     const struct bytes *failed_text; /* of that column; NULL: it is null */
     struct copy_lines *lines;
     struct bytes line_text; /* p == NULL: none is at hand */
+    struct bytes undecoded; /* the rest of the client's last message, if the stream is not UTF-8 */
+    struct buf unfinished;  /* the first bytes of a character, with which the message before it ended */
 };
 
 static bool bind_expressions(struct copy_in *in, struct sql_error *err)
@@ -342,6 +357,7 @@ static bool insert_row(struct copy_in *in, const struct copy_field *fields, size
     if (count < copy->column_count) return sql_fail(err, "22P04", "missing data for column \"%s\"", copy->names[count]);
     arena_reset(&copy->scratch);
     struct sql_context context = sql_txn_local_context(copy->session->txn, &copy->scratch, err);
+    if (copy->format.encoding == COPY_BINARY) context.client_charset = copy->charset;
     struct value *values = arena_alloc(&copy->scratch, (table->column_count + 1) * sizeof *values),
                  wanted = value_bool(true);
     for (size_t i = 0; i < table->column_count; i++) values[i] = value_null();
@@ -388,7 +404,8 @@ static void take_line(struct copy_in *in, const struct copy_reader *reader, size
     text.n -= text.n > 0 && text.p[text.n - 1] == '\r';
     in->line_text = text;
     if (reader->format.encoding != COPY_CSV || in->copy->line == 1) return;
-    for (const uint8_t *at = text.p; (at = memchr(at, '\n', (size_t)(text.p + text.n - at))) != NULL; at++)
+    int line_end = reader->line_end == COPY_ENDS_IN_CR ? '\r' : '\n';
+    for (const uint8_t *at = text.p; (at = memchr(at, line_end, (size_t)(text.p + text.n - at))) != NULL; at++)
         in->copy->line++;
 }
 
@@ -407,6 +424,45 @@ static void add_context(const struct copy_in *in, struct sql_error *err)
                       copy->format.encoding != COPY_BINARY ? data : "");
 }
 
+static bool read_message(struct copy_in *in, struct bytes *out, struct sql_error *err)
+{
+    struct sql_session *session = in->copy->session;
+    if (!session->frontend->copy_read(session->frontend_ctx, out, err)) return false;
+    progress_count_bytes(session->txn, out->n);
+    return true;
+}
+
+/* Appends at least one character, unless the input has ended. */
+static bool decode_input(struct copy_in *in, struct buf *out, struct sql_error *err)
+{
+    int charset = in->copy->charset;
+    while (out->n == 0) {
+        if (in->undecoded.n == 0 && !read_message(in, &in->undecoded, err)) return false;
+        if (in->undecoded.n == 0) return charset_decode(charset, buf_view(&in->unfinished), out, err);
+        /* The rows before a fault come first. The fault is then met again, and its error names the right line. */
+        if (in->unfinished.n == 0 && (!charset_decode_piece(charset, &in->undecoded, false, out, err) || out->n != 0))
+            return out->n != 0;
+        buf_put_u8(&in->unfinished, in->undecoded.p[0]);
+        in->undecoded = bytes_of(in->undecoded.p + 1, in->undecoded.n - 1);
+        struct bytes character = buf_view(&in->unfinished);
+        if (!charset_decode_piece(charset, &character, false, out, err)) return false;
+        in->unfinished.n = character.n;
+    }
+    return true;
+}
+
+static bool feed_reader(struct copy_in *in, struct copy_reader *reader, struct sql_error *err)
+{
+    struct buf decoded = {0};
+    struct bytes data;
+    bool converts = charset_converts(in->copy->charset) && reader->format.encoding != COPY_BINARY;
+    bool ok = converts ? sql_txn_poll(in->copy->session->txn, err) && decode_input(in, &decoded, err)
+                       : read_message(in, &data, err);
+    if (ok) copy_reader_feed(reader, converts ? buf_view(&decoded) : data);
+    buf_deinit(&decoded);
+    return ok;
+}
+
 static bool read_rows(struct copy_in *in, struct copy_reader *reader, struct sql_error *err)
 {
     struct copy *copy = in->copy;
@@ -414,7 +470,6 @@ static bool read_rows(struct copy_in *in, struct copy_reader *reader, struct sql
     for (copy->line = 1;;) {
         const struct copy_field *fields;
         size_t count;
-        struct bytes data;
         size_t start = reader->row_start;
         enum copy_step step = copy_reader_next(reader, &fields, &count, err);
         take_line(in, reader, start);
@@ -423,9 +478,7 @@ static bool read_rows(struct copy_in *in, struct copy_reader *reader, struct sql
         case COPY_END: return true;
         case COPY_FAILED: return false;
         case COPY_NEED_INPUT:
-            if (!session->frontend->copy_read(session->frontend_ctx, &data, err)) return false;
-            progress_count_bytes(session->txn, data.n);
-            copy_reader_feed(reader, data);
+            if (!feed_reader(in, reader, err)) return false;
             break;
         case COPY_ROW:
             if (copy->line == 1 && copy->header != HEADER_NONE ? !check_header(copy, fields, count, err)
@@ -473,6 +526,7 @@ static bool copy_from_client(struct copy *copy, struct sql_error *err)
         sql_txn_notice(session->txn, "NOTICE", "00000", "%" PRIu64 " %s skipped due to data type incompatibility",
                        in.skipped_rows, in.skipped_rows == 1 ? "row was" : "rows were");
     ok = ok && table_writer_finish(in.writer, err);
+    buf_deinit(&in.unfinished);
     copy_reader_deinit(&reader);
     table_writer_close(in.writer);
     return ok;
@@ -508,7 +562,8 @@ static bool begin_output(struct copy_out *out, struct sql_error *err)
         copy_put_field(&copy->format, bytes_str(copy->names[i]), false, &out->line);
     }
     buf_put_u8(&out->line, '\n');
-    bool ok = session->frontend->copy_write(session->frontend_ctx, buf_view(&out->line), err);
+    bool ok = charset_encode_from(copy->charset, &out->line, 0, err) &&
+              session->frontend->copy_write(session->frontend_ctx, buf_view(&out->line), err);
     buf_clear(&out->line);
     return ok;
 }
@@ -533,8 +588,9 @@ static bool put_row(struct sql_context *context, const void *ctx, struct buf *li
         if (i > 0) buf_put_u8(line, copy->format.delimiter);
         if (!export_put_field(context, &copy->format, out->types[i], value, out->force_quote[i], line)) return false;
     }
-    if (!binary) buf_put_u8(line, '\n');
-    return true;
+    if (binary) return true;
+    buf_put_u8(line, '\n');
+    return client_text_send(context, line, 0);
 }
 
 static bool write_row(struct copy_out *out, const struct value *row, struct sql_error *err)
@@ -554,6 +610,7 @@ static bool write_row(struct copy_out *out, const struct value *row, struct sql_
     if (!begin_output(out, err)) return false;
     arena_reset(&copy->scratch);
     struct sql_context context = sql_txn_local_context(copy->session->txn, &copy->scratch, err);
+    context.client_charset = copy->charset;
     return heavy_put(&context, bytes, put_row, out, &out->line) &&
            copy->session->frontend->copy_write(copy->session->frontend_ctx, buf_view(&out->line), err);
 }

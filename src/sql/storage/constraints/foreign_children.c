@@ -9,6 +9,7 @@
 #include "sql/catalog/placement/placement.h"
 #include "sql/catalog/roles/effective_role.h"
 #include "sql/catalog/roles/privileges.h"
+#include "sql/catalog/txn/error_texts.h"
 #include "sql/storage/constraints/foreign_internal.h"
 #include "sql/storage/rows/following.h"
 #include "sql/storage/write/row_change.h"
@@ -152,16 +153,17 @@ static bool violation(struct batch *batch, const struct noted_key *key, struct s
     }
     if (constraint_is_key(reference->constraint)) {
         sql_error_set(err, "23505", "duplicate key value violates unique constraint \"%s\"", name);
-        sql_error_detail(err, "Key (%s)=(%s) already exists.", names, values);
+        error_text_detail(batch->txn, err, "Key (%s)=(%s) already exists.", names, values);
     } else if (added) {
         sql_error_set(err, "23503", "insert or update on table \"%s\" violates foreign key constraint \"%s\"", child,
                       name);
-        sql_error_detail(err, "Key (%s)=(%s) is not present in table \"%s\".", names, values, parent);
+        error_text_detail(batch->txn, err, "Key (%s)=(%s) is not present in table \"%s\".", names, values, parent);
     } else {
         sql_error_set(err, "23503",
                       "update or delete on table \"%s\" violates foreign key constraint \"%s\" on table \"%s\"", parent,
                       name, child);
-        sql_error_detail(err, "Key (%s)=(%s) is still referenced from table \"%s\".", names, values, child);
+        error_text_detail(batch->txn, err, "Key (%s)=(%s) is still referenced from table \"%s\".", names, values,
+                          child);
     }
     if (!privileges_show_values(batch->txn, added ? reference->child : reference->parent)) err->detail[0] = 0;
     return blame_constraint(batch->txn, reference->child, name, err);

@@ -19,6 +19,7 @@
 #include "sql/catalog/placement/regional.h"
 #include "sql/catalog/placement/table_group.h"
 #include "sql/catalog/roles/privileges.h"
+#include "sql/catalog/txn/error_texts.h"
 #include "sql/storage/rows/buckets.h"
 #include "sql/storage/rows/row_stamp.h"
 #include "sql/storage/storage_internal.h"
@@ -297,7 +298,7 @@ void describe_failing_row(struct sql_txn *txn, const struct relation *table, con
                    shown.n < whole.n ? "..." : "");
     }
     buf_put_u8(&text, 0);
-    sql_error_detail(err, "Failing row contains (%s).", (const char *)text.p);
+    error_text_detail(txn, err, "Failing row contains (%s).", (const char *)text.p);
     buf_deinit(&text);
 }
 
@@ -381,8 +382,8 @@ static void describe_duplicate(struct sql_txn *txn, const struct relation *table
         buf_printf(&values, "%s%s", i > 0 ? ", " : "", value_describe(&context, type, value));
     }
     if (ok && privileges_show_values(txn, table))
-        sql_error_detail(err, "Key (%.*s)=(%.*s) already exists.", (int)names.n, (const char *)names.p, (int)values.n,
-                         (const char *)values.p);
+        error_text_detail(txn, err, "Key (%.*s)=(%.*s) already exists.", (int)names.n, (const char *)names.p,
+                          (int)values.n, (const char *)values.p);
     buf_deinit(&names);
     buf_deinit(&values);
 }

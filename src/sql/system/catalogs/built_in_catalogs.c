@@ -128,8 +128,7 @@ bool pg_type_rows(struct system_scan *scan)
 
 /* ---- pg_proc, pg_operator, pg_aggregate and pg_cast ---- */
 
-/* 0 if it is not shown, or if the database does not have its extension. */
-static uint32_t function_namespace(struct system_scan *scan, const struct function *function)
+uint32_t function_namespace(struct system_scan *scan, const struct function *function)
 {
     if ((function->flags & FUNCTION_HIDDEN) != 0 || function->name[0] == '\0') return 0;
     uint32_t oid = built_in_namespace(&scan->txn->names, function);
@@ -166,11 +165,28 @@ static void row_parameters(struct system_scan *scan, const struct function *func
     if (count > inputs || (has_names && count > 0)) row_array(scan, "proargnames", names, count);
 }
 
+const char *function_shown_name(const struct function *function, uint32_t namespace_oid)
+{
+    return function->name + (namespace_oid == OID_NAMESPACE_CAIRN ? strlen("cairn.") : 0);
+}
+
+bool function_shows_strict(const struct function *function)
+{
+    if (function->kind == FUNCTION_WINDOW) return function->parameters[0] != TYPE_NONE;
+    return function->kind != FUNCTION_AGGREGATE && (function->flags & FUNCTION_TAKES_NULL) == 0;
+}
+
+int function_shown_volatility(const struct function *function)
+{
+    if ((function->flags & FUNCTION_VOLATILE) != 0) return 'v';
+    return (function->flags & (FUNCTION_STABLE | FUNCTION_DECLARED_STABLE)) != 0 ? 's' : 'i';
+}
+
 static void add_function(struct system_scan *scan, const struct function *function, uint32_t namespace_oid)
 {
     unsigned flags = function->flags;
     bool is_aggregate = function->kind == FUNCTION_AGGREGATE;
-    const char *name = function->name + (namespace_oid == OID_NAMESPACE_CAIRN ? strlen("cairn.") : 0);
+    const char *name = function_shown_name(function, namespace_oid);
     row_begin(scan);
     row_function(scan, "oid", function);
     row_text(scan, "proname", name);
@@ -180,14 +196,9 @@ static void add_function(struct system_scan *scan, const struct function *functi
     row_set(scan, "procost", value_float(1));
     row_set(scan, "prorows", value_float(function->kind == FUNCTION_SET ? ROWS_OF_A_SET : 0));
     row_char(scan, "prokind", is_aggregate ? 'a' : function->kind == FUNCTION_WINDOW ? 'w' : 'f');
-    row_int(scan, "proisstrict",
-            function->kind == FUNCTION_WINDOW ? function->parameters[0] != TYPE_NONE
-                                              : !is_aggregate && (flags & FUNCTION_TAKES_NULL) == 0);
+    row_int(scan, "proisstrict", function_shows_strict(function));
     row_int(scan, "proretset", function->kind == FUNCTION_SET);
-    row_char(scan, "provolatile",
-             (flags & FUNCTION_VOLATILE) != 0                              ? 'v'
-             : (flags & (FUNCTION_STABLE | FUNCTION_DECLARED_STABLE)) != 0 ? 's'
-                                                                           : 'i');
+    row_char(scan, "provolatile", function_shown_volatility(function));
     row_char(scan, "proparallel", (flags & FUNCTION_SESSION) != 0 ? 'r' : 's');
     row_parameters(scan, function);
     row_text(scan, "prosrc", is_aggregate ? "aggregate_dummy" : name);

@@ -21,4 +21,10 @@ int type_storage(uint32_t type);
 /* Sets the columns of pg_aggregate that describe a built-in aggregate. */
 void row_built_in_aggregate(struct system_scan *scan, const struct function *aggregate);
 
+/* A built-in function as the catalogs show it. Its namespace is 0 if it is not shown, or if the database does not have its extension. */
+uint32_t function_namespace(struct system_scan *scan, const struct function *function);
+const char *function_shown_name(const struct function *function, uint32_t namespace_oid);
+bool function_shows_strict(const struct function *function);
+int function_shown_volatility(const struct function *function); /* as in provolatile */
+
 #endif

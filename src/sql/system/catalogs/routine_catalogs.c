@@ -293,43 +293,70 @@ static void set_result_type(struct system_scan *scan, uint32_t type)
     row_text(scan, "dtd_identifier", "0");
 }
 
+/* Begins a row, with the columns that depend only on the routine's identity. */
+static void begin_standard_routine(struct system_scan *scan, uint32_t namespace_oid, const char *name, uint32_t oid)
+{
+    const char *schema = schema_namespace_name(&scan->txn->names, namespace_oid);
+    row_begin(scan);
+    row_text(scan, "specific_catalog", sql_txn_database(scan->txn));
+    row_text(scan, "specific_schema", schema);
+    row_text(scan, "specific_name", arena_printf(scan->context.arena, "%s_%u", name, oid));
+    row_text(scan, "routine_catalog", sql_txn_database(scan->txn));
+    row_text(scan, "routine_schema", schema);
+    row_text(scan, "routine_name", name);
+    row_text(scan, "parameter_style", "GENERAL");
+    row_text(scan, "sql_data_access", "MODIFIES");
+    row_text(scan, "schema_level_routine", "YES");
+    row_int(scan, "max_dynamic_result_sets", 0);
+    row_text(scan, "as_locator", "NO");
+    row_text(scan, "is_udt_dependent", "NO");
+}
+
+static void add_standard_routine(struct system_scan *scan, const struct relation *object)
+{
+    const struct routine *routine = object->routine;
+    bool is_aggregate = routine->step_oid != 0, in_sql = routine->language == LANGUAGE_SQL && !is_aggregate;
+    begin_standard_routine(scan, object->namespace_oid, object->name, object->oid);
+    row_text(scan, "routine_type", routine->is_procedure ? "PROCEDURE" : is_aggregate ? NULL : "FUNCTION");
+    row_text(scan, "data_type",
+             routine->is_procedure           ? NULL
+             : routine->result_relation != 0 ? "USER-DEFINED"
+                                             : standard_type(scan, routine->result));
+    if (!routine->is_procedure) set_result_type(scan, routine->result);
+    row_text(scan, "routine_body", in_sql ? "SQL" : "EXTERNAL");
+    row_text(scan, "routine_definition", routine->body_resolved ? "" : routine->body);
+    row_text(scan, "external_language", is_aggregate ? "INTERNAL" : in_sql ? "SQL" : "PLPGSQL");
+    row_text(scan, "is_deterministic", routine->volatility == ROUTINE_IMMUTABLE ? "YES" : "NO");
+    row_text(scan, "is_null_call", routine->is_procedure ? NULL : routine->strict ? "YES" : "NO");
+    row_text(scan, "security_type", routine->security_definer ? "DEFINER" : "INVOKER");
+    row_end(scan);
+}
+
+static void add_standard_built_in(struct system_scan *scan, const struct function *function, uint32_t namespace_oid)
+{
+    const char *name = function_shown_name(function, namespace_oid);
+    bool is_aggregate = function->kind == FUNCTION_AGGREGATE;
+    begin_standard_routine(scan, namespace_oid, name, built_in_oid(function));
+    row_text(scan, "routine_type", is_aggregate || function->kind == FUNCTION_WINDOW ? NULL : "FUNCTION");
+    row_text(scan, "data_type", standard_type(scan, function->result));
+    set_result_type(scan, function->result);
+    row_text(scan, "routine_body", "EXTERNAL");
+    row_text(scan, "routine_definition", is_aggregate ? "aggregate_dummy" : name);
+    row_text(scan, "external_language", "INTERNAL");
+    row_text(scan, "is_deterministic", function_shown_volatility(function) == 'i' ? "YES" : "NO");
+    row_text(scan, "is_null_call", function_shows_strict(function) ? "YES" : "NO");
+    row_text(scan, "security_type", "INVOKER");
+    row_end(scan);
+}
+
 bool standard_routines_rows(struct system_scan *scan)
 {
-    for (size_t o = 0; o < scan->object_count; o++) {
-        const struct relation *object = scan->objects[o];
-        const struct routine *routine = object->routine;
-        if (routine == NULL) continue;
-        const char *schema = schema_namespace_name(&scan->txn->names, object->namespace_oid);
-        row_begin(scan);
-        row_text(scan, "specific_catalog", sql_txn_database(scan->txn));
-        row_text(scan, "specific_schema", schema);
-        row_text(scan, "specific_name", arena_printf(scan->context.arena, "%s_%u", object->name, object->oid));
-        row_text(scan, "routine_catalog", sql_txn_database(scan->txn));
-        row_text(scan, "routine_schema", schema);
-        row_text(scan, "routine_name", object->name);
-        row_text(scan, "routine_type",
-                 routine->is_procedure    ? "PROCEDURE"
-                 : routine->step_oid != 0 ? NULL
-                                          : "FUNCTION");
-        row_text(scan, "data_type",
-                 routine->is_procedure           ? NULL
-                 : routine->result_relation != 0 ? "USER-DEFINED"
-                                                 : standard_type(scan, routine->result));
-        if (!routine->is_procedure) set_result_type(scan, routine->result);
-        bool is_aggregate = routine->step_oid != 0, in_sql = routine->language == LANGUAGE_SQL && !is_aggregate;
-        row_text(scan, "routine_body", in_sql ? "SQL" : "EXTERNAL");
-        row_text(scan, "routine_definition", routine->body_resolved ? "" : routine->body);
-        row_text(scan, "external_language", is_aggregate ? "INTERNAL" : in_sql ? "SQL" : "PLPGSQL");
-        row_int(scan, "max_dynamic_result_sets", 0);
-        row_text(scan, "as_locator", "NO");
-        row_text(scan, "is_udt_dependent", "NO");
-        row_text(scan, "parameter_style", "GENERAL");
-        row_text(scan, "is_deterministic", routine->volatility == ROUTINE_IMMUTABLE ? "YES" : "NO");
-        row_text(scan, "sql_data_access", "MODIFIES");
-        row_text(scan, "is_null_call", routine->is_procedure ? NULL : routine->strict ? "YES" : "NO");
-        row_text(scan, "schema_level_routine", "YES");
-        row_text(scan, "security_type", routine->security_definer ? "DEFINER" : "INVOKER");
-        row_end(scan);
+    for (size_t o = 0; o < scan->object_count; o++)
+        if (scan->objects[o]->routine != NULL) add_standard_routine(scan, scan->objects[o]);
+    const struct function *function;
+    for (size_t number = 0; (function = function_at(number)) != NULL; number++) {
+        uint32_t namespace_oid = function->kind != FUNCTION_OPERATOR ? function_namespace(scan, function) : 0;
+        if (namespace_oid != 0) add_standard_built_in(scan, function, namespace_oid);
     }
     return !scan->failed;
 }

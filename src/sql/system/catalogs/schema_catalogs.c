@@ -24,6 +24,7 @@
 #include "sql/system/catalogs/large_object_catalogs.h"
 #include "sql/system/catalogs/policy_catalogs.h"
 #include "sql/system/catalogs/routine_catalogs.h"
+#include "sql/system/definitions/partition_conditions.h"
 #include "sql/system/lookup.h"
 #include "sql/system/system.h"
 #include "sql/system/system_internal.h"
@@ -224,7 +225,8 @@ bool pg_class_rows(struct system_scan *scan)
         if (relation_is_partitioned(object)) row_int(scan, "relam", 0);
         row_int(scan, "relhassubclass", partition_count(object) + object->heirs.count > 0);
         row_int(scan, "relispartition", partition_parent_oid(object) != 0);
-        if (partition_parent_oid(object) != 0) row_text(scan, "relpartbound", object->partitioning->bound.shown);
+        if (partition_parent_oid(object) != 0 && row_wants(scan, "relpartbound"))
+            row_text(scan, "relpartbound", partition_bound_text(&scan->context, object));
         row_int(scan, "relrowsecurity", object->row_security);
         row_int(scan, "relforcerowsecurity", object->forces_row_security);
         row_view_options(scan, object);

@@ -1,5 +1,6 @@
 /* server_catalogs.c - the catalogs that describe the server: its access methods, databases and settings.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "scalar/value/charset.h"
 #include "scalar/value/datetime.h"
 #include "scalar/value/zone_abbreviations.h"
 #include "sql/catalog/catalog.h"
@@ -39,7 +40,7 @@ bool pg_database_rows(struct system_scan *scan)
         row_int(scan, "oid", databases[i].oid);
         row_text(scan, "datname", databases[i].name);
         row_int(scan, "datdba", database_owner_oid(scan, &grants, databases[i]));
-        row_int(scan, "encoding", ENCODING_UTF8);
+        row_int(scan, "encoding", CHARSET_UTF8);
         row_int(scan, "datistemplate", databases[i].oid == OID_TEMPLATE_DATABASE);
         row_int(scan, "datallowconn", true);
         row_int(scan, "datconnlimit",

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/system/definitions/partition_conditions.h"
 
+#include "sql/bind/print/print.h"
 #include "sql/catalog/txn/txn.h"
 #include "sql/parse/tokens.h"
 #include "sql/storage/rows/routing.h"
@@ -44,6 +45,38 @@ static const char *joined(struct sql_context *context, struct texts texts, const
 static const char *combined(struct sql_context *context, struct texts terms, const char *connective)
 {
     return terms.count == 1 ? terms.items[0] : arena_printf(context->arena, "(%s)", joined(context, terms, connective));
+}
+
+/* A quoted constant, as the context's session prints it. */
+static const char *shown_literal(struct sql_context *context, const char *literal, uint32_t type)
+{
+    if (type_category(type) == 'S' || type_category(type) == 'N') return literal;
+    const char *cast = arena_printf(context->arena, "%s::%s", literal, type_format(context, type, -1));
+    const char *shown = sql_show_expression(context, cast, false), *end = strrchr(shown, '\'');
+    return end != NULL ? arena_string(context->arena, bytes_of(shown, (size_t)(end + 1 - shown))) : literal;
+}
+
+const char *partition_bound_text(struct sql_context *context, const struct relation *partition)
+{
+    const struct relation *parent = schema_object(&context->txn->names, partition_parent_oid(partition));
+    const char *stored = partition->partitioning->bound.shown;
+    if (parent == NULL || strchr(stored, '\'') == NULL) return stored;
+    struct texts pieces = {0};
+    struct sql_token token;
+    struct bytes whole = bytes_str(stored);
+    size_t start = 0;
+    for (size_t at = 0, count = 0; sql_next_token(whole, &at, &token);) {
+        if (token.kind != SQL_SYMBOL || strchr("(,)", token.text.p[0]) == NULL) continue;
+        start += strspn(stored + start, " ");
+        const char *text = arena_string(context->arena, bytes_of(stored + start, at - 1 - start));
+        uint32_t type = partition_key_as_index_key(parent, count % parent->partitioning->key_count).type;
+        bool opens = token.text.p[0] == '(';
+        add(context, &pieces, !opens && strchr(text, '\'') != NULL ? shown_literal(context, text, type) : text);
+        add(context, &pieces, opens ? "(" : token.text.p[0] == ',' ? ", " : stored[at] != 0 ? ") " : ")");
+        count += !opens;
+        start = at;
+    }
+    return joined(context, pieces, "");
 }
 
 /* The items of all lists in FOR VALUES, in order. Strings get the type of their key. */
@@ -98,10 +131,11 @@ static void add_list(struct sql_context *context, const char *key, struct texts 
     add(context, terms, combined(context, choices, " OR "));
 }
 
-static void add_bound(struct sql_context *context, const struct relation *parent, const struct partition_bound *bound,
+static void add_bound(struct sql_context *context, const struct relation *parent, const struct relation *partition,
                       struct texts *terms)
 {
-    struct texts keys = {0}, values = bound_values(context, parent, bound->shown);
+    const struct partition_bound *bound = &partition->partitioning->bound;
+    struct texts keys = {0}, values = bound_values(context, parent, partition_bound_text(context, partition));
     for (size_t i = 0; i < parent->partitioning->key_count; i++)
         add(context, &keys, partition_key_text(context, parent, i));
     ASSERT(keys.count != 0);
@@ -127,7 +161,7 @@ static bool add_conditions(struct sql_context *context, const struct relation *t
     ASSERT(parent != NULL);
     if (!add_conditions(context, parent, terms)) return false;
     if (!table->partitioning->bound.is_default) {
-        add_bound(context, parent, &table->partitioning->bound, terms);
+        add_bound(context, parent, table, terms);
         return true;
     }
     struct texts others = {0};
@@ -136,7 +170,7 @@ static bool add_conditions(struct sql_context *context, const struct relation *t
         struct texts of_other = {0};
         if (other == NULL || other == table) continue;
         if (!sql_keep_going(context)) return false;
-        add_bound(context, parent, &other->partitioning->bound, &of_other);
+        add_bound(context, parent, other, &of_other);
         add(context, &others, combined(context, of_other, " AND "));
     }
     if (others.count != 0)

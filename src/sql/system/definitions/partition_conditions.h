@@ -7,6 +7,8 @@
 
 struct index_key partition_key_as_index_key(const struct relation *table, size_t index);
 const char *partition_key_text(struct sql_context *context, const struct relation *table, size_t index);
+const char *partition_bound_text(struct sql_context *context,
+                                 const struct relation *partition); /* FOR VALUES …, or DEFAULT */
 bool partition_condition(struct call *call, const struct value *args,
                          struct value *out); /* pg_get_partition_constraintdef */
 

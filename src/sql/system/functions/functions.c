@@ -5,6 +5,7 @@
 #include "data/read_only.h"
 #include "router/gate/gate.h"
 #include "scalar/func/support.h"
+#include "scalar/value/charset.h"
 #include "sql/bind/names/qualified.h"
 #include "sql/bind/print/print.h"
 #include "sql/bind/stored/user_types.h"
@@ -304,38 +305,25 @@ static bool column_description(struct call *call, const struct value *args, stru
     return give_text(out, position >= 0 ? table->columns[position].comment : NULL);
 }
 
-/* By PostgreSQL's numbers. Cairn itself stores only UTF8. */
-static const struct {
-    const char *name;
-    int character_bytes_max;
-} encodings[] = {{"SQL_ASCII", 1},    {"EUC_JP", 3},        {"EUC_CN", 3},        {"EUC_KR", 3},     {"EUC_TW", 4},
-                 {"EUC_JIS_2004", 3}, {"UTF8", 4},          {"MULE_INTERNAL", 4}, {"LATIN1", 1},     {"LATIN2", 1},
-                 {"LATIN3", 1},       {"LATIN4", 1},        {"LATIN5", 1},        {"LATIN6", 1},     {"LATIN7", 1},
-                 {"LATIN8", 1},       {"LATIN9", 1},        {"LATIN10", 1},       {"WIN1256", 1},    {"WIN1258", 1},
-                 {"WIN866", 1},       {"WIN874", 1},        {"KOI8R", 1},         {"WIN1251", 1},    {"WIN1252", 1},
-                 {"ISO_8859_5", 1},   {"ISO_8859_6", 1},    {"ISO_8859_7", 1},    {"ISO_8859_8", 1}, {"WIN1250", 1},
-                 {"WIN1253", 1},      {"WIN1254", 1},       {"WIN1255", 1},       {"WIN1257", 1},    {"KOI8U", 1},
-                 {"SJIS", 2},         {"BIG5", 2},          {"GBK", 2},           {"UHC", 2},        {"GB18030", 4},
-                 {"JOHAB", 3},        {"SHIFT_JIS_2004", 2}};
-
 static bool encoding_name(struct call *call, const struct value *args, struct value *out)
 {
-    return give_text(out, (uint64_t)args[0].i < ARRAY_COUNT(encodings) ? encodings[args[0].i].name : "");
+    return give_text(out, (uint64_t)args[0].i < CHARSET_COUNT ? charset_name((int)args[0].i) : "");
 }
 
 static bool encoding_width(struct call *call, const struct value *args, struct value *out)
 {
-    return give(out, (uint64_t)args[0].i < ARRAY_COUNT(encodings) ? value_int(encodings[args[0].i].character_bytes_max)
-                                                                  : value_null());
+    return give(out, (uint64_t)args[0].i < CHARSET_COUNT ? value_int(charset_character_bytes_max((int)args[0].i))
+                                                         : value_null());
 }
 
 static bool encoding_number(struct call *call, const struct value *args, struct value *out)
 {
-    const char *name = arena_string(call->context->arena, value_view(args[0]));
-    for (size_t i = 0; i < ARRAY_COUNT(encodings); i++)
-        if (strcasecmp(name, encodings[i].name) == 0) return give(out, value_int((int64_t)i));
-    return give(out,
-                value_int(strcasecmp(name, "utf-8") == 0 || strcasecmp(name, "unicode") == 0 ? ENCODING_UTF8 : -1));
+    return give(out, value_int(charset_find(value_view(args[0]))));
+}
+
+static bool client_encoding(struct call *call, const struct value *args, struct value *out)
+{
+    return give_text(out, charset_name(call->context->txn->settings->client_charset));
 }
 
 static bool database_encoding(struct call *call, const struct value *args, struct value *out)
@@ -550,7 +538,8 @@ const struct function system_functions[] = {
     SQL_FUNCTION("pg_encoding_to_char", encoding_name, TYPE_NAME, (TYPE_INT4), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_char_to_encoding", encoding_number, TYPE_INT4, (TYPE_NAME), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("getdatabaseencoding", database_encoding, TYPE_NAME, (TYPE_NONE), .flags = FUNCTION_STABLE),
-    SQL_FUNCTION("pg_client_encoding", database_encoding, TYPE_NAME, (TYPE_NONE), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_client_encoding", client_encoding, TYPE_NAME, (TYPE_NONE),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_last_wal_receive_lsn", no_such_object, TYPE_PG_LSN, (TYPE_NONE), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_last_wal_replay_lsn", no_such_object, TYPE_PG_LSN, (TYPE_NONE), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_last_xact_replay_timestamp", last_replay_time, TYPE_TIMESTAMPTZ, (TYPE_NONE),

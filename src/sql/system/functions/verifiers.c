@@ -8,6 +8,7 @@
 #include "scalar/func/func.h"
 #include "sql/catalog/roles/listed_grants.h"
 #include "sql/catalog/roles/privileges.h"
+#include "sql/catalog/txn/project_scope.h"
 #include "sql/catalog/txn/txn.h"
 
 /* In the notation that scram_verifier_parse reads. */
@@ -25,8 +26,9 @@ static bool role_verifier(struct call *call, const struct value *args, struct va
 {
     struct sql_txn *txn = call->context->txn;
     struct sql_error ignored;
+    const char *name = project_role_name(txn, arena_string(call->context->arena, value_view(args[0])));
     const struct role *role = privileges_check_cluster(txn, MAY_ADMINISTER, &ignored)
-                                  ? policy_role_named(grants_policy(txn), value_view(args[0]))
+                                  ? policy_role_named(grants_policy(txn), bytes_str(name))
                                   : NULL;
     *out = role != NULL && role->password.iterations != 0
                ? value_string(verifier_text(call->context->arena, &role->password))
