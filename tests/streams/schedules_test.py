@@ -72,6 +72,8 @@ def check_functions(db: Any) -> None:
     assert schedule(db, "nightly", "ANALYZE", "@daily") == first
     run(db, f"SELECT cron.alter_job({first}, schedule := '@weekly', active := false)")
     assert run(db, JOBS) == [(first, "nightly", "@weekly", "ANALYZE", "cairn", "cairn", False)]
+    run(db, "SELECT cron.schedule_in_database('nightly', '@weekly', 'ANALYZE', current_setting('cron.database_name'))")
+    assert run(db, "SELECT database, active FROM cron.job") == [("cairn", False)]
     for statement, state in [("unschedule('none')", "XX000"), ("unschedule(0)", "XX000"),
                              ("alter_job(0, '@daily')", "XX000"),
                              (f"alter_job({first}, 'x')", "22023"), ("schedule('@daily', repeat('x', 70000))", "54000"),
@@ -162,10 +164,15 @@ def check_copies(cluster: Cluster, db: Any) -> None:
     run(shop, "CREATE EXTENSION pg_cron WITH SCHEMA pg_catalog; CREATE TABLE ticks (n serial)")
     job = schedule(shop, "tick", "INSERT INTO ticks DEFAULT VALUES")
     await_more(shop, "ticks", 1)
+    run(shop, "SELECT cron.schedule_in_database('elsewhere', '@yearly', 'SELECT', 'cairn')")
     dump_and_restore(node.port, "shop", node.port, "dumped")
     dumped = connect(node.port, "dumped")
-    assert run(dumped, JOBS) == run(shop, JOBS) and schedule(dumped, "next", "SELECT", "@yearly") == job + 1
-    await_more(dumped, "cron.job_run_details", 1)
+    assert schedule(dumped, "next", "SELECT", "@yearly") == job + 2
+    await_more(dumped, "ticks", 1)  # its own, and not the original's
+    places = "SELECT jobname, database, active FROM cron.job ORDER BY jobid LIMIT 2"
+    assert run(dumped, places) == [("tick", "dumped", True), ("elsewhere", "cairn", False)]
+    assert run(shop, places) == [("tick", "shop", True), ("elsewhere", "cairn", True)]
+    run(shop, "SELECT cron.unschedule('elsewhere')")
     run(dumped, "DROP EXTENSION pg_cron")
     assert run(dumped, "SELECT to_regnamespace('cron')") == [(None,)]
 

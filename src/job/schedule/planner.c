@@ -180,6 +180,7 @@ static bool read_jobs(struct planner *planner, uint64_t now_ms, struct arena *ar
         "FROM cron.job_state s LEFT JOIN cron.job j USING (jobid) ORDER BY s.due_ms";
     struct sql_session *session = planner->session;
     return schedules_time_zone(sql_session_txn(session), &planner->zone, err) &&
+           copies_detach(session, !planner->has_planned, arena, err) &&
            tables_query(session, follow, arena, NULL, err) && tables_query(session, forget, arena, &forgotten, err) &&
            (forgotten.count == 0 || tables_query(session, trim, arena, NULL, err)) &&
            tables_query(session, list, arena, out, err);
@@ -212,6 +213,7 @@ static bool plan(struct planner *planner, struct standing_run *standing, struct 
               (out->finished || read_jobs(planner, data_wall_ms(standing->options->data), &arena, &jobs, err)) &&
               job_session_commit(planner->session, err);
     job_session_abort(planner->session);
+    planner->has_planned |= ok;
     for (size_t i = 0; ok && i < jobs.count; i++) {
         plan_job(planner, standing, jobs.items[i], &arena);
         ok = sql_txn_poll(sql_session_txn(planner->session), err);

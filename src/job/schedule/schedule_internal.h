@@ -19,6 +19,7 @@ struct planner {
     struct list runs; /* struct scheduled_run */
     size_t run_count;
     bool waits_for_runs;         /* something is due that can start only when a run has ended */
+    bool has_planned;            /* at least once */
     bool has_news;               /* a run has ended, and the tables must be read again */
     struct sql_error failure;    /* of a run that could not be recorded; empty if there is none */
     int64_t failed_job;          /* the first whose last run has failed; or 0 */
@@ -45,6 +46,11 @@ struct scheduled_run {
 
 void scheduled_run_main(void *ctx);                                       /* a fiber for the run, which it frees */
 void scheduled_run_interrupt(struct scheduled_run *run, const char *why); /* `why` must be a literal */
+
+/* ---- copies.c ---- */
+
+/* In the planner's transaction, before it takes up new jobs. A first look is at all jobs. */
+bool copies_detach(struct sql_session *session, bool is_first_look, struct arena *arena, struct sql_error *err);
 
 /* ---- owner.c ---- */
 

@@ -95,7 +95,7 @@ static const char functions[] =
     "  INSERT INTO cron.job AS j (jobname, schedule, command, database, username, active)\n"
     "    VALUES ($1, $2, $3, coalesce($4, current_database()), coalesce($5, current_user), coalesce($6, true))\n"
     "    ON CONFLICT ON CONSTRAINT jobname_username_uniq DO UPDATE SET schedule = excluded.schedule, command = excluded.command,\n"
-    "    database = excluded.database, active = excluded.active RETURNING j.* INTO stored;\n"
+    "    database = excluded.database RETURNING j.* INTO stored;\n"
     "  RETURN cron.check_login(stored);\n"
     "END$$;\n"
     "CREATE FUNCTION cron.alter_job(job_id bigint, schedule text DEFAULT NULL, command text DEFAULT NULL, database text DEFAULT NULL,\n"
