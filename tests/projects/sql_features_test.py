@@ -38,6 +38,11 @@ def check_roles(nodes, shop, sql):
         sql.rows(statement)
     for verb in ("ROLE", "SESSION AUTHORIZATION"):
         assert sql.value(f'SET LOCAL {verb} "clerk~shop"; SELECT current_user') == "clerk"
+    for view, name, oid in (("pg_user", "usename", "usesysid"), ("pg_shadow", "usename", "usesysid"),
+                            ("pg_roles", "rolname", "oid"), ("pg_authid", "rolname", "oid")):
+        found = sql.rows(f"SELECT {name}, {oid} = 'app'::regrole FROM {view} WHERE {name} IN ('app~shop', 'app~blog')")
+        assert found == [("app~shop", True)] and sql.value(f"SELECT count(*) FROM {view} WHERE {name} ~ '^app'") == 1
+    assert sql.value("SELECT passwd FROM pg_shadow WHERE usename = 'clerk~shop'").startswith("SCRAM-SHA-256$")
     assert sql.value("SELECT has_database_privilege('clerk~shop', 'cairn', 'create')")
     long_name = "r" * 60  # its login is longer than an identifier
     sql.rows(f"""CREATE ROLE {long_name}; ALTER SCHEMA own OWNER TO "{long_name}~shop" """)
@@ -146,6 +151,30 @@ def check_replication(nodes, shop, sql):
     blog.rows("SELECT pg_create_logical_replication_slot('kept', 'pgoutput')")
 
 
+def check_reset(nodes, shop, sql):
+    project = create_project(nodes[0], "reset")
+    admin, user = Session(nodes[0], project, "postgres"), connect(nodes[1], project)
+    user.rows("""CREATE TABLE t (); CREATE SCHEMA own; CREATE EXTENSION citext; CREATE PUBLICATION p;
+                 SELECT lo_create(7);
+                 CREATE SCHEMA dynamodb; CREATE TABLE dynamodb.kept (); ALTER DATABASE cairn SET work_mem = '7MB'""")
+    user.rows("SELECT pg_create_logical_replication_slot('s', 'pgoutput')")
+    admin.rows("CREATE DATABASE other")
+    user.refuses("DROP DATABASE cairn", "55006")
+    admin.refuses("CREATE DATABASE cairn", "42P04")
+    admin.rows("DROP DATABASE cairn WITH (FORCE)")
+    admin.refuses("CREATE DATABASE cairn OWNER app", "42P04")
+    admin.rows("CREATE DATABASE cairn ENCODING 'utf8'")
+    user = connect(nodes[2], project)
+    assert user.rows("""SELECT to_regclass('t'), to_regnamespace('own'), to_regtype('citext'), lo_create(7),
+                        to_regclass('dynamodb.kept')::text, current_setting('work_mem'),
+                        (SELECT count(*) FROM pg_publication), (SELECT count(*) FROM pg_replication_slots),
+                        (SELECT count(*) FROM pg_database WHERE datname = 'other')
+                     """) == [(None, None, None, 7, "dynamodb.kept", "4MB", 0, 0, 1)]
+    user.rows("SELECT lo_unlink(7); CREATE FUNCTION f() RETURNS int RETURN 1")
+    admin.refuses("CREATE DATABASE cairn", "42P04")
+    change_projects(nodes[0], "drop", name="reset")
+
+
 def check_drop(nodes, shop, sql):
     busy, operator = Session(nodes[1], shop), Session(nodes[0], DEFAULT)
     sql.rows("LISTEN news; CREATE TEMPORARY TABLE scratch (k int); SELECT pg_advisory_lock(1)")
@@ -171,7 +200,7 @@ def main():
         shop = create_project(cluster.nodes[0], "shop")
         sql = connect(cluster.nodes[0], shop)
         for check in (check_roles, check_settings, check_cancel, check_queries, check_tools, check_replication,
-                      check_homes, check_drop):
+                      check_homes, check_reset, check_drop):
             print(check.__name__, flush=True)
             check(cluster.nodes, shop, sql)
 

@@ -16,6 +16,7 @@
 #include "sql/ddl/rights/listed_changes.h"
 #include "sql/session/commands/database_clients.h"
 #include "sql/session/commands/database_rename.h"
+#include "sql/session/commands/database_reset.h"
 #include "sql/session/roles/role_statement.h"
 
 /* The grantee "" is PUBLIC. */
@@ -231,7 +232,7 @@ bool database_statement_create(struct role_statement *statement, PgQuery__Node *
         return sql_fail(statement->err, "42501", "permission denied: must be member of role \"%s\"", owner);
     if (!by_option && owner != NULL && !check_new_owner(statement, owner)) return false;
     if (by_option && !check_name_is_free(txn, create->dbname, ALSO_DROPPED_COLLECTIONS, statement->err)) return false;
-    if (!ddl_run(txn, node, tag, statement->err)) return false;
+    if (!ddl_run(txn, node, tag, statement->err)) return database_reset_counts_as_created(txn, create, statement->err);
     if (owner == NULL) return true;
     txn->run->irrevocable = true;
     statement->is_authorized = by_option;
@@ -301,13 +302,15 @@ static bool drop_without_clients(struct sql_txn *txn, PgQuery__Node *node, uint3
 {
     const PgQuery__DropdbStmt *drop = node->dropdb_stmt;
     char tag[COMMAND_TAG_BYTES];
-    if (oid < OID_FIRST_USER || oid == txn->database->oid) return ddl_run(txn, node, tag, err);
+    bool is_reset = database_is_reset_by_drop(txn, drop->dbname);
+    if ((oid < OID_FIRST_USER && !is_reset) || oid == txn->database->oid) return ddl_run(txn, node, tag, err);
     if (!sql_txn_check_alone(txn, "DROP DATABASE", err) || !sql_txn_check_writable(txn, "DROP DATABASE", err) ||
         !database_check_no_subscriptions(txn, drop->dbname, oid, false, err))
         return false;
     bool is_forced = drop->n_options != 0; /* the grammar has no other option */
     if (is_forced) database_clients_end(txn, drop->dbname, oid);
     else if (!database_clients_await(txn, drop->dbname, oid, DOWN_NODES_ARE_LEFT_OUT, err)) return false;
+    if (is_reset) return database_reset(txn, drop->dbname, err);
     if (!ddl_run(txn, node, tag, err)) return false;
     database_clients_end(txn, drop->dbname, oid); /* the next statement of one that this misses fails */
     return true;
@@ -346,6 +349,7 @@ bool database_statement_drop(struct role_statement *statement, PgQuery__Node *no
          !has_collections(txn, change.object.name, ALSO_DROPPED_COLLECTIONS, &still_used, statement->err)) ||
         !drop_without_clients(txn, node, oid, statement->err))
         return false;
+    if (database_is_reset_by_drop(txn, change.object.name)) return true; /* it keeps its owner and its grants */
     statement->is_authorized = true; /* only grants on the dropped database are taken */
     if (gives_up && !still_used && !role_statement_add(statement, change)) return false;
     return owner.role_name == NULL || take_from_owner(statement, change.object, oid, owner);
