@@ -105,12 +105,13 @@ def check_queries(nodes, shop, sql):
     assert past.rows("SELECT k FROM parted WHERE v = 'a'") == [(1,)]
 
 
-def check_tools(nodes, shop, sql):
-    def run(tool, *arguments, given=None):
-        done = subprocess.run([BIN / tool, *arguments], input=given, capture_output=True)
-        assert done.returncode == 0, done.stderr
-        return done.stdout
+def run(tool, *arguments, given=None):
+    done = subprocess.run([BIN / tool, *arguments], input=given, capture_output=True)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
 
+
+def check_tools(nodes, shop, sql):
     source = conninfo(nodes[1], shop)
     run("pg_restore", "-d", conninfo(nodes[2], shop, "copy"), given=run("pg_dump", "-Fc", source))
     assert Session(nodes[0], shop, "copy").value("SELECT count(*) FROM spread") == 2000
@@ -156,13 +157,18 @@ def check_reset(nodes, shop, sql):
     admin, user = Session(nodes[0], project, "postgres"), connect(nodes[1], project)
     user.rows("""CREATE TABLE t (); CREATE SCHEMA own; CREATE EXTENSION citext; CREATE PUBLICATION p;
                  SELECT lo_create(7);
-                 CREATE SCHEMA dynamodb; CREATE TABLE dynamodb.kept (); ALTER DATABASE cairn SET work_mem = '7MB'""")
+                 CREATE SCHEMA dynamodb; CREATE TABLE dynamodb.kept (); ALTER DATABASE cairn SET work_mem = '7MB';
+                 ALTER ROLE app IN DATABASE cairn SET work_mem = '8MB'; COMMENT ON DATABASE cairn IS 'old';
+                 CREATE CAST (varchar AS uuid) WITH INOUT""")
     user.rows("SELECT pg_create_logical_replication_slot('s', 'pgoutput')")
     admin.rows("CREATE DATABASE other")
     user.refuses("DROP DATABASE cairn", "55006")
     admin.refuses("CREATE DATABASE cairn", "42P04")
     admin.rows("DROP DATABASE cairn WITH (FORCE)")
-    admin.refuses("CREATE DATABASE cairn OWNER app", "42P04")
+    admin.rows("CREATE ROLE clerk")
+    for option in ("OWNER clerk", "LC_COLLATE 'de_DE.UTF-8'", "LOCALE_PROVIDER icu ICU_LOCALE 'de'"):
+        admin.refuses(f"CREATE DATABASE cairn {option}", "42P04", "already exists")
+    admin.rows('CREATE DATABASE cairn OWNER "app~reset"')
     admin.rows("CREATE DATABASE cairn ENCODING 'utf8'")
     user = connect(nodes[2], project)
     assert user.rows("""SELECT to_regclass('t'), to_regnamespace('own'), to_regtype('citext'), lo_create(7),
@@ -170,8 +176,15 @@ def check_reset(nodes, shop, sql):
                         (SELECT count(*) FROM pg_publication), (SELECT count(*) FROM pg_replication_slots),
                         (SELECT count(*) FROM pg_database WHERE datname = 'other')
                      """) == [(None, None, None, 7, "dynamodb.kept", "4MB", 0, 0, 1)]
-    user.rows("SELECT lo_unlink(7); CREATE FUNCTION f() RETURNS int RETURN 1")
+    assert user.value("SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = 'cairn'") is None
+    user.rows("SELECT lo_unlink(7); DROP SCHEMA dynamodb CASCADE; CREATE FUNCTION f() RETURNS int RETURN 1")
     admin.refuses("CREATE DATABASE cairn", "42P04")
+    user.rows("CREATE CAST (varchar AS uuid) WITH INOUT")
+    dump = run("pg_dump", "-Fc", conninfo(nodes[1], project))
+    user.rows("CREATE TABLE later ()")
+    user.connection.close()
+    run("pg_restore", "--clean", "--create", "--exit-on-error", "-d", conninfo(nodes[0], project, "postgres"), given=dump)
+    assert connect(nodes[2], project).rows("SELECT f(), to_regclass('later')") == [(1, None)]
     change_projects(nodes[0], "drop", name="reset")
 
 

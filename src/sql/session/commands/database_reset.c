@@ -18,7 +18,9 @@
     "UNION ALL SELECT 4, format('DROP SCHEMA IF EXISTS %I CASCADE', nspname) FROM pg_namespace n " \
     "  WHERE nspname !~ '^pg_' AND nspname NOT IN ('information_schema', 'cairn', 'dynamodb') " \
     "  AND NOT EXISTS (SELECT FROM pg_class WHERE relnamespace = n.oid AND relname = '" CQL_KEYSPACE_RELATION "') " \
-    "UNION ALL SELECT 5, format('SELECT lo_unlink(%s)', oid) FROM pg_largeobject_metadata"
+    "UNION ALL SELECT 5, format('SELECT lo_unlink(%s)', oid) FROM pg_largeobject_metadata " \
+    "UNION ALL SELECT 6, format('DROP CAST IF EXISTS (%s AS %s) CASCADE', castsource::regtype, casttarget::regtype) FROM pg_cast " \
+    "  WHERE oid >= 16384 AND castsource < 16384 AND casttarget < 16384" /* other casts go with their types */
 
 static const char reset[] =
     "DO $do$ DECLARE command text; BEGIN "
@@ -27,6 +29,10 @@ static const char reset[] =
     "  GRANT USAGE ON SCHEMA public TO PUBLIC; "
     "  COMMENT ON SCHEMA public IS 'standard public schema'; "
     "  EXECUTE format('ALTER DATABASE %I RESET ALL', current_database()); "
+    "  FOREACH command IN ARRAY ARRAY(SELECT format('ALTER ROLE %I IN DATABASE %I RESET ALL', rolname, datname) "
+    "      FROM pg_db_role_setting JOIN pg_roles r ON r.oid = setrole JOIN pg_database d ON d.oid = setdatabase "
+    "      WHERE datname = current_database()) LOOP EXECUTE command; END LOOP; "
+    "  EXECUTE format('COMMENT ON DATABASE %I IS NULL', current_database()); "
     "END $do$";
 
 static const char drop_slots[] =
@@ -70,26 +76,66 @@ bool database_reset(struct sql_txn *txn, const char *name, struct sql_error *err
     return true;
 }
 
-/* The statement has checked the encoding. Any other option could ask for something that the database is not. */
-static bool asks_for_nothing_new(struct sql_txn *txn, const PgQuery__CreatedbStmt *node)
+/* The statement has accepted this option, and any database that it could make with it is like a built-in one. */
+static bool asks_for_nothing(const char *option, const char *value)
 {
-    for (size_t i = 0; i < node->n_options; i++) {
-        const PgQuery__DefElem *option = node->options[i]->def_elem;
-        const char *value = option_text(option, &txn->arena);
-        bool is_empty_template = value != NULL && strcmp(option->defname, "template") == 0 &&
-                                 (strcmp(value, "template0") == 0 || strcmp(value, "template1") == 0);
-        if (value != NULL && !is_empty_template && strcmp(option->defname, "encoding") != 0) return false;
-    }
-    return true;
+    if (value == NULL) return true;
+    if (strcmp(option, "template") == 0) return strcmp(value, "template0") == 0 || strcmp(value, "template1") == 0;
+    if (strcmp(option, "locale_provider") == 0) return strcasecmp(value, "libc") == 0;
+    return strcmp(option, "encoding") == 0 || strcmp(option, "tablespace") == 0 ||
+           strcmp(option, "connection_limit") == 0;
+}
+
+/* Returns an expression on pg_database for the value that the database has, or NULL if there is none. */
+static const char *current_value_of(const char *option)
+{
+    if (strcmp(option, "owner") == 0) return "pg_get_userbyid(datdba)";
+    if (strcmp(option, "lc_collate") == 0) return "datcollate";
+    if (strcmp(option, "lc_ctype") == 0) return "datctype";
+    return NULL;
+}
+
+static bool check_has_value(struct sql_txn *txn, const char *database, const char *current, const char *value,
+                            struct sql_error *err)
+{
+    struct buf body = {0}, text = {0};
+    buf_printf(&body, "BEGIN PERFORM FROM pg_database WHERE datname = current_database() AND %s = ", current);
+    sql_quote_literal(bytes_str(value), &body);
+    buf_printf(&body, "; IF NOT FOUND THEN RAISE duplicate_database; END IF; END");
+    buf_printf(&text, "DO ");
+    sql_quote_literal(buf_view(&body), &text);
+    bool ok = run_in(txn, database, arena_string(&txn->arena, buf_view(&text)), err);
+    buf_deinit(&body);
+    buf_deinit(&text);
+    return ok;
+}
+
+/* The checks fail with 42P04 to say no, and the statement's own error then stands. */
+static bool pass_on_fault(const struct sql_error *cause, struct sql_error *err)
+{
+    if (strcmp(cause->sqlstate, "42P04") != 0) *err = *cause;
+    return false;
+}
+
+/* A dump, and `createdb --owner`, name what the database already has. */
+static bool check_option(struct sql_txn *txn, const char *database, const PgQuery__DefElem *option,
+                         struct sql_error *err)
+{
+    const char *name = option->defname, *value = option_text(option, &txn->arena), *current = current_value_of(name);
+    struct sql_error cause;
+    if (asks_for_nothing(name, value)) return true;
+    if (strcmp(name, "owner") == 0) value = project_role_name(txn, value);
+    if (current != NULL && check_has_value(txn, database, current, value, &cause)) return true;
+    sql_error_detail(err, "It is built in and empty, but can't be made again with %s = %s.", name, value);
+    return current != NULL && pass_on_fault(&cause, err);
 }
 
 bool database_reset_counts_as_created(struct sql_txn *txn, const PgQuery__CreatedbStmt *node, struct sql_error *err)
 {
     struct sql_error cause;
-    if (strcmp(err->sqlstate, "42P04") != 0 || !database_is_reset_by_drop(txn, node->dbname) ||
-        !asks_for_nothing_new(txn, node))
-        return false;
-    if (run_in(txn, node->dbname, check_empty, &cause)) return true;
-    if (strcmp(cause.sqlstate, "42P04") != 0) *err = cause;
-    return false;
+    if (strcmp(err->sqlstate, "42P04") != 0 || !database_is_reset_by_drop(txn, node->dbname)) return false;
+    if (!run_in(txn, node->dbname, check_empty, &cause)) return pass_on_fault(&cause, err);
+    for (size_t i = 0; i < node->n_options; i++)
+        if (!check_option(txn, node->dbname, node->options[i]->def_elem, err)) return false;
+    return true;
 }
