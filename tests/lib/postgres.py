@@ -1,4 +1,4 @@
-"""A real PostgreSQL 15 on loopback, with locale C, for tests to compare Cairn with.
+"""A real PostgreSQL on loopback, with locale C, for tests to compare Cairn with.
 
     with Postgres() as postgres: … postgres.port …      the user is `cairn`, and so is a database
 """
@@ -13,7 +13,9 @@ from typing import Sequence
 
 from cluster import free_port, wait_until
 
-BIN = Path("/usr/lib/postgresql/15/bin")
+# That of Debian 12, whose answers the tests expect; or else that of Debian 13.
+BIN = next((path for version in (15, 17) if (path := Path(f"/usr/lib/postgresql/{version}/bin")).exists()),
+           Path("/usr/lib/postgresql/15/bin"))
 ACCOUNT = "postgres" if os.geteuid() == 0 else None  # PostgreSQL refuses to run as root
 # Cairn has these, but whether a PostgreSQL does depends on its minor release. 15.19 and 15.20 each brought one.
 SETTINGS_OF_MINOR_RELEASES = ("output_plugin_libraries", "composite_type_mismatch")
