@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/diag.h"
+#include "base/invisible.h"
 #include "base/mem.h"
 #include "base/units.h"
 #include "node/removed_settings.h"
@@ -416,8 +417,11 @@ static enum status set_row(const struct setting *row, struct settings *s, const 
                            struct error *err)
 {
     uint64_t number = 0;
-    enum status st = row->type < SETTING_NUMBER ? set_text(row, s, value, err)
-                                                : setting_parse(row, value, &number, err);
+    bool is_path = row->type == SETTING_TEXT &&
+                   (strstr(row->argument, "DIR") != NULL || strstr(row->argument, "FILE") != NULL);
+    enum status st = invisible_refuse(bytes_str(value), is_path ? INVISIBLE_AT_ENDS : INVISIBLE_ANYWHERE, err);
+    if (st == ST_OK)
+        st = row->type < SETTING_NUMBER ? set_text(row, s, value, err) : setting_parse(row, value, &number, err);
     if (st != ST_OK) return error_prefix(err, st, "%s: ", from);
     if (row->type >= SETTING_NUMBER) setting_store(row, s, number);
     setting_extend_to_databases(row, &s->node);
@@ -501,9 +505,11 @@ static enum status file_line(struct settings *s, struct bytes line, const char *
     line = trim(without_comment(line));
     if (line.n == 0) return ST_OK;
     const uint8_t *equals = memchr(line.p, '=', line.n);
+    struct bytes left = trim(bytes_of(line.p, equals != NULL ? (size_t)(equals - line.p) : line.n));
+    if (invisible_refuse(left, INVISIBLE_ANYWHERE, err) != ST_OK)
+        return error_prefix(err, ST_INVALID, "'%.200s', line %u: ", path, number);
     if (equals == NULL)
         return error_set(err, ST_INVALID, "'%.200s', line %u: there is no '=': write name = value", path, number);
-    struct bytes left = trim(bytes_of(line.p, (size_t)(equals - line.p)));
     struct bytes right = trim(bytes_of(equals + 1, line.n - (size_t)(equals + 1 - line.p)));
     struct bytes as_written = right;
     bool quoted = unquote(trim(bytes_of(equals + 1, (size_t)(line_end - equals) - 1)), &right);
