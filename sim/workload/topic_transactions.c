@@ -111,11 +111,15 @@ static bool insist(struct client *client, int16_t call, struct kafka_partition p
     return false;
 }
 
+#define CLOSE_DELAY_NS (200 * NS_PER_MS)
+
 static void release_held(struct client *client, int16_t call)
 {
     struct held_request *held = &client->held;
     if (!held->exists || held->request.call != call || held->partition.offset == client->current) return;
-    try_request(held->connection, held->request, held->partition, KAFKA_PATIENCE_NS, NULL);
+    /* The client has given it up, and so has closed its connection. That follows the request closely. */
+    try_request(held->connection, held->request, held->partition,
+                call == KAFKA_END_TXN ? CLOSE_DELAY_NS : KAFKA_PATIENCE_NS, NULL);
     kafka_client_disconnect(held->connection);
     held->exists = false;
     client->ledger->late_requests++;

@@ -10,13 +10,13 @@ from kafka.coordinator.protocol import ConsumerProtocolMemberAssignment, Consume
 from kafka.protocol.admin import (CreatePartitionsRequest, DeleteGroupsRequest, DeleteTopicsRequest,
                                   DescribeGroupsRequest)
 from kafka.protocol.commit import OffsetCommitRequest, OffsetFetchRequest
-from kafka.protocol.group import HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest
+from kafka.protocol.group import HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest, SyncGroupRequest
 from kafka_client import Connection
 from transactional import SEND_AGAIN, Writer, pack
 
 ILLEGAL_GENERATION, INCONSISTENT_PROTOCOL, UNKNOWN_MEMBER, INVALID_REQUEST = 22, 23, 25, 42
 FENCED_INSTANCE, SUBSCRIBED, FENCED_EPOCH, UNRELEASED, NO_ASSIGNOR, STALE = 82, 86, 110, 111, 112, 113
-NON_EMPTY, NOT_FOUND, BAD_PATTERN = 68, 69, 128
+REBALANCING, NON_EMPTY, NOT_FOUND, BAD_PATTERN = 27, 68, 69, 128
 
 
 def joined(group, name, topics=("four",), instance=None, **fields):
@@ -85,6 +85,7 @@ def handover():
 
 
 def both_protocols():
+    """The classic member's subscription can't be read, so the cluster can't assign for it."""
     def join_classic():
         return client.call(JoinGroupRequest[1]("mixed", 60000, 100, "", "consumer", [("range", b"")]))
 
@@ -105,6 +106,43 @@ def both_protocols():
     epoch = new.epoch
     assert new.heartbeat(epoch=LEAVES) == 0 and join_classic().generation_id > epoch and committed("mixed", 1) == 42
     assert new.heartbeat(epoch=epoch) == UNKNOWN_MEMBER
+
+
+def a_group_is_converted_while_it_runs():
+    subscription = b"\0\0" + int32(1) + b"\0\4four" + int32(0)
+
+    def join(group="changed", member_id="", assignment=b""):
+        """Returns the member's id, its generation and its partitions."""
+        answer = client.call(JoinGroupRequest[1](group, 60000, 60000, member_id, "consumer", [("range", subscription)]))
+        synced = client.call(SyncGroupRequest[1](group, answer.generation_id, answer.member_id,
+                                                 [(answer.member_id, assignment)] * bool(answer.members)))
+        assert (answer.error_code, synced.error_code, answer.group_protocol) == (0, 0, "range")
+        given = ConsumerProtocolMemberAssignment.decode(synced.member_assignment).assignment
+        return answer.member_id, answer.generation_id, [number for _, numbers in given for number in numbers]
+
+    def heartbeat(member_id, generation):
+        return client.call(HeartbeatRequest[0]("changed", generation, member_id)).error_code
+
+    everything = b"\0\0" + int32(1) + b"\0\4four" + b"".join(map(int32, [4, 0, 1, 2, 3]))
+    old, generation, _ = join(assignment=everything + int32(0))
+    new = Member(client, "changed", "new")
+    assert new.heartbeat(["four"]) == new.heartbeat() == 0 and not new.assigned
+    assert heartbeat(old, generation) == REBALANCING
+    commit = OffsetCommitRequest[2]("changed", generation, old, -1, [("four", [(0, 5, "")])])
+    assert client.call(commit).topics == [("four", [(0, 0)])]
+    _, next_generation, kept = join(member_id=old)
+    assert new.heartbeat() == 0 and sorted(kept + [number for _, number in new.assigned]) == [0, 1, 2, 3]
+    assert len(kept) == 2
+    assert (heartbeat(old, generation), heartbeat(old, next_generation)) == (ILLEGAL_GENERATION, 0)
+    assert heartbeat("new", new.epoch) == UNKNOWN_MEMBER
+    assert Member(client, "changed", old).heartbeat(epoch=next_generation) == UNKNOWN_MEMBER
+    assert client.call(LeaveGroupRequest[0]("changed", old)).error_code == new.heartbeat() == 0
+    assert len(new.assigned) == 4
+    assert new.heartbeat(epoch=LEAVES) == 0
+
+    join("streams", assignment=everything + int32(5) + b"tasks")
+    other = Member(client, "streams", "new")
+    assert other.heartbeat(["four"]) == NOT_FOUND and "assignor" in other.why
 
 
 def static_members_and_ranges():
@@ -178,5 +216,6 @@ def timeouts():
 with Cluster(sys.argv[1]) as cluster:
     client = Connection(cluster.port)
     client.create("four", 4)
-    for check in handover, both_protocols, static_members_and_ranges, changing_topics, patterns, bad_requests, timeouts:
+    for check in (handover, both_protocols, a_group_is_converted_while_it_runs,
+                  static_members_and_ranges, changing_topics, patterns, bad_requests, timeouts):
         check()

@@ -1,5 +1,6 @@
 """Kafka's transactions, as librdkafka, SQL, views, compaction and retention see them; and creating topics."""
 # SPDX-License-Identifier: Apache-2.0
+import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -13,7 +14,7 @@ from kafka.protocol.metadata import MetadataRequest
 from kafka_client import Connection, batch, kcat, records_in
 from statements import run
 from transactional import (FENCED, HOUR_MS, OLD_EPOCH, SEND_AGAIN, UNSTABLE, WRONG_STATE, Writer, ask, compact,
-                           describe_transaction, list_transactions, stable_end, stable_offset)
+                           describe_transaction, list_transactions, pack, stable_end, stable_offset)
 
 VALUES = "SELECT _value FROM read_topic('{}') AS t (_value text)"
 
@@ -95,6 +96,16 @@ def offsets_follow_an_abort():
     assert writer.send_offset("after", "mixed", 1, other) == 3  # as a late one of the aborted transaction would come
     succeed(writer.end(True))
     assert stable_offset(client, "after", "mixed") == (0, 2)
+
+
+def a_late_end_of_the_first_versions_does_not_count():
+    """The node repeats it only for a client that keeps the connection open."""
+    writer, late = Writer(client, "closing"), Connection(cluster.nodes[0].port)
+    succeed(writer.send_offset("closing", "mixed", 1))
+    late.send_body(26, 1, pack(writer.name, writer.producer, b"\1"))
+    late.socket.shutdown(socket.SHUT_WR)
+    assert late.receive_body() is None
+    wait_until(lambda: writer.end(False) == 0, "the transaction is still open, and can be aborted")
 
 
 def kafkajs_commits_and_aborts():
@@ -203,8 +214,8 @@ with Cluster(sys.argv[1], 3, PATIENT, aged=False) as cluster:
     run(session, "SELECT cairn.create_topic('first')")
     for check in (readers_see_only_commits, stray_requests_are_refused, offsets_wait_for_the_end,
                   abandoned_ones_time_out, upkeep_spares_open_ones, watermarks_wait_for_open_ones,
-                  offsets_follow_an_abort, kafkajs_commits_and_aborts, librdkafka_commits_and_aborts,
-                  topics_are_created_on_request):
+                  offsets_follow_an_abort, a_late_end_of_the_first_versions_does_not_count, kafkajs_commits_and_aborts,
+                  librdkafka_commits_and_aborts, topics_are_created_on_request):
         print(check.__name__, flush=True)
         check()
     for node in cluster.nodes:

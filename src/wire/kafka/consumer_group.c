@@ -14,7 +14,7 @@
  *   group       epoch u32 | count of members u16 | members | topics
  *   member      lp id | lp instance id | lp rack | lp client id | lp host | lp names | lp pattern | lp topic ids | assignor u8 |
  *               epoch u32 | previous epoch u32 | session timeout u32 | rebalance timeout u32 | seen_ms u64 | revoke_by_ms u64 |
- *               is paused u8
+ *               is paused u8 | in a mixed group: lp classic protocol | asked_ms u64 | is unreported u8
  *   topic       id u64 | lp name | count of partitions u32 | partitions
  *   partition   target u16 | owner u16 | owned since u32 | is being revoked u8 */
 #include "wire/kafka/consumer_group.h"
@@ -24,7 +24,6 @@
 #include "base/mutation.h"
 #include "base/status.h"
 
-enum { SUBSCRIBED_NAMES_MAX = 10000 };
 enum { LAST_EPOCH = INT32_MAX - 16 }; /* no step takes more epochs than are left after it */
 
 #define EACH_CONSUMER(member, group) \
@@ -81,6 +80,23 @@ static struct consumer_partition *find_partition(const struct consumer_group *gr
 {
     const struct consumer_topic *topic = topic_id.low == ~topic_id.high ? find_topic(group, topic_id.high) : NULL;
     return topic != NULL && (uint32_t)number < topic->partition_count ? &topic->partitions[number] : NULL;
+}
+
+static bool is_classic(const struct consumer *member) { return member->classic_protocol.n != 0; }
+
+bool consumer_group_is_mixed(const struct consumer_group *group)
+{
+    EACH_CONSUMER (member, group)
+        if (is_classic(member)) return true;
+    return false;
+}
+
+/* Such a member may be reading any partition that has no owner. */
+static bool has_unreported_member(const struct consumer_group *group)
+{
+    EACH_CONSUMER (member, group)
+        if (member->is_unreported) return !MUTATION("unreported_partitions_are_granted");
+    return false;
 }
 
 static void release(struct consumer_partition *partition)
@@ -208,7 +224,8 @@ static bool is_consistent(const struct consumer_group *group)
     bool holds = group->epoch >= 0;
     EACH_CONSUMER (member, group)
         holds = holds && member->assignor < ASSIGNOR_COUNT && 0 < member->previous_epoch &&
-                member->previous_epoch <= member->epoch && member->epoch <= group->epoch;
+                member->previous_epoch <= member->epoch && member->epoch <= group->epoch &&
+                (is_classic(member) ? !member->is_paused : !member->is_unreported);
     EACH_TOPIC (topic, group) {
         holds = holds && (topic == group->topics || topic[-1].id < topic->id);
         EACH_PARTITION_OF (partition, topic) holds = holds && is_consistent_partition(group, partition);
@@ -224,7 +241,7 @@ struct consumer_group *consumer_group_new(struct arena *arena, int32_t epoch, ui
     return arena_copy(arena, &group, sizeof group);
 }
 
-static void decode_member(struct reader *in, struct consumer *member)
+static void decode_member(struct reader *in, bool is_mixed, struct consumer *member)
 {
     member->id = reader_lp(in);
     member->instance_id = reader_lp(in);
@@ -242,9 +259,12 @@ static void decode_member(struct reader *in, struct consumer *member)
     member->seen_ms = reader_u64(in);
     member->revoke_by_ms = reader_u64(in);
     member->is_paused = reader_u8(in) != 0;
+    member->classic_protocol = is_mixed ? reader_lp(in) : BYTES_LIT("");
+    member->asked_ms = is_mixed ? reader_u64(in) : 0;
+    member->is_unreported = is_mixed && reader_u8(in) != 0;
 }
 
-static void encode_member(const struct consumer *member, struct buf *out)
+static void encode_member(const struct consumer *member, bool is_mixed, struct buf *out)
 {
     buf_put_lp(out, member->id);
     buf_put_lp(out, member->instance_id);
@@ -262,9 +282,14 @@ static void encode_member(const struct consumer *member, struct buf *out)
     buf_put_u64(out, member->seen_ms);
     buf_put_u64(out, member->revoke_by_ms);
     buf_put_u8(out, member->is_paused);
+    if (!is_mixed) return;
+    buf_put_lp(out, member->classic_protocol);
+    buf_put_u64(out, member->asked_ms);
+    buf_put_u8(out, member->is_unreported);
 }
 
-bool consumer_group_decode(struct arena *arena, struct bytes stored, uint64_t now_ms, struct consumer_group *out)
+bool consumer_group_decode(struct arena *arena, struct bytes stored, bool is_mixed, uint64_t now_ms,
+                           struct consumer_group *out)
 {
     struct reader in = reader_of(stored);
     size_t partitions_left = GROUP_PARTITIONS_MAX;
@@ -274,7 +299,7 @@ bool consumer_group_decode(struct arena *arena, struct bytes stored, uint64_t no
     if (member_count > GROUP_MEMBERS_MAX) return false;
     while (out->member_count < member_count) {
         out->members = arena_grow(arena, out->members, out->member_count, sizeof *out->members);
-        decode_member(&in, &out->members[out->member_count++]);
+        decode_member(&in, is_mixed, &out->members[out->member_count++]);
     }
     while (reader_left(&in) != 0) {
         struct consumer_topic topic = {reader_u64(&in)};
@@ -302,7 +327,8 @@ void consumer_group_encode(const struct consumer_group *group, struct buf *out)
     ASSERT(is_consistent(group));
     buf_put_u32(out, (uint32_t)group->epoch);
     buf_put_u16(out, (uint16_t)group->member_count);
-    EACH_CONSUMER (member, group) encode_member(member, out);
+    bool is_mixed = consumer_group_is_mixed(group);
+    EACH_CONSUMER (member, group) encode_member(member, is_mixed, out);
     EACH_TOPIC (topic, group) {
         buf_put_u64(out, topic->id);
         buf_put_lp(out, topic->name);
@@ -323,6 +349,7 @@ const char *consumer_group_state_name(const struct consumer_group *group)
     EACH_TOPIC (topic, group)
         EACH_PARTITION_OF (partition, topic)
             if (partition->owner != partition->target || partition->is_being_revoked) return "Reconciling";
+    if (has_unreported_member(group)) return "Reconciling";
     return group->member_count != 0 ? "Stable" : "Empty";
 }
 
@@ -330,7 +357,7 @@ bool consumer_group_has_topic(const struct consumer_group *group, struct bytes n
 {
     EACH_TOPIC (topic, group)
         if (bytes_equal(topic->name, name)) return true;
-    return false;
+    return has_unreported_member(group);
 }
 
 /* Partitions must be added topic by topic. */
@@ -360,7 +387,8 @@ struct kafka_array consumer_group_describe(const struct consumer_group *group)
                                        member->host,
                                        .epoch = member->is_paused ? CONSUMER_PAUSES : member->epoch,
                                        .rack = null_if_empty(member->rack),
-                                       .pattern = null_if_empty(member->subscription.pattern)};
+                                       .pattern = null_if_empty(member->subscription.pattern),
+                                       .type = !is_classic(member)};
         for (struct reader in = reader_of(member->subscription.names); reader_left(&in) != 0;)
             KAFKA_ADD(kafka_name, group->arena, shown->names)->name = reader_lp(&in);
     }
@@ -547,6 +575,7 @@ static bool begin_revocation(struct consumer_group *group, struct consumer *memb
 static bool grant_free_partitions(struct consumer_group *group, const struct consumer *member, int32_t epoch)
 {
     bool found = false;
+    if (has_unreported_member(group)) return false;
     EACH_TOPIC (topic, group)
         EACH_PARTITION_OF (partition, topic) {
             if (partition->target != index_of(group, member) || partition->owner != NO_MEMBER) continue;
@@ -598,11 +627,13 @@ static enum kafka_error find_place(const struct consumer_group *group, const str
 {
     struct consumer *namesake = find_member(group, request->member_id);
     *out = namesake != NULL ? namesake : find_static_member(group, request->instance_id);
-    if (namesake != NULL && !bytes_equal(namesake->instance_id, request->instance_id)) {
-        *out_why = "a member with this id has another instance id";
+    if (namesake != NULL && (!bytes_equal(namesake->instance_id, request->instance_id) || is_classic(namesake))) {
+        *out_why = "a member with this id has another instance id, or uses the classic protocol";
         return KAFKA_INVALID_REQUEST;
     }
-    if (namesake == NULL && *out != NULL && !(*out)->is_paused && !MUTATION("static_member_is_displaced")) {
+    /* A static member of the classic protocol says nothing when it stops. */
+    if (namesake == NULL && *out != NULL && !(*out)->is_paused && !is_classic(*out) &&
+        !MUTATION("static_member_is_displaced")) {
         *out_why = "a member with this instance id has neither left nor timed out";
         return KAFKA_UNRELEASED_INSTANCE_ID;
     }
@@ -616,6 +647,7 @@ static enum kafka_error find_sender(const struct consumer_group *group, const st
 {
     if (request->generation == CONSUMER_JOINS) return find_place(group, request, out, out_why);
     enum kafka_error error = identify_member(group, request->member_id, request->instance_id, out);
+    if (error == KAFKA_OK && is_classic(*out)) return KAFKA_UNKNOWN_MEMBER_ID;
     if (error != KAFKA_OK || request->generation < CONSUMER_JOINS) return error;
     bool is_recent = request->generation == (*out)->epoch || request->generation == (*out)->previous_epoch;
     return is_recent && !(*out)->is_paused ? KAFKA_OK : KAFKA_FENCED_MEMBER_EPOCH;
@@ -631,6 +663,13 @@ static void take_leave(struct consumer_group *group, struct consumer *member, in
         member->revoke_by_ms = 0;
         drop_what_is_unused(group);
     }
+}
+
+static struct consumer *add_member(struct consumer_group *group, struct bytes instance_id)
+{
+    group->members = arena_grow(group->arena, group->members, group->member_count, sizeof *group->members);
+    group->members[group->member_count] = (struct consumer){.instance_id = instance_id};
+    return &group->members[group->member_count++];
 }
 
 enum kafka_error consumer_group_heartbeat(struct consumer_group *group, const struct consumer_heartbeat *heartbeat,
@@ -650,10 +689,11 @@ enum kafka_error consumer_group_heartbeat(struct consumer_group *group, const st
         out->why = "the topics of a group have at most 65536 partitions in all";
         return KAFKA_GROUP_MAX_SIZE_REACHED;
     }
-    if (member == NULL) {
-        group->members = arena_grow(group->arena, group->members, group->member_count, sizeof *member);
-        member = &group->members[group->member_count++];
-        member->instance_id = request->instance_id;
+    if (member == NULL) member = add_member(group, request->instance_id);
+    if (is_classic(member)) { /* the joiner takes its place */
+        end_revocation(group, member);
+        member->classic_protocol = BYTES_LIT("");
+        member->is_unreported = false;
     }
     bool is_new = member->is_paused || !bytes_equal(member->id, request->member_id);
     member->id = request->member_id;
@@ -664,6 +704,130 @@ enum kafka_error consumer_group_heartbeat(struct consumer_group *group, const st
     drop_what_is_unused(group);
     answer_member(group, member, out);
     return KAFKA_OK;
+}
+
+/* ---- members of the classic protocol ---- */
+
+void consumer_group_adopt(struct consumer_group *group, struct consumer member)
+{
+    ASSERT(is_classic(&member) && group->epoch > 0);
+    member.assignor = assignor_named(member.classic_protocol);
+    member.epoch = member.previous_epoch = group->epoch;
+    member.seen_ms = group->now_ms;
+    member.revoke_by_ms = group->now_ms + MAX(member.rebalance_timeout_ms, 1u);
+    member.is_unreported = true;
+    *add_member(group, member.instance_id) = member;
+}
+
+enum kafka_error consumer_group_find_classic(const struct consumer_group *group, struct bytes id,
+                                             struct bytes instance_id, struct consumer **out)
+{
+    enum kafka_error error = identify_member(group, id, instance_id, out);
+    return error == KAFKA_OK && !is_classic(*out) ? KAFKA_UNKNOWN_MEMBER_ID : error;
+}
+
+void consumer_group_remove(struct consumer_group *group, const struct consumer *member)
+{
+    remove_members(group, member);
+}
+
+struct kafka_array consumer_group_assignment(const struct consumer_group *group, const struct consumer *member)
+{
+    struct consumer_answer answer = {0};
+    answer_member(group, member, &answer);
+    return answer.topics;
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return bytes_compare(((const struct kafka_topic *)a)->name, ((const struct kafka_topic *)b)->name);
+}
+
+/* By joining, a member says that it has let go of all but these partitions. Only the first report of one that was adopted can add any. */
+static void keep_only(struct consumer_group *group, const struct consumer *member, struct kafka_array kept)
+{
+    uint16_t index = index_of(group, member);
+    if (kept.count != 0) qsort(kept.items, kept.count, sizeof(struct kafka_topic), compare_names);
+    EACH_TOPIC (topic, group) {
+        const struct kafka_topic *named = kept.count == 0 ? NULL
+                                                          : bsearch(&(struct kafka_topic){topic->name}, kept.items,
+                                                                    kept.count, sizeof *named, compare_names);
+        bool *is_kept = ARENA_ARRAY(group->arena, bool, topic->partition_count);
+        struct kafka_array numbers = named != NULL ? named->partition_numbers : (struct kafka_array){0};
+        KAFKA_EACH (kafka_number, number, numbers)
+            if ((uint32_t)number->value < topic->partition_count) is_kept[number->value] = true;
+        EACH_PARTITION_OF (partition, topic) {
+            if (!is_kept[partition - topic->partitions]) {
+                if (partition->owner == index) release(partition);
+            } else if (member->is_unreported && partition->owner == NO_MEMBER) {
+                *partition = (struct consumer_partition){index, index, member->epoch};
+            }
+        }
+    }
+}
+
+static enum kafka_error find_classic_place(const struct consumer_group *group, const struct kafka_message *request,
+                                           bool is_new, struct consumer **out)
+{
+    const char *why;
+    return is_new ? find_place(group, request, out, &why)
+                  : consumer_group_find_classic(group, request->member_id, request->instance_id, out);
+}
+
+enum kafka_error consumer_group_join_classic(struct consumer_group *group, const struct consumer_heartbeat *heartbeat,
+                                             bool is_new, uint64_t asked_ms, const struct consumer **out)
+{
+    const struct kafka_message *request = heartbeat->request;
+    struct consumer *member;
+    enum kafka_error error = find_classic_place(group, request, is_new, &member);
+    if (error != KAFKA_OK) return error;
+    if (member != NULL && asked_ms < member->asked_ms) return KAFKA_COORDINATOR_NOT_AVAILABLE; /* see group_join */
+    if (!has_room_for_topics(group, heartbeat)) return KAFKA_GROUP_MAX_SIZE_REACHED;
+    if (member == NULL) member = add_member(group, request->instance_id);
+    member->id = request->member_id;
+    member->classic_protocol = request->assignor;
+    member->asked_ms = asked_ms;
+    member->is_paused = false;
+    note_heartbeat(group, member, heartbeat);
+    keep_only(group, member, is_new ? (struct kafka_array){0} : request->topics);
+    if (member->is_unreported) choose_targets(group);
+    member->is_unreported = false;
+
+    /* It gets free partitions while it lets go of others, because each round takes it a heartbeat. */
+    uint64_t revoke_by_ms = member->revoke_by_ms;
+    bool was_revoking = false;
+    member->revoke_by_ms = 0;
+    EACH_TOPIC (topic, group)
+        EACH_PARTITION_OF (partition, topic) {
+            if (partition->owner != index_of(group, member)) continue;
+            partition->is_being_revoked = partition->is_being_revoked && partition->target != partition->owner;
+            was_revoking |= partition->is_being_revoked;
+        }
+    if (begin_revocation(group, member) && was_revoking) member->revoke_by_ms = revoke_by_ms;
+    member->epoch = member->previous_epoch = ++group->epoch;
+    grant_free_partitions(group, member, member->epoch);
+    drop_what_is_unused(group);
+    *out = member;
+    return KAFKA_OK;
+}
+
+bool consumer_group_hear_classic(struct consumer_group *group, struct consumer *member,
+                                 const struct consumer_heartbeat *heartbeat)
+{
+    struct consumer_heartbeat fitting = *heartbeat;
+    fitting.has_topics = has_room_for_topics(group, heartbeat);
+    note_heartbeat(group, member, &fitting);
+    drop_what_is_unused(group);
+    uint16_t index = index_of(group, member);
+    bool must_let_go = member->revoke_by_ms != 0, may_take = false;
+    EACH_TOPIC (topic, group)
+        EACH_PARTITION_OF (partition, topic) {
+            must_let_go |= partition->owner == index && partition->target != index;
+            may_take |= partition->owner == NO_MEMBER && partition->target == index;
+        }
+    if (must_let_go && member->revoke_by_ms == 0)
+        member->revoke_by_ms = group->now_ms + MAX(member->rebalance_timeout_ms, 1u);
+    return must_let_go || (may_take && !has_unreported_member(group));
 }
 
 /* ---- offsets ---- */
@@ -690,7 +854,7 @@ enum kafka_error consumer_group_check_commit(const struct consumer_group *group,
     if (!member->is_paused && request->generation == member->epoch) return KAFKA_OK;
     if (!member->is_paused && request->generation < member->epoch && has_owned_all_since(group, member, request))
         return KAFKA_OK;
-    bool knows_epochs = request->call == KAFKA_OFFSET_COMMIT && request->version >= 9;
+    bool knows_epochs = request->call == KAFKA_OFFSET_COMMIT && request->version >= 9 && !is_classic(member);
     return knows_epochs ? KAFKA_STALE_MEMBER_EPOCH : KAFKA_ILLEGAL_GENERATION;
 }
 

@@ -16,7 +16,7 @@
 #include "wire/kafka/assignor.h"
 #include "wire/kafka/kafka_message.h"
 
-enum { GROUP_PARTITIONS_MAX = 65536, MEMBER_NAME_BYTES_MAX = 255 };
+enum { GROUP_PARTITIONS_MAX = 65536, MEMBER_NAME_BYTES_MAX = 255, SUBSCRIBED_NAMES_MAX = 10000 };
 
 /* What a heartbeat may have in place of an epoch. A static member that pauses keeps its partitions until its session ends. */
 enum { CONSUMER_JOINS = 0, CONSUMER_LEAVES = -1, CONSUMER_PAUSES = -2 };
@@ -37,6 +37,10 @@ struct consumer {
     uint64_t seen_ms;      /* it may lag by a third of the session's timeout, so that few heartbeats cause a write */
     uint64_t revoke_by_ms; /* 0 unless partitions of it are being revoked */
     bool is_paused;
+
+    struct bytes classic_protocol; /* not empty: it uses the classic protocol (mixed_group.h), and the rest applies */
+    uint64_t asked_ms;             /* when its latest JoinGroup arrived */
+    bool is_unreported;            /* it comes from a classic group, and has not yet said which partitions it keeps */
 };
 
 struct consumer_partition {
@@ -65,7 +69,9 @@ struct consumer_group {
 
 struct consumer_group *consumer_group_new(struct arena *arena, int32_t epoch, uint64_t now_ms);
 /* Members whose time is up at now_ms are removed. */
-bool consumer_group_decode(struct arena *arena, struct bytes stored, uint64_t now_ms, struct consumer_group *out);
+bool consumer_group_decode(struct arena *arena, struct bytes stored, bool is_mixed, uint64_t now_ms,
+                           struct consumer_group *out);
+bool consumer_group_is_mixed(const struct consumer_group *group); /* it has a classic member, and so another format */
 void consumer_group_encode(const struct consumer_group *group, struct buf *out);
 
 const char *consumer_group_state_name(const struct consumer_group *group);
@@ -84,6 +90,7 @@ struct consumer_heartbeat {
     const struct consumer_topic
         *topics; /* that the sender subscribes to and may read, without `partitions`; by ascending id */
     size_t topic_count;
+    bool may_convert; /* the group, if it has classic members */
 };
 
 struct consumer_answer {
@@ -103,6 +110,22 @@ bool consumer_group_needs_topics(const struct consumer_group *group, struct aren
 /* A heartbeat that fails changes nothing. */
 enum kafka_error consumer_group_heartbeat(struct consumer_group *group, const struct consumer_heartbeat *heartbeat,
                                           struct consumer_answer *out);
+
+/* ---- members of the classic protocol ---- */
+
+/* Adds a member of the classic group that this one replaces. Its epoch is the group's. */
+void consumer_group_adopt(struct consumer_group *group, struct consumer member);
+enum kafka_error consumer_group_find_classic(const struct consumer_group *group, struct bytes id,
+                                             struct bytes instance_id, struct consumer **out);
+/* The request is that of a consumer that joins. Its `assignor` is the protocol, and its `topics` are what the member keeps, by name. */
+enum kafka_error consumer_group_join_classic(struct consumer_group *group, const struct consumer_heartbeat *heartbeat,
+                                             bool is_new, uint64_t asked_ms, const struct consumer **out);
+/* Returns whether the member is to join again. */
+bool consumer_group_hear_classic(struct consumer_group *group, struct consumer *member,
+                                 const struct consumer_heartbeat *heartbeat);
+void consumer_group_remove(struct consumer_group *group, const struct consumer *member);
+struct kafka_array consumer_group_assignment(const struct consumer_group *group,
+                                             const struct consumer *member); /* of kafka_topic */
 
 /* ---- offsets ---- */
 

@@ -5,13 +5,14 @@
  *   member   lp id | lp instance id | lp client id | lp host | lp protocols | lp assignment | session timeout u32 |
  *            rebalance timeout u32 | seen_ms u64 | asked_ms u64 | has joined u8
  *
- * A group of the consumer protocol has another format byte, and then what consumer_group.c writes. */
+ * A group of the consumer protocol has one of two other format bytes, and then what consumer_group.c writes. */
 #include "wire/kafka/group.h"
 
 #include "base/mutation.h"
 #include "base/status.h"
+#include "wire/kafka/mixed_group.h"
 
-enum { FORMAT = 1, CONSUMER_FORMAT = 2 };
+enum { FORMAT = 1, CONSUMER_FORMAT = 2, MIXED_FORMAT = 3 };
 enum { SESSION_TIMEOUT_MIN_MS = 1000, SESSION_TIMEOUT_MAX_MS = 30 * 60 * 1000 };
 
 #define EACH_MEMBER(member, group)                                                                               \
@@ -24,12 +25,12 @@ const char *group_state_name(const struct group *group)
     return group->consumers != NULL ? consumer_group_state_name(group->consumers) : names[group->state];
 }
 
-static bool has_consumers(const struct group *group)
+bool group_has_consumers(const struct group *group)
 {
     return group->consumers != NULL && group->consumers->member_count != 0;
 }
 
-bool group_has_members(const struct group *group) { return group->member_count != 0 || has_consumers(group); }
+bool group_has_members(const struct group *group) { return group->member_count != 0 || group_has_consumers(group); }
 
 struct group_member *group_find(const struct group *group, struct bytes member_id)
 {
@@ -157,7 +158,7 @@ static void remove_overdue(struct group *group)
 
 static void use_consumer_protocol(struct group *group, struct consumer_group *consumers)
 {
-    ASSERT(group->member_count == 0);
+    group->member_count = 0;
     group->consumers = consumers;
     group->state = GROUP_EMPTY;
     group->protocol_type = BYTES_LIT("consumer");
@@ -170,9 +171,10 @@ bool group_decode(struct arena *arena, struct bytes stored, uint64_t now_ms, str
         .arena = arena, .now_ms = now_ms, .members = arena_grow(arena, NULL, 0, sizeof *out->members)};
     if (stored.n == 0) return true;
     uint8_t format = reader_u8(&in);
-    if (format == CONSUMER_FORMAT) {
+    if (format == CONSUMER_FORMAT || format == MIXED_FORMAT) {
         use_consumer_protocol(out, ARENA_NEW(arena, struct consumer_group));
-        return consumer_group_decode(arena, reader_bytes(&in, reader_left(&in)), now_ms, out->consumers);
+        return consumer_group_decode(arena, reader_bytes(&in, reader_left(&in)), format == MIXED_FORMAT, now_ms,
+                                     out->consumers);
     }
     uint8_t state = reader_u8(&in);
     out->generation = (int32_t)reader_u32(&in);
@@ -204,11 +206,12 @@ bool group_decode(struct arena *arena, struct bytes stored, uint64_t now_ms, str
 void group_encode(const struct group *group, struct buf *out)
 {
     if (group->state == GROUP_ABSENT) return;
-    buf_put_u8(out, group->consumers != NULL ? CONSUMER_FORMAT : FORMAT);
     if (group->consumers != NULL) {
+        buf_put_u8(out, consumer_group_is_mixed(group->consumers) ? MIXED_FORMAT : CONSUMER_FORMAT);
         consumer_group_encode(group->consumers, out);
         return;
     }
+    buf_put_u8(out, FORMAT);
     buf_put_u8(out, (uint8_t)group->state);
     buf_put_u32(out, (uint32_t)group->generation);
     buf_put_u64(out, group->deadline_ms);
@@ -262,15 +265,22 @@ static struct bytes encode_protocols(struct arena *arena, const struct kafka_mes
     return copy;
 }
 
-static enum kafka_error check_join(const struct group *group, const struct kafka_message *request)
+enum kafka_error group_check_joiner(const struct kafka_message *request)
 {
     if (request->session_timeout_ms < SESSION_TIMEOUT_MIN_MS || request->session_timeout_ms > SESSION_TIMEOUT_MAX_MS)
         return KAFKA_INVALID_SESSION_TIMEOUT;
-    if (has_consumers(group) || request->protocol_type.n == 0 || request->protocols.count == 0 ||
-        request->protocols.count > GROUP_PROTOCOLS_MAX ||
-        (group->member_count != 0 && !bytes_equal(request->protocol_type, group->protocol_type)))
+    if (request->protocol_type.n == 0 || request->protocols.count == 0 ||
+        request->protocols.count > GROUP_PROTOCOLS_MAX)
         return KAFKA_INCONSISTENT_GROUP_PROTOCOL;
     return request->instance_id.n > MEMBER_NAME_BYTES_MAX ? KAFKA_INVALID_REQUEST : KAFKA_OK;
+}
+
+static enum kafka_error check_join(const struct group *group, const struct kafka_message *request)
+{
+    enum kafka_error error = group_check_joiner(request);
+    bool fits = !group_has_consumers(group) &&
+                (group->member_count == 0 || bytes_equal(request->protocol_type, group->protocol_type));
+    return error == KAFKA_OK && !fits ? KAFKA_INCONSISTENT_GROUP_PROTOCOL : error;
 }
 
 /* Whether a member that joins again can keep the assignment of this generation. A static member that has restarted says something
@@ -363,9 +373,20 @@ enum kafka_error group_heartbeat(struct group *group, const struct kafka_message
     return error == KAFKA_OK && group->state == GROUP_JOINING ? KAFKA_REBALANCE_IN_PROGRESS : error;
 }
 
+static enum kafka_error leave_consumers(struct consumer_group *consumers, struct bytes member_id,
+                                        struct bytes instance_id)
+{
+    struct consumer *member;
+    enum kafka_error error = consumer_group_find_classic(consumers, member_id, instance_id, &member);
+    if (member == NULL || member->classic_protocol.n == 0 || (error != KAFKA_OK && member_id.n != 0)) return error;
+    consumer_group_remove(consumers, member);
+    return KAFKA_OK;
+}
+
 enum kafka_error group_leave(struct group *group, struct bytes member_id, struct bytes instance_id)
 {
     struct group_member *member;
+    if (group->consumers != NULL) return leave_consumers(group->consumers, member_id, instance_id);
     enum kafka_error error = identify(group, member_id, instance_id, &member);
     if (member == NULL || (error != KAFKA_OK && member_id.n != 0)) return error;
     group->member_count--;
@@ -380,14 +401,15 @@ enum kafka_error group_consumer_heartbeat(struct group *group, const struct cons
                                           struct consumer_answer *out)
 {
     if (group->consumers != NULL) return consumer_group_heartbeat(group->consumers, heartbeat, out);
-    if (group->member_count != 0 && heartbeat->request->generation == CONSUMER_JOINS) {
-        out->why = "the group has members that use the classic protocol: stop them before starting any with "
-                   "group.protocol=consumer";
-        return KAFKA_GROUP_ID_NOT_FOUND;
-    }
     struct consumer_group *consumers = consumer_group_new(group->arena, group->generation, group->now_ms);
+    if (group->member_count != 0 && heartbeat->request->generation == CONSUMER_JOINS) {
+        out->why =
+            "the group has members that use the classic protocol, and can't have both kinds until all nodes are upgraded";
+        consumers = heartbeat->may_convert ? mixed_group_convert(group, &out->why) : NULL;
+        if (consumers == NULL) return KAFKA_GROUP_ID_NOT_FOUND;
+    }
     enum kafka_error error = consumer_group_heartbeat(consumers, heartbeat, out);
-    if (consumers->member_count != 0) use_consumer_protocol(group, consumers);
+    if (error == KAFKA_OK && consumers->member_count != 0) use_consumer_protocol(group, consumers);
     return error;
 }
 
@@ -396,12 +418,12 @@ enum kafka_error group_commit(struct group *group, const struct kafka_message *r
     struct group_member *sender;
     if (request->call == KAFKA_TXN_OFFSET_COMMIT) {
         bool names_member = request->version >= 3 && (request->generation >= 0 || request->member_id.n != 0);
-        if (names_member && has_consumers(group)) return consumer_group_check_commit(group->consumers, request);
+        if (names_member && group_has_consumers(group)) return consumer_group_check_commit(group->consumers, request);
         if (names_member) return hear_from(group, request, &sender);
         if (group->state == GROUP_ABSENT) group->state = GROUP_EMPTY;
         return KAFKA_OK;
     }
-    if (has_consumers(group)) return consumer_group_check_commit(group->consumers, request);
+    if (group_has_consumers(group)) return consumer_group_check_commit(group->consumers, request);
     if ((request->generation < 0 || request->version == 0) && group->member_count == 0) {
         group->state = GROUP_EMPTY;
         return KAFKA_OK;

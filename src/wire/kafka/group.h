@@ -6,7 +6,7 @@
  * Ownership:  a group borrows from its stored value, its arena and the messages of its steps.
  * Threading:  pure.
  * Invariants: a generation begins only when every member has joined again or has been removed. It has one assignment.
- *             All members use the same protocol. The first member to join an empty group chooses it.
+ *             The first member of the consumer protocol turns the group into one of that protocol (mixed_group.h), until it is empty.
  *
  *   EMPTY ── group_join ──► JOINING ── all have joined, or time is up ──► ASSIGNING ── the leader's group_sync ──► STABLE
  *                              ▲──────────────── a member comes, goes or changes ─────┴────────────────────────────────┘ */
@@ -47,7 +47,8 @@ bool group_decode(struct arena *arena, struct bytes stored, uint64_t now_ms, str
 void group_encode(const struct group *group, struct buf *out);
 
 const char *group_state_name(const struct group *group);
-bool group_has_members(const struct group *group); /* of either protocol */
+bool group_has_members(const struct group *group);   /* of either protocol */
+bool group_has_consumers(const struct group *group); /* if so, a classic member's calls go to mixed_group.h */
 struct group_member *group_find(const struct group *group, struct bytes member_id);
 /* For the protocol of the generation; p is NULL if the member lacks that one. */
 struct bytes group_metadata(const struct group *group, const struct group_member *member);
@@ -60,6 +61,7 @@ struct group_joiner {
     uint64_t asked_ms; /* when the request arrived */
 };
 
+enum kafka_error group_check_joiner(const struct kafka_message *request); /* what can be said without the group */
 /* Its answer is due once the generation has reached *out_generation. */
 enum kafka_error group_join(struct group *group, const struct kafka_message *request, const struct group_joiner *joiner,
                             int32_t *out_generation);

@@ -16,6 +16,7 @@ enum { KEY_OF_GROUP, KEY_OF_TRANSACTION };
 void kafka_api_versions(struct kafka_request *request)
 {
     int16_t last;
+    request->login->is_flexible |= request->message.version >= 3 || request->message.error != KAFKA_OK;
     for (int call = 0; call < KAFKA_CALL_COUNT; call++)
         if (kafka_last_version(call, &last))
             *KAFKA_ADD(kafka_versions, &request->arena,

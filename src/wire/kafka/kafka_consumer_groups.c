@@ -45,6 +45,14 @@ static enum status find_named(struct topic_search *search, struct bytes names)
     return ST_OK;
 }
 
+int16_t kafka_find_named_topics(struct kafka_request *request, struct bytes names, struct found_topics *out)
+{
+    struct topic_search search = {request};
+    enum status st = find_named(&search, names);
+    *out = (struct found_topics){search.found, consumer_topics_sort(search.found, search.count)};
+    return kafka_group_error(st);
+}
+
 static bool add_if_matching(void *ctx, const struct topic *topic)
 {
     struct topic_search *search = ctx;
@@ -86,6 +94,11 @@ static int16_t find_topics(struct kafka_request *request, struct consumer_heartb
 
 /* ---- ConsumerGroupHeartbeat ---- */
 
+bool kafka_may_mix_groups(const struct kafka_request *request)
+{
+    return gate_cluster_version(data_gate(request->server->data)) >= FEATURE_MIXED_GROUPS;
+}
+
 static int16_t admit_heartbeat(struct kafka_request *request)
 {
     struct kafka_message *message = &request->message;
@@ -124,7 +137,8 @@ void kafka_consumer_group_heartbeat(struct kafka_request *request)
     struct kafka_message *message = &request->message;
     struct group_joiner joiner = kafka_joiner(request);
     uint32_t session_timeout_ms = request->server->of_default->session_timeout_ms;
-    struct heartbeat_call call = {{message, joiner.host, session_timeout_ms}};
+    struct heartbeat_call call = {
+        {message, joiner.host, session_timeout_ms, .may_convert = kafka_may_mix_groups(request)}};
     message->error = admit_heartbeat(request);
     if (message->member_id.n == 0) message->member_id = joiner.new_id;
     if (message->error == KAFKA_OK) message->error = find_topics(request, &call.heartbeat);
@@ -189,46 +203,16 @@ void kafka_consumer_group_describe(struct kafka_request *request)
     }
 }
 
-static void put_classic_name(struct buf *out, struct bytes name)
-{
-    buf_put_be16(out, (uint16_t)name.n);
-    buf_put_bytes(out, name);
-}
-
-/* A classic consumer's subscription and assignment are each: version 0 (2) | an array | no user data (4). */
-static void begin_classic(struct buf *out, uint32_t count)
-{
-    buf_clear(out);
-    buf_put_be16(out, 0);
-    buf_put_be32(out, count);
-}
-
-static struct bytes end_classic(struct kafka_request *request, struct buf *out)
-{
-    buf_put_be32(out, UINT32_MAX);
-    return kafka_copy(request, buf_view(out));
-}
-
 void kafka_describe_as_classic(struct kafka_request *request, const struct consumer_group *group,
                                struct kafka_group *out)
 {
-    struct buf space = {0};
     out->error = authorize_topics(request, group);
     if (out->error != KAFKA_OK || group->member_count == 0) return;
     if (bytes_equal(out->state, BYTES_LIT("Reconciling"))) out->state = BYTES_LIT("CompletingRebalance");
     out->protocol = bytes_str(assignor_name(consumer_group_assignor(group)));
     out->members = consumer_group_describe(group);
     KAFKA_EACH (kafka_member, member, out->members) {
-        begin_classic(&space, member->names.count);
-        KAFKA_EACH (kafka_name, topic, member->names) put_classic_name(&space, topic->name);
-        member->metadata = end_classic(request, &space);
-        begin_classic(&space, member->topics.count);
-        KAFKA_EACH (kafka_topic, topic, member->topics) {
-            put_classic_name(&space, topic->name);
-            buf_put_be32(&space, topic->partition_numbers.count);
-            KAFKA_EACH (kafka_number, number, topic->partition_numbers) buf_put_be32(&space, (uint32_t)number->value);
-        }
-        member->assignment = end_classic(request, &space);
+        member->metadata = classic_subscription_encode(&request->arena, member->names);
+        member->assignment = classic_assignment_encode(&request->arena, member->topics);
     }
-    buf_deinit(&space);
 }

@@ -111,12 +111,36 @@ struct member_call {
     int32_t due_generation;
     bool is_due;
     struct group seen; /* by the last step */
+
+    /* In a group of the consumer protocol. */
+    struct bytes names; /* of the topics that a step has asked for; p is NULL until then */
+    bool has_topics;
+    struct found_topics topics;
+    const struct consumer *joined;
+    struct kafka_message synced;
 };
 
 static int16_t take_step(struct member_call *call, enum kafka_error (*step)(struct group *group, void *ctx))
 {
     struct group_call on_group = {call->request, call->request->message.group_id, MAY_READ, step, .ctx = call};
     return kafka_call_group(&on_group);
+}
+
+/* A step can't look up topics, since it holds the group's lock. So it ends after this has returned false, and is taken again. */
+static bool has_topics(struct member_call *call, const struct group *group)
+{
+    if (!call->has_topics) call->names = mixed_group_names(group->consumers, &call->request->message);
+    return call->has_topics;
+}
+
+static int16_t take_step_with_topics(struct member_call *call, enum kafka_error (*step)(struct group *group, void *ctx))
+{
+    int16_t error = take_step(call, step);
+    if (error != KAFKA_OK || call->names.p == NULL) return error;
+    error = kafka_find_named_topics(call->request, call->names, &call->topics);
+    if (error != KAFKA_OK) return error;
+    call->has_topics = true;
+    return take_step(call, step);
 }
 
 static int16_t repeat_until_due(struct member_call *call, enum kafka_error (*step)(struct group *group, void *ctx))
@@ -147,6 +171,12 @@ static struct kafka_array list_members(struct kafka_request *request, const stru
 static enum kafka_error join(struct group *group, void *ctx)
 {
     struct member_call *call = ctx;
+    call->joined = NULL;
+    call->names = (struct bytes){0};
+    if (group_has_consumers(group) && kafka_may_mix_groups(call->request))
+        return has_topics(call, group) ? mixed_group_join(group->consumers, &call->request->message, &call->joiner,
+                                                          call->topics, &call->joined)
+                                       : KAFKA_OK;
     return group_join(group, &call->request->message, &call->joiner, &call->due_generation);
 }
 
@@ -154,6 +184,7 @@ static enum kafka_error join(struct group *group, void *ctx)
 static enum kafka_error await_generation(struct group *group, void *ctx)
 {
     struct member_call *call = ctx;
+    if (group_has_consumers(group)) return KAFKA_REBALANCE_IN_PROGRESS; /* it has been converted meanwhile */
     call->seen = *group;
     call->is_due = group->generation >= call->due_generation;
     return group_find(group, call->request->message.member_id) != NULL ? KAFKA_OK : KAFKA_UNKNOWN_MEMBER_ID;
@@ -187,9 +218,15 @@ void kafka_join_group(struct kafka_request *request)
     struct member_call call = {request, kafka_joiner(request)};
     bool is_new = message->member_id.n == 0;
     message->generation = -1;
-    message->error = take_step(&call, join);
+    message->error = take_step_with_topics(&call, join);
     if (message->error != KAFKA_OK) return;
     if (is_new) message->member_id = call.joiner.new_id;
+    if (call.joined != NULL) {
+        message->generation = call.joined->epoch;
+        message->protocol = call.joined->classic_protocol;
+        message->leader_id = BYTES_LIT("");
+        return;
+    }
     message->error = repeat_until_due(&call, await_generation);
     if (message->error != KAFKA_OK) {
         if (!is_new) return;
@@ -209,9 +246,14 @@ void kafka_join_group(struct kafka_request *request)
 static enum kafka_error await_assignment(struct group *group, void *ctx)
 {
     struct member_call *call = ctx;
-    enum kafka_error error = group_sync(group, &call->request->message);
-    call->seen = *group;
+    const struct kafka_message *message = &call->request->message;
+    enum kafka_error error = group->consumers != NULL ? mixed_group_sync(group->consumers, message, &call->synced)
+                                                      : group_sync(group, message);
     call->is_due = group->state != GROUP_ASSIGNING;
+    if (error == KAFKA_OK && group->consumers == NULL)
+        call->synced = (struct kafka_message){.protocol_type = group->protocol_type,
+                                              .protocol = group->protocol,
+                                              .assignment = group_find(group, message->member_id)->assignment};
     return error;
 }
 
@@ -221,19 +263,23 @@ void kafka_sync_group(struct kafka_request *request)
     struct member_call call = {request};
     message->error = repeat_until_due(&call, await_assignment);
     if (message->error != KAFKA_OK) return;
-    message->protocol_type = call.seen.protocol_type;
-    message->protocol = call.seen.protocol;
-    message->assignment = group_find(&call.seen, message->member_id)->assignment;
+    message->protocol_type = call.synced.protocol_type;
+    message->protocol = call.synced.protocol;
+    message->assignment = call.synced.assignment;
 }
 
 static enum kafka_error heartbeat(struct group *group, void *ctx)
 {
-    return group_heartbeat(group, &((struct member_call *)ctx)->request->message);
+    struct member_call *call = ctx;
+    call->names = (struct bytes){0};
+    if (!group_has_consumers(group)) return group_heartbeat(group, &call->request->message);
+    return has_topics(call, group) ? mixed_group_heartbeat(group->consumers, &call->request->message, call->topics)
+                                   : KAFKA_OK;
 }
 
 void kafka_heartbeat(struct kafka_request *request)
 {
-    request->message.error = take_step(&(struct member_call){request}, heartbeat);
+    request->message.error = take_step_with_topics(&(struct member_call){request}, heartbeat);
 }
 
 static enum kafka_error leave(struct group *group, void *ctx)

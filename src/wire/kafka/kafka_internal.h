@@ -10,6 +10,7 @@
 #include "topic/transaction.h"
 #include "wire/kafka/group.h"
 #include "wire/kafka/kafka_server.h"
+#include "wire/kafka/mixed_group.h"
 
 struct kafka_server {
     struct gathering *gatherings; /* topic/gathering.h */
@@ -30,6 +31,7 @@ enum login_step { LOGIN_NONE, LOGIN_PLAIN, LOGIN_BEARER, LOGIN_SCRAM_FIRST, LOGI
 struct kafka_login {
     enum login_step step; /* what the next token is */
     bool has_bare_tokens; /* after version 0 of the handshake, tokens come in frames without a header */
+    bool is_flexible;     /* the client has asked for the versions in the encoding that Kafka 2.4 brought */
     char user[FULL_ROLE_NAME_MAX + 1];
     struct scram scram;
     struct scram_verifier verifier;
@@ -110,6 +112,9 @@ int16_t kafka_group_error(enum status st);
 
 /* ---- kafka_consumer_groups.c ---- */
 
+bool kafka_may_mix_groups(const struct kafka_request *request); /* whether the cluster's version allows it */
+/* Those of the names, each with its length before it, that exist and that the user may read. */
+int16_t kafka_find_named_topics(struct kafka_request *request, struct bytes names, struct found_topics *out);
 /* For DescribeGroups: shows the group as if its members used the classic protocol. */
 void kafka_describe_as_classic(struct kafka_request *request, const struct consumer_group *group,
                                struct kafka_group *out);

@@ -287,7 +287,7 @@ const struct kafka_layout kafka_layouts[KAFKA_CALL_COUNT] = {
                        {MEMBER(epoch)}, {MEMBER(client_id)}, {MEMBER(host)}, {MEMBER(names), OF_BARE(kafka_name, name)},
                        {MEMBER(pattern), NULLABLE}, {STRUCT({MEMBER(topics), ASSIGNED({TOPIC(id)}, {TOPIC(name)})})},
                        {STRUCT({MEMBER(target_topics), ASSIGNED({TOPIC(id)}, {TOPIC(name)})})},
-                       {CONSTANT(1, 1), .since = 1})}, /* it uses the consumer protocol */
+                       {MEMBER(type), .since = 1})},
                    {GROUP(operations)})})},
 };
 /* clang-format on */

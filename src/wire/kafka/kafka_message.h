@@ -212,6 +212,7 @@ struct kafka_member {
     struct bytes rack, pattern;
     struct kafka_array names; /* kafka_name: the topics that it subscribes to */
     struct kafka_array topics, target_topics;
+    int8_t type; /* 0: it uses the classic protocol; 1: the consumer protocol */
 };
 
 struct kafka_group {

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/status.h"
 #include "wire/kafka/group.h"
+#include "wire/kafka/mixed_group.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -24,7 +25,7 @@ static void check_round_trips(struct arena *arena, const struct kafka_message *r
 static void act_as_consumer(struct group *group, const struct kafka_message *request)
 {
     struct consumer_topic topics[8];
-    struct consumer_heartbeat heartbeat = {request, BYTES_LIT("host"), 45000, .topics = topics};
+    struct consumer_heartbeat heartbeat = {request, BYTES_LIT("host"), 45000, .topics = topics, .may_convert = true};
     struct consumer_subscription subscription = {0};
     struct consumer_answer answer;
     const char *why;
@@ -40,6 +41,17 @@ static void act_as_consumer(struct group *group, const struct kafka_message *req
     if (group->consumers != NULL) consumer_group_describe(group->consumers);
 }
 
+static void act_as_classic_member(struct consumer_group *group, const struct kafka_message *request,
+                                  const struct group_joiner *joiner)
+{
+    struct bytes name = BYTES_LIT("t");
+    struct found_topics found = {&(struct consumer_topic){name.n, name, 4}, mixed_group_names(group, request).n != 0};
+    const struct consumer *member;
+    if (request->call == KAFKA_JOIN_GROUP) mixed_group_join(group, request, joiner, found, &member);
+    if (request->call == KAFKA_SYNC_GROUP) mixed_group_sync(group, request, &(struct kafka_message){0});
+    if (request->call == KAFKA_HEARTBEAT) mixed_group_heartbeat(group, request, found);
+}
+
 /* Returns the group as it is stored afterwards. */
 static struct bytes act(struct arena *arena, struct bytes stored, uint64_t now_ms, const struct kafka_message *request)
 {
@@ -49,6 +61,7 @@ static struct bytes act(struct arena *arena, struct bytes stored, uint64_t now_m
     ASSERT(group_decode(arena, stored, now_ms, &group));
     struct group_joiner joiner = {bytes_str(arena_printf(arena, "%llu", (unsigned long long)now_ms)), BYTES_LIT("host"),
                                   now_ms};
+    if (group_has_consumers(&group)) act_as_classic_member(group.consumers, request, &joiner);
     if (request->call == KAFKA_JOIN_GROUP) group_join(&group, request, &joiner, &generation);
     if (request->call == KAFKA_SYNC_GROUP) group_sync(&group, request);
     if (request->call == KAFKA_HEARTBEAT) group_heartbeat(&group, request);

@@ -3,6 +3,8 @@
 #include "data/clock.h"
 #include "wire/kafka/kafka_internal.h"
 
+#define STILL_WAITING_NS NS_PER_S
+
 enum { FILTERS_MAX = 1000 };
 
 static const char *const state_names[] = {[TRANSACTION_EMPTY] = "Empty",
@@ -107,10 +109,25 @@ void kafka_add_offsets_to_txn(struct kafka_request *request)
     if (request->message.error == KAFKA_OK) answer(request, &call, transaction_add(&call, &group, 1, &request->err));
 }
 
+/* A client closes a connection on which it has given up a request, so the close follows a late request at once. */
+static bool is_still_waiting(struct kafka_request *request)
+{
+    struct env *env = request->server->env;
+    for (uint64_t until_ns = env_now_ns(env) + STILL_WAITING_NS, now_ns; (now_ns = env_now_ns(env)) < until_ns;)
+        if (!kafka_sleep(request, until_ns - now_ns)) return false;
+    return kafka_sleep(request, NS_PER_MS); /* reads what has come while the node stood still */
+}
+
+/* Not all clients of the first versions send this call again (topic/transaction.c). The node does it for one that evidently still
+ * waits. It counts only if the producer has not been heard on another connection meanwhile. */
 void kafka_end_txn(struct kafka_request *request)
 {
     struct transaction_call call = kafka_transaction_call(request);
-    answer(request, &call, transaction_end(&call, request->message.commits, &request->err));
+    bool client_repeats = request->message.version >= 2 || request->login->is_flexible;
+    enum status st = transaction_end(&call, request->message.commits, &request->err);
+    if (st == ST_OK && call.verdict == VERDICT_SEND_AGAIN && !client_repeats && is_still_waiting(request))
+        st = transaction_end(&call, request->message.commits, &request->err);
+    answer(request, &call, st);
 }
 
 /* ---- administration ---- */

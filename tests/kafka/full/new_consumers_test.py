@@ -1,8 +1,8 @@
 """A recent librdkafka, from conda-forge, with group.protocol=consumer and with the classic protocol.
 
 A group of each protocol reads one topic, each member in a process of its own. Each node in turn is killed, and with
-it a member of each group. Then the groups swap their protocols. Both must read every acknowledged record, and end with
-all of them committed."""
+it a member of each group. Then the groups swap their protocols, a member at a time. Both must read every acknowledged
+record, and end with all of them committed."""
 # SPDX-License-Identifier: Apache-2.0
 # test-rotation: no, it installs programs from conda-forge
 import itertools
@@ -49,8 +49,10 @@ def produce(servers):
 def consume(servers, group, protocol):
     """An offset is stored for the next commit only after its record has been printed."""
     from confluent_kafka import KafkaException
+    cooperates = (group, protocol) == ("two", "classic")
+    assignor = {"partition.assignment.strategy": "cooperative-sticky"} if cooperates else {}
     consumer = new_consumer(servers, group, protocol,
-                            {"enable.auto.offset.store": False, "auto.commit.interval.ms": 500})
+                            {"enable.auto.offset.store": False, "auto.commit.interval.ms": 500} | assignor)
     consumer.subscribe(["numbers"])
     while not is_told_to_stop():
         if (record := consumer.poll(0.1)) is None:
@@ -111,7 +113,6 @@ def try_features(servers):
             for member in group.members} == {"a": 2, "b": 2}
     for kind, names in (ConsumerGroupType.CONSUMER, ["static"]), (ConsumerGroupType.CLASSIC, []):
         assert [listed.group_id for listed in admin.list_consumer_groups(types={kind}).result().valid] == names
-    assert "Inconsistent group protocol" in first_error(new_consumer(servers, "static", "classic"))
     assert "still used" in first_error(new_consumer(servers, "static", more={"group.instance.id": "b"}))
 
     producer = Producer(settings(servers) | {"transactional.id": "copier"})
@@ -152,7 +153,6 @@ class Client:
 def run_under_kills(cluster, command):
     from cluster import wait_until
     from consumer_protocol import describe
-    from kafka.protocol.admin import DescribeGroupsRequest
     from kafka.protocol.commit import OffsetFetchRequest
     from kafka_client import Connection
 
@@ -174,9 +174,6 @@ def run_under_kills(cluster, command):
         answer = Connection(cluster.port).call(OffsetFetchRequest[3](group, None))
         return sum(offset for _, partitions in answer.topics for _, offset, *_ in partitions)
 
-    def is_empty(group):
-        return Connection(cluster.port).call(DescribeGroupsRequest[0]([group])).groups[0][2] == "Empty"
-
     started, sent, read = [], set(), {"one": set(), "two": set()}
     protocols = {"one": "consumer", "two": "classic"}
     Connection(cluster.port).create("numbers", PARTITIONS)
@@ -194,12 +191,11 @@ def run_under_kills(cluster, command):
             print(f"all went on {time.monotonic() - killed:.1f} s after the kill of {node.address}", flush=True)
             node.start()
             cluster.wait_healthy()
-        for group, protocol in ("one", "classic"), ("two", "consumer"):
-            for member in members[group]:
-                member.stop()
-            wait_until(lambda: is_empty(group), "the group is empty")
-            members[group] = [start("consume", read[group], group, protocol) for _ in range(2)]
-        wait_caught_up()
+        for _ in range(2):
+            for group, protocol in ("one", "classic"), ("two", "consumer"):
+                members[group].pop(0).stop()
+                members[group].append(start("consume", read[group], group, protocol))
+            wait_caught_up()
         assert len(describe(Connection(cluster.port), "two")["members"]) == 2
         producer.stop()
         wait_until(lambda: all(read[group] == sent and committed(group) == len(sent) for group in read),
