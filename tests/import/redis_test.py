@@ -111,6 +111,35 @@ def from_file(move):
     assert_same(move.source, move.target)
 
 
+def with_templates(move):
+    """Redis 8.10 stores the names of fields once for several hashes. Redis 8.12 has sets whose members expire."""
+    file = move.save()
+    listpack = b"\x0e\x0e\0\0\0\3\0" + b"\7\1\x81x\2\5\1\xff"
+    file.write_bytes(b"REDIS0017\xf2\7\2\1a\1b\xfe\0" + b"\x1e\3one" + listpack + b"\x23\3set" + bytes(8) + b"\1\1\1m"
+                     + b"\xf1\x20\3two\7\1y\1z\xff" + bytes(8))
+    move.address = str(file)
+    assert '"set" of database 0: members of the set expire' in move.run("--skip-refused")
+    assert [move.target("HMGET", key, "a", "b") for key in ("one", "two")] == [[b"x", b"5"], [b"y", b"z"]]
+
+
+def with_long_commands(move):
+    many = range(70000)
+    do(move.source, "CONFIG SET repl-ping-replica-period 3600 repl-backlog-size 16mb")  # no PING moves the offset
+    move.run("--no-follow")
+    move.source("SADD", "set", *many)
+    move.source("ZADD", "zset", "GT", *many)
+    move.run("--no-follow")
+    record = move.target("GET", "cairn:import").split()
+    move.source("RPUSH", "list", *many)
+    # What a run leaves that is killed after two pieces of that command.
+    move.target("RPUSH", "list", *many[:16000])
+    record[OFFSET + 2] = b"%d" % (int(record[OFFSET]) + 2)
+    move.target("SET", "cairn:import", b" ".join(record))
+    move.run("--no-follow")
+    move.run("--cutover")
+    assert_same(move.source, move.target)
+
+
 def abandoned(move):
     do(move.source, "SET timed 1 EX 9000")
     move.run("--no-follow")
@@ -131,7 +160,7 @@ def abandoned(move):
 with Cluster(sys.argv[1]) as cluster:
     outsider = Connection(cluster.port)
     do(outsider, "SET outsider 1; SELECT 3; SET outsider 1")
-    for case in as_replica, with_functions, with_gap, by_scan, from_file, abandoned:
+    for case in as_replica, with_functions, with_gap, by_scan, from_file, with_templates, with_long_commands, abandoned:
         with move_from(cluster.nodes[0], "redis-server", "--databases", "20") as current:
             case(current)
     assert outsider("KEYS", "*") == [b"outsider"]

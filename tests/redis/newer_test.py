@@ -43,6 +43,38 @@ class Newer(unittest.TestCase):
             redis("FLUSHALL")
             carry(self.at[2], redis)
 
+    def restored(self, body, version, *reading):
+        self.assertEqual(self.cairn("RESTORE", "newest", 0, payload(body, version), "REPLACE"), b"OK")
+        return self.cairn(reading[0], "newest", *reading[1:])
+
+    def test_forms_of_the_newest_redis(self):
+        def string(data):
+            return b"\x80" + len(data).to_bytes(4, "big") + data
+
+        def listpack(elements):
+            return string((len(elements) + 7).to_bytes(4, "little") + b"\xff\xff" + elements + b"\xff")
+
+        names, values = listpack(b"\x81a\2\x81b\2"), listpack(b"\7\1\x81x\2\5\1")
+        for body in b"\x1d\0" + names + values, b"\x1d\1\2\1a\1b" + values, b"\x1f\0" + names + b"\1x\xc0\5":
+            self.assertEqual(self.restored(body, 15, "HMGET", "a", "b"), [b"x", b"5"])
+        roaring = bytes.fromhex("0100000000000000 00000000 3a300000 01000000 00000100 10000000 00000900")
+        self.assertEqual(self.restored(b"\x21\3" + string(roaring), 17, "GET"), b"\x80\x40\0")
+        for size in b"\x7f\xff", b"\0\xff\xff":  # two ways to say that an element has 16,383 bytes
+            element = b"\xf0" + (16378).to_bytes(4, "little") + b"e" * 16378 + size
+            self.assertEqual(self.restored(b"\x12\1\2" + listpack(element + b"\7\1"), 14, "LINDEX", 1), b"7")
+
+        def document(cbor):
+            return b"\7\x81" + bytes.fromhex("45e25238df912c04") + b"\5" + string(bytes.fromhex(cbor)) + b"\0"
+
+        for cbor, text in [("a2 6161 84 01 20 f6 f5 6162 63 220a5c", r'{"a":[1,-1,null,true],"b":"\"\n\\"}'),
+                           ("83 f93c00 fb3fb999999999999a 3b7fffffffffffffff", "[1.0,0.1,-9223372036854775808]"),
+                           ("83 d848 42 ff05 d845 42 0001 d856 48 9a9999999999b93f", "[[-1,5],[256],[0.1]]"),
+                           ("83 d855 44 9a99993e d854 42 662e da00010000 42 cd3d", "[[0.3],[0.1],[0.1]]")]:
+            self.assertEqual(self.restored(document(cbor), 14, "JSON.GET").decode(), text)
+        for body in (*map(document, ["82 01", "a1 01 01", "d845 41 00", "9f ff", "01 01"]), b"\x1e" + values,
+                     b"\x1d\1\1\1a" + values, b"\x1d\1\3\1a\1b\1c" + values, b"\x21\1\1x"):
+            self.assertIn("Bad data", self.cairn("RESTORE", "bad", 0, payload(body, 15)))
+
     def test_options_of_restore(self):
         text, cairn = payload(b"\0\2hi"), self.cairn
         self.assertEqual([cairn("RESTORE", "k", FAR, text, "ABSTTL"), cairn("DUMP", "k")], [b"OK", text])

@@ -205,6 +205,9 @@ static void test_commands_cover_the_door(void **state)
                                        "replconf",
                                        "sync", /* tests/import: its reply is a file */
                                        "acl",
+                                       "module",
+                                       "module|list",
+                                       "module|help", /* tests/reach: Cairn lists what it has built in */
                                        "pubsub",
                                        "script",
                                        "function",

@@ -30,6 +30,8 @@ def follow(move, more="PING"):
     source = move.source
     fill_all(source)
     do(source, "HEXPIRE hash 9000 FIELDS 2 0 7; HSETEX small EX 9000 FIELDS 1 a 1")
+    do(source, "CONFIG SET list-max-listpack-size -5")
+    source("RPUSH", "boundary", "e" * 16378, "next")  # the element has 16,383 bytes, which versions encode differently
     move.run("--no-follow")
     do(source, f"{CHANGES};{NEWER};{more}")
     source("RESTORE", "restored", 9_000_000, source("DUMP", "small"))

@@ -1,6 +1,7 @@
 /* cmd_door_rows.c - the rows of the commands that have no op.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/resp/cmd/cmd_door.h"
+#include "wire/resp/cmd/cmd_module.h"
 #include "wire/resp/cmd/cmd_sentinel.h"
 #include "wire/resp/command_row.h"
 #include "wire/resp/resp_txn.h"
@@ -113,8 +114,12 @@ const struct command commands_door[] = {
     DOOR_ROW("sentinel|slaves", 3, CLUSTER, COMMAND_NEEDS_CATALOG, NO_KEYS, ANY_USER, NO_SCRIPT, cmd_sentinel_replicas),
     DOOR_ROW("sentinel|sentinels", 3, CLUSTER, COMMAND_NEEDS_CATALOG, NO_KEYS, ANY_USER, NO_SCRIPT,
              cmd_sentinel_sentinels),
+    DOOR_ROW("sentinel|ckquorum", 3, CLUSTER, COMMAND_NEEDS_CATALOG, NO_KEYS, ANY_USER, NO_SCRIPT, cmd_sentinel_quorum),
     DOOR_ROW("sentinel|myid", 2, CLUSTER, COMMAND_NEEDS_CATALOG, NO_KEYS, ANY_USER, NO_SCRIPT, cmd_cluster_myid),
     DOOR_ROW("sentinel|help", 2, CLUSTER, 0, NO_KEYS, ANY_USER, NO_SCRIPT, cmd_help),
+    CONTAINER_ROW("module", SERVER),
+    DOOR_ROW("module|list", 2, SERVER, 0, NO_KEYS, ANY_USER, NO_SCRIPT, cmd_module_list),
+    DOOR_ROW("module|help", 2, SERVER, 0, NO_KEYS, ANY_USER, NO_SCRIPT, cmd_help),
     CONTAINER_ROW("xgroup", STREAM),
     DOOR_ROW("xgroup|help", 2, STREAM, 0, NO_KEYS, ANY_USER, NO_SCRIPT, cmd_help),
     CONTAINER_ROW("xinfo", STREAM),

@@ -93,7 +93,14 @@ static const char *const config_help[] = {
     "    Prints this help.",
     NULL,
 };
+static const char *const module_help[] = {
+    "LIST", "    Return the modules whose commands are built in. No other can be loaded.",
+    "HELP", "    Print this help.",
+    NULL,
+};
 static const char *const sentinel_help[] = {
+    "CKQUORUM <name>",
+    "    Check that a majority of the nodes is alive.",
     "GET-MASTER-ADDR-BY-NAME <name>",
     "    Return the host and port of the node that clients should use.",
     "MASTER <name>",
@@ -305,7 +312,7 @@ static const struct {
                   {"xinfo", "XINFO", xinfo_help},          {"pubsub", "PUBSUB", pubsub_help},
                   {"script", "SCRIPT", script_help},       {"slowlog", "SLOWLOG", slowlog_help},
                   {"memory", "MEMORY", memory_help},       {"acl", "ACL", acl_help},
-                  {"function", "FUNCTION", function_help}};
+                  {"function", "FUNCTION", function_help}, {"module", "MODULE", module_help}};
 
 void cmd_help(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {

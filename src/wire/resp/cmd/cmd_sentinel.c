@@ -144,6 +144,21 @@ void cmd_sentinel_masters(struct resp_conn *c, const struct bytes *argv, size_t 
     put_instance(c, out, &map, master, AS_MASTER, master);
 }
 
+/* Each node is a Sentinel, and the quorum is their majority. */
+void cmd_sentinel_quorum(struct resp_conn *c, const struct bytes *argv, size_t argc)
+{
+    struct gate_map map;
+    size_t usable = 0;
+    if (find_master(c, argv, argc, &map) == NULL) return;
+    for (size_t i = 0; i < map.node_count; i++) usable += is_alive(&map.nodes[i]);
+    if (usable > map.node_count / 2)
+        buf_printf(resp_conn_out(c), "+OK %zu usable Sentinels. Quorum and failover authorization can be reached\r\n",
+                   usable);
+    else
+        resp_put_errorf(resp_conn_out(c), "NOQUORUM %zu usable Sentinels. A failover needs a majority of the %zu nodes",
+                        usable, map.node_count);
+}
+
 static void list_others(struct resp_conn *c, const struct bytes *argv, size_t argc, enum instance_role role)
 {
     struct gate_map map;

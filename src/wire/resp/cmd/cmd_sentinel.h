@@ -9,6 +9,7 @@
 
 void cmd_sentinel_address(struct resp_conn *c, const struct bytes *argv, size_t argc);
 void cmd_sentinel_masters(struct resp_conn *c, const struct bytes *argv, size_t argc); /* and MASTER */
+void cmd_sentinel_quorum(struct resp_conn *c, const struct bytes *argv, size_t argc);
 void cmd_sentinel_replicas(struct resp_conn *c, const struct bytes *argv, size_t argc);
 void cmd_sentinel_sentinels(struct resp_conn *c, const struct bytes *argv, size_t argc);
 

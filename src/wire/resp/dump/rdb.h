@@ -59,9 +59,19 @@ enum rdb_type {
     RDB_HASH_DEADLINES_LISTPACK = 25,
     RDB_STREAM_PRODUCERS = 26, /* and with idempotent producers */
     RDB_STREAM_RETURNED = 27,  /* and with entries that consumers have given back */
+    /* Hashes that share the names of their fields, as a template. In a file they name it by a number. */
+    RDB_HASH_TEMPLATE_LISTPACK = 29,
+    RDB_HASH_NUMBERED_TEMPLATE_LISTPACK = 30,
+    RDB_HASH_TEMPLATE = 31,
+    RDB_HASH_NUMBERED_TEMPLATE = 32,
+    RDB_BITMAP = 33,
+    RDB_SET_DEADLINES_LISTPACK = 34,
+    RDB_SET_DEADLINES = 35,
 };
 /* A module's value begins with its type's name and version, here "ReJSON-RL" and 3. Tagged numbers and strings follow. */
-#define RDB_JSON_MODULE UINT64_C(0x45e25238df912c03)
+#define RDB_JSON_MODULE        UINT64_C(0x45e25238df912c03)
+#define RDB_BINARY_JSON_MODULE (RDB_JSON_MODULE + 1) /* version 4: see json_cbor.h */
+static inline bool rdb_is_json_module(uint64_t id) { return id == RDB_JSON_MODULE || id == RDB_BINARY_JSON_MODULE; }
 enum rdb_module_tag { RDB_TAG_END, RDB_TAG_SIGNED, RDB_TAG_UNSIGNED, RDB_TAG_FLOAT, RDB_TAG_DOUBLE, RDB_TAG_STRING };
 enum { RDB_FOOTER_BYTES = 10, RDB_ENTRY_DELETED = 1, RDB_ENTRY_SAME_FIELDS = 2 };
 
@@ -91,6 +101,8 @@ enum { RDB_PIECE_ITEMS = 1024, RDB_PIECE_BYTES = 256 << 10 };
 struct rdb_pieces {
     void (*take)(void *ctx, const struct rdb_value *piece);
     void *ctx;
+    /* Of a file: gives the count and the names of a template's fields, and whatever follows them. Empty if there is no such template. */
+    struct bytes (*find_template)(void *ctx, uint64_t number);
 };
 /* Takes one value off `in`; `out` is its last piece. It passes over a value that is too large or unsupported, if it can: `in` has
  * then not failed. */

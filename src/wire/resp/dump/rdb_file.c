@@ -4,6 +4,8 @@
 
 enum opcode {
     OPCODE_FIRST = 240, /* below it are the types of values */
+    OPCODE_NO_EVICTION = 241,
+    OPCODE_TEMPLATE = 242,
     OPCODE_SLOT_SIZES = 244,
     OPCODE_FUNCTIONS = 245,
     OPCODE_MODULE_DATA = 247,
@@ -23,6 +25,7 @@ void rdb_file_deinit(struct rdb_file *file)
     rdb_value_deinit(&file->entry.value);
     buf_deinit(&file->name);
     buf_deinit(&file->scratch);
+    map_deinit(&file->templates);
 }
 
 static void count_progress(struct rdb_file *file, size_t bytes)
@@ -47,12 +50,19 @@ static void relay_piece(void *ctx, const struct rdb_value *piece)
     count_progress(relay->file, piece->items.n);
 }
 
+static struct bytes find_template(void *ctx, uint64_t number)
+{
+    const struct rdb_file *file = ((struct relay *)ctx)->file;
+    const uint8_t *fields = number != UINT64_MAX ? map_get(&file->templates, number + 1) : NULL;
+    return fields != NULL ? bytes_of(fields, (size_t)(file->all.p + file->all.n - fields)) : (struct bytes){0};
+}
+
 static enum rdb_outcome take_value(struct rdb_file *file, struct reader *in, const struct rdb_pieces *to,
                                    struct rdb_value *out)
 {
     struct relay relay = {file, to};
-    return rdb_take_value(in, file->value_type, file->version, file->limits, &(struct rdb_pieces){relay_piece, &relay},
-                          out);
+    return rdb_take_value(in, file->value_type, file->version, file->limits,
+                          &(struct rdb_pieces){relay_piece, &relay, find_template}, out);
 }
 
 void rdb_file_pieces(struct rdb_file *file, const struct rdb_pieces *pieces)
@@ -94,7 +104,7 @@ static enum status take_key(struct rdb_file *file, struct reader *in, uint8_t ty
     file->value_type = type;
     file->value_at = *in;
     struct reader ahead = *in;
-    if (type == RDB_MODULE && rdb_take_length(&ahead) != RDB_JSON_MODULE) {
+    if (type == RDB_MODULE && !rdb_is_json_module(rdb_take_length(&ahead))) {
         skip_module_data(file, in, entry->module);
         entry->outcome = RDB_UNSUPPORTED;
         return ST_OK;
@@ -129,6 +139,16 @@ static void take_property(struct rdb_file *file, struct reader *in)
     if (names_database && !bytes_to_u64(value, &file->stream_database)) file->stream_database = 0;
 }
 
+static void take_template(struct rdb_file *file, struct reader *in)
+{
+    uint64_t number = rdb_take_length(in);
+    const uint8_t *fields = in->p;
+    for (uint64_t left = rdb_take_length(in); left != 0 && !in->failed; left--) take_text(file, in);
+    in->failed |= number == UINT64_MAX;
+    if (!in->failed && map_get(&file->templates, number + 1) == NULL)
+        map_set(&file->templates, number + 1, (void *)fields);
+}
+
 /* Takes what stands between entries, or before a key. False: the opcode is something else. */
 static bool take_prefix(struct rdb_file *file, struct reader *in, uint8_t opcode)
 {
@@ -138,6 +158,8 @@ static bool take_prefix(struct rdb_file *file, struct reader *in, uint8_t opcode
     case OPCODE_DATABASE: file->next.database = rdb_take_length(in); break;
     case OPCODE_PROPERTY: take_property(file, in); break;
     case OPCODE_MODULE_DATA: skip_module_data(file, in, module); break;
+    case OPCODE_TEMPLATE: take_template(file, in); break;
+    case OPCODE_NO_EVICTION: break;
     case OPCODE_IDLE_TIME: rdb_take_length(in); break;
     case OPCODE_FREQUENCY: reader_u8(in); break;
     case OPCODE_SIZES:

@@ -8,6 +8,7 @@
 #ifndef CAIRN_WIRE_RESP_DUMP_RDB_FILE_H
 #define CAIRN_WIRE_RESP_DUMP_RDB_FILE_H
 
+#include "base/map.h"
 #include "wire/resp/dump/rdb.h"
 
 enum {
@@ -47,6 +48,8 @@ struct rdb_file {
     struct reader value_at;
     size_t unreported_bytes;
     struct buf name, scratch;
+    struct map
+        templates; /* by their numbers plus 1: where they lie in `all`. They stand before the keys that use them */
 };
 
 void rdb_file_deinit(struct rdb_file *file);

@@ -6,14 +6,16 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "format/roaring.h"
 #include "model/kv/stream/kv_build_stream.h"
 #include "model/kv/types/kv_json.h"
 #include "model/view/row_tree.h"
 #include "wire/resp/command_build.h"
+#include "wire/resp/dump/json_cbor.h"
 #include "wire/resp/dump/rdb.h"
 #include "wire/resp/json/json_apply.h"
 
-enum { REDIS_VERSION_MAX = 14, VALKEY_VERSION = 80, NUMBER_TEXT_MAX = 24 };
+enum { REDIS_VERSION_MAX = 17, VALKEY_VERSION = 80, NUMBER_TEXT_MAX = 24 };
 
 struct parser {
     struct reader in;
@@ -189,7 +191,10 @@ static struct bytes listpack_element(struct source *s)
 {
     size_t before = reader_left(&s->in);
     struct bytes content = listpack_content(s);
-    reader_bytes(&s->in, rdb_back_length_bytes(before - reader_left(&s->in)));
+    size_t size = before - reader_left(&s->in), width = rdb_back_length_bytes(size);
+    /* A size such as 16,383 fits into one byte less than most versions give it. Redis 8.8 to 8.10 leave that leading zero out. */
+    bool is_compact = size + 1 == (size_t)1 << 7 * (width - 1) && reader_left(&s->in) != 0 && *s->in.p != 0;
+    reader_bytes(&s->in, width - is_compact);
     return content;
 }
 
@@ -297,6 +302,73 @@ static void take_collection(struct parser *p, enum rdb_type type, enum packing p
         end_item(p);
     }
     require(p, p->value->count_before + p->value->count != 0);
+}
+
+/* ---- the forms of Redis 8.10 and later ---- */
+
+static void take_values(struct source *values, struct source *fields, uint64_t count)
+{
+    struct parser *p = values->parser;
+    for (; going(p) && (fields->packing == UNPACKED ? count-- != 0 : has_more(fields)); end_item(p)) {
+        keep(p, &p->value->items, take_element(fields), KV_KEY_MAX);
+        keep(p, &p->value->items, take_element(values), UINT64_MAX);
+        buf_put_u64(&p->value->items, 0);
+        p->value->count++;
+        require(p, going(fields->parser));
+    }
+    require(p, going(fields->parser) && p->value->count_before + p->value->count != 0 &&
+                   (values->packing == UNPACKED || !has_more(values)));
+}
+
+/* The names stand before all values, so a second parser reads them. A listpack of values begins with its template's number. */
+static void take_templated_hash(struct parser *p, enum rdb_type type, enum packing packing)
+{
+    enum { NAMES_PACKED, NAMES_PLAIN };
+    bool is_numbered = type == RDB_HASH_NUMBERED_TEMPLATE || type == RDB_HASH_NUMBERED_TEMPLATE_LISTPACK;
+    uint64_t form = is_numbered ? NAMES_PLAIN : take_length(p);
+    struct parser names = {.in = p->in, .limits = p->limits};
+    require(p, form <= NAMES_PLAIN);
+    for (uint64_t left = is_numbered ? 0 : form == NAMES_PACKED ? 1 : take_length(p); left != 0 && going(p); left--)
+        take_string(p);
+    struct source values = packing == UNPACKED ? (struct source){p} : open_packed(p, packing);
+    uint64_t number = packing != UNPACKED ? (uint64_t)take_number(&values) : is_numbered ? take_length(p) : 0;
+    if (is_numbered) {
+        bool is_in_file = p->pieces != NULL && p->pieces->find_template != NULL;
+        names.in = reader_of(is_in_file ? p->pieces->find_template(p->pieces->ctx, number) : (struct bytes){0});
+    }
+    struct source fields = form == NAMES_PACKED ? open_packed(&names, LISTPACK) : (struct source){&names};
+    take_values(&values, &fields, form == NAMES_PACKED ? 0 : take_length(&names));
+    buf_deinit(&names.string);
+    buf_deinit(&names.packed);
+}
+
+/* It becomes a string, in which the first bit is the highest of its byte. */
+static void take_bitmap(struct parser *p)
+{
+    uint64_t size = take_length(p), members;
+    struct bytes set = take_string(p);
+    struct buf *out = &p->value->items;
+    p->value->count = 1;
+    if (size > MIN(p->limits.value_bytes_max, p->limits.bytes_max)) refuse(p, RDB_TOO_LARGE);
+    if (!going(p) || p->refusal != RDB_OK || size == 0) return;
+    memset(buf_extend(out, size), 0, size);
+    require(p, roaring_read(set, (struct bit_window){0, 8 * size, out->p}, &members));
+    for (size_t i = 0; i < size; i++) {
+        unsigned reversed = 0;
+        for (unsigned bits = out->p[i], bit = 0x80; bits != 0; bits >>= 1, bit >>= 1) reversed |= bits & 1 ? bit : 0;
+        out->p[i] = (uint8_t)reversed;
+    }
+}
+
+/* The members of Cairn's sets do not expire. */
+static void skip_set_with_deadlines(struct parser *p, enum packing packing)
+{
+    refuse(p, RDB_UNSUPPORTED);
+    reader_u64(&p->in);
+    for (uint64_t left = packing == UNPACKED ? take_length(p) : 1; left != 0 && going(p); left--) {
+        if (packing == UNPACKED) take_length(p);
+        take_string(p);
+    }
 }
 
 /* ---- streams ---- */
@@ -467,11 +539,18 @@ static void take_stream(struct parser *p, enum rdb_type type)
 
 static void take_json(struct parser *p)
 {
-    if (take_length(p) != RDB_JSON_MODULE) fail(p, RDB_UNSUPPORTED);
+    uint64_t module = take_length(p);
+    if (!rdb_is_json_module(module)) fail(p, RDB_UNSUPPORTED);
     require(p, take_length(p) == RDB_TAG_STRING);
     struct bytes text = take_string(p);
     uint64_t bytes_max = MIN(p->limits.value_bytes_max, KV_JSON_BYTES_MAX);
-    if (text.n > bytes_max) refuse(p, RDB_TOO_LARGE);
+    enum rdb_outcome outcome = text.n > bytes_max ? RDB_TOO_LARGE : RDB_OK;
+    if (module == RDB_BINARY_JSON_MODULE && going(p) && p->refusal == RDB_OK) {
+        outcome = json_from_cbor(text, 2 * bytes_max, &p->packed); /* its numbers get shorter yet */
+        text = buf_view(&p->packed);
+    }
+    if (outcome == RDB_BAD_DATA) fail(p, outcome);
+    else if (outcome != RDB_OK) refuse(p, outcome);
     else if (going(p) && !json_normalize(text, bytes_max, &p->value->items)) refuse(p, RDB_UNSUPPORTED);
     require(p, take_length(p) == RDB_TAG_END);
     p->value->count = 1;
@@ -507,6 +586,13 @@ static const struct form {
     [RDB_STREAM_ACTIVE] = {KV_STREAM},
     [RDB_STREAM_PRODUCERS] = {KV_STREAM},
     [RDB_STREAM_RETURNED] = {KV_STREAM},
+    [RDB_HASH_TEMPLATE_LISTPACK] = {KV_HASH, LISTPACK},
+    [RDB_HASH_NUMBERED_TEMPLATE_LISTPACK] = {KV_HASH, LISTPACK},
+    [RDB_HASH_TEMPLATE] = {KV_HASH},
+    [RDB_HASH_NUMBERED_TEMPLATE] = {KV_HASH},
+    [RDB_BITMAP] = {KV_STRING},
+    [RDB_SET_DEADLINES_LISTPACK] = {KV_TYPE_SET, LISTPACK},
+    [RDB_SET_DEADLINES] = {KV_TYPE_SET},
 };
 
 /* Redis and Valkey give different meanings to the numbers from RDB_HASH_DEADLINES_VALKEY on. */
@@ -530,6 +616,12 @@ static void take_value(struct parser *p, uint8_t type, uint16_t version)
         take_stream(p, type);
     } else if (out->type == KV_TYPE_JSON) {
         take_json(p);
+    } else if (type >= RDB_SET_DEADLINES_LISTPACK) {
+        skip_set_with_deadlines(p, forms[type].packing);
+    } else if (type == RDB_BITMAP) {
+        take_bitmap(p);
+    } else if (type >= RDB_HASH_TEMPLATE_LISTPACK) {
+        take_templated_hash(p, type, forms[type].packing);
     } else if (out->type != KV_STRING) {
         take_collection(p, type, forms[type].packing);
     } else {
