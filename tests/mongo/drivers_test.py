@@ -89,6 +89,12 @@ def check_monitoring(db):
     db.c.insert_many([{"_id": i, "a": i % 10} for i in range(100)])
     assert admin.command("serverStatus")["opcounters"]["insert"] >= inserted + 100
     db.c.create_index("a")
+    assert len(list(db.c.find(batch_size=40))) == 100 and db.other.insert_one({})
+    timed = db.c.aggregate([{"$collStats": {"latencyStats": {"histograms": True}}}]).next()["latencyStats"]
+    same([timed[kind]["ops"] for kind in ("reads", "writes", "commands", "transactions")], [3, 1, 1, 0])
+    least = sum(bucket["micros"] * bucket["count"] for bucket in timed["reads"]["histogram"])
+    assert 0 < least <= timed["reads"]["latency"] < 2 * least + 6, timed
+    db.other.drop()
     stats = db.command("collStats", "c")
     same((stats["count"], stats["size"], list(stats["indexSizes"])), (100, 2100, ["_id_", "a_1"]))
     same([db.command("dbStats")[name] for name in ("collections", "objects", "indexes")], [1, 100, 2])

@@ -437,6 +437,7 @@ struct collection *mongo_open_in(struct mongo_command *command, const char *data
     } else {
         collection = collection_open(context, command->table, database, bson_text(target), writing);
     }
+    if (command->collection_id == 0) command->collection_id = mongo_collection_id(collection);
     collection_use_collation(collection, bson_get(body, "collation"));
     collection_hint(collection, bson_get(body, "hint"));
     if (variables.type != BSON_MISSING && expression_check(context, variables))

@@ -29,6 +29,7 @@ struct cursor {
     struct spool *results; /* NULL: it is a find that reads on, with the fields below */
     struct buf find;
     uint64_t collection_id;
+    uint64_t counted_id;   /* mongo_command.collection_id of the command that made it */
     struct buf place;      /* a document with the last _id */
     struct buf candidates; /* of struct scan_place */
     struct bytes candidates_left;
@@ -96,6 +97,7 @@ static struct cursor *cursor_new(struct mongo_command *command)
     cursor->role_id = command->principal.role_id;
     cursor->session = hash64(command_field(command, "lsid").data, 0);
     cursor->pinned_to = command->pinned_to;
+    cursor->counted_id = command->collection_id;
     cursor->idle_ns_max = bson_is_true(command_field(command, "noCursorTimeout")) ? SESSION_IDLE_NS : IDLE_NS;
     cursor->database = mem_strdup(command->message.database);
     cursor->collection = mem_strdup(*collection != 0 ? collection
@@ -468,6 +470,7 @@ void mongo_watch(struct mongo_command *command)
 void mongo_get_more(struct mongo_command *command)
 {
     struct cursor *cursor = cursor_take(command, bson_first(command->message.body).value);
+    if (cursor != NULL) command->collection_id = cursor->counted_id;
     if (cursor == NULL)
         doc_fail(&command->context, DOC_CURSOR_NOT_FOUND, "cursor id not found%s",
                  command->pinned_to != 0 ? "" : ". Behind a load balancer, connect with loadBalanced=true");

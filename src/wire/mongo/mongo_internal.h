@@ -32,6 +32,8 @@ struct mongo_server {
     struct map cursors;      /* by id */
     struct map transactions; /* by a hash of the session's id and the user */
     struct collection_cache cache;
+    struct list counted; /* this and the next: see mongo_latencies.c */
+    struct map counted_by_id;
     struct mongo_server *of_default; /* that of the default project */
     struct map keepers;              /* see mongo_kept.c */
     size_t cursor_files;             /* the cursors that have a temporary file */
@@ -76,6 +78,7 @@ struct mongo_command {
     uint32_t operation_id;
     uint64_t began_ns;
     uint64_t waited_ns;             /* for new data */
+    uint64_t collection_id;         /* of the first collection that it has opened; 0: none */
     const char *shape;              /* its text without values */
     struct backend_request *listed; /* on the shard that runs it */
 };
@@ -211,6 +214,11 @@ void mongo_get_log(struct mongo_command *command);
 void mongo_client_address(struct mongo_command *command);
 void mongo_start_session(struct mongo_command *command);
 
+/* 0 unless it exists and has documents of its own. */
+static inline uint64_t mongo_collection_id(const struct collection *collection)
+{
+    return collection->exists && !collection->is_view ? collection->indexes[0].id : 0;
+}
 struct bson mongo_collection_sizes(struct collection *collection, struct bson scale);
 /* The bytes of its documents and their keys. Returns false, having read little more, if they exceed the maximum. */
 bool mongo_database_bytes(struct mongo_command *command, const char *database, uint64_t bytes_max, uint64_t *out);

@@ -4,6 +4,7 @@
 #include "document/aggregate.h"
 #include "document/value/spool.h"
 #include "wire/mongo/mongo_internal.h"
+#include "wire/mongo/mongo_latencies.h"
 
 /* ---- count ---- */
 
@@ -80,10 +81,13 @@ static struct bson collection_statistics(struct mongo_command *command, struct c
     struct doc_context *context = &command->context;
     struct doc_builder stats = doc_begin(context, BSON_DOCUMENT);
     struct bson storage = bson_get(options, "storageStats");
-    doc_check_fields(context, options, "$collStats", "storageStats count");
-    if (bson_count(options) != 0) mongo_require_existing(collection);
+    doc_check_fields(context, options, "$collStats", "storageStats count latencyStats");
+    struct bson latencies = bson_get(options, "latencyStats");
+    if (bson_count(options) > (latencies.type != BSON_MISSING)) mongo_require_existing(collection);
     doc_put_text(&stats, "ns", arena_printf(&context->arena, "%s.%s", collection->database, collection->name));
     doc_put(&stats, "localTime", doc_wide(context, BSON_DATE, (int64_t)context->now_ms));
+    if (latencies.type != BSON_MISSING)
+        doc_put(&stats, "latencyStats", mongo_latencies_of(command, collection, latencies));
     if (storage.type != BSON_MISSING)
         doc_put(&stats, "storageStats", mongo_collection_sizes(collection, bson_get(storage, "scale")));
     if (bson_get(options, "count").type != BSON_MISSING)

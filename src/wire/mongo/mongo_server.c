@@ -9,6 +9,7 @@
 #include "env/stall.h"
 #include "wire/admission.h"
 #include "wire/mongo/mongo_internal.h"
+#include "wire/mongo/mongo_latencies.h"
 #include "wire/timed_request.h"
 
 #define POLL_NS  (100 * NS_PER_MS)
@@ -58,6 +59,7 @@ static void job_run(struct mongo_job *job)
     job->is_on_data = mongo_command_is_on_data(&job->command);
     if (job->is_on_data && strcmp(job->command.name, "getMore") != 0)
         timed_request_end(&timed, label_of(&job->command));
+    mongo_latencies_add(&job->command, env_now_ns(job->command.server->env) - timed.began_ns - job->command.waited_ns);
     struct bson reply = mongo_command_reply(&job->command);
     job->command.message.repeats &= doc_ok(&job->command.context);
     mongo_reply_put(&job->output, &job->command.message, reply);
@@ -297,6 +299,7 @@ struct mongo_server *mongo_server_new(const struct mongo_server_options *options
     struct data *of_default = data_of_default_project(options->data);
     server->of_default = options->data == of_default ? server : data_servers(of_default)->mongo;
     list_init(&server->running);
+    list_init(&server->counted);
     server->began_ns = env_now_ns(server->env);
     env_timer_init(data_loop(options->data), &server->sweep_timer, on_sweep);
     if (options->shard == 0) document_upkeep_start(options->data);
@@ -310,6 +313,7 @@ void mongo_server_free(struct mongo_server *server)
     mongo_transactions_expire(server, UINT64_MAX);
     collection_cache_clear(&server->cache);
     map_deinit(&server->cursors);
+    mongo_latencies_clear(server);
     map_deinit(&server->transactions);
     map_deinit(&server->keepers);
     mem_free(server);
