@@ -18,6 +18,8 @@ function addresses(nodes) {
 function variables({ user, password = 'PASSWORD', key = 'KEY', secret = 'SECRET' }, nodes) {
   const all = addresses(nodes), host = location.hostname.replace(/^\[|\]$/g, ''), endpoint = `${location.protocol}//${address}`;
   const url = (scheme, hosts, rest) => `${scheme}://${encodeURIComponent(user)}:${password}@${hosts}/${rest}`;
+  const project = user.split('~')[1], isAddress = /:|^[0-9.]+$/.test(host);
+  const files = project ? `${endpoint}/_project/${project}${isAddress ? '' : `.${host}`}` : endpoint;
   const database = isSecure ? 'cairn?sslmode=verify-full' : 'cairn';
   return {
     PostgreSQL: { DATABASE_URL: url('postgresql', address, database), DATABASE_NODES_URL: url('postgresql', all, database), PGHOST: host,
@@ -29,7 +31,7 @@ function variables({ user, password = 'PASSWORD', key = 'KEY', secret = 'SECRET'
     Kafka: { KAFKA_BOOTSTRAP_SERVERS: all, KAFKA_SECURITY_PROTOCOL: isSecure ? 'SASL_SSL' : 'SASL_PLAINTEXT', KAFKA_SASL_MECHANISM: 'SCRAM-SHA-256',
       KAFKA_SASL_USERNAME: user, KAFKA_SASL_PASSWORD: password },
     'S3 and DynamoDB': { AWS_ACCESS_KEY_ID: key, AWS_SECRET_ACCESS_KEY: secret, AWS_REGION: 'us-east-1', AWS_DEFAULT_REGION: 'us-east-1',
-      AWS_ENDPOINT_URL: endpoint, AWS_ENDPOINT_URL_S3: endpoint, AWS_ENDPOINT_URL_DYNAMODB: endpoint },
+      AWS_ENDPOINT_URL: files, AWS_ENDPOINT_URL_S3: files, AWS_ENDPOINT_URL_DYNAMODB: endpoint },
     cairn: { CAIRN_ADDRESS: address, CAIRN_NODES: all, CAIRN_USER: user, CAIRN_PASSWORD: password },
   };
 }

@@ -164,6 +164,7 @@ enum status repository_prune(struct backup_run *run, const struct buf *kept);
 struct backup_window window_of_backups(struct backup_run *run, const struct buf *names);
 enum status record_window(struct backup_run *run, const struct buf *names, struct error *err);
 enum status record_tables(struct backup_run *run); /* those of the backup that the run has made */
+void record_old_versions(struct backup_run *run);  /* measures them first, and tells the user if nothing deletes them */
 enum status record_chain(struct backup_run *run, struct backup_chain chain);
 /* The newest backup in the place that the cluster's schedule relies on as verified; 0: there is none. */
 enum status record_ask_verified(struct backup_run *run, uint64_t *out_ms);

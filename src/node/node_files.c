@@ -17,6 +17,7 @@
 #include "wire/hdfs/hdfs.h"
 #include "wire/http/http_guard.h"
 #include "wire/s3/s3.h"
+#include "wire/s3/s3_endpoint.h"
 #include "wire/timed_request.h"
 
 #define LOCAL_DOMAIN "localhost"
@@ -42,26 +43,41 @@ static struct bytes first_segment(const struct http_head *head)
 }
 
 /* BUCKET for the host BUCKET.DOMAIN, unless that is a node's own name, or the one that `s3-domain` gives. */
-static struct bytes bucket_in_host(struct shard *s, struct bytes host, const char *domain)
+static struct bytes bucket_in_host(struct shard *s, struct bytes host, struct bytes domain)
 {
-    size_t length = strlen(domain);
     if (host.n != 0 && host.p[host.n - 1] == '.') host.n--; /* the root of DNS */
-    if (length == 0 || host.n < length + 2 || host.p[host.n - length - 1] != '.' ||
-        strncasecmp((const char *)host.p + host.n - length, domain, length) != 0 || node_is_named(s, host) ||
-        bytes_equal_nocase(host, s->node->options.s3_domain))
+    if (domain.n != 0 && domain.p[domain.n - 1] == '.') domain.n--;
+    if (domain.n == 0 || host.n < domain.n + 2 || host.p[host.n - domain.n - 1] != '.' ||
+        strncasecmp((const char *)host.p + host.n - domain.n, (const char *)domain.p, domain.n) != 0 ||
+        node_is_named(s, host) || bytes_equal_nocase(host, s->node->options.s3_domain))
         return (struct bytes){0};
-    return bytes_of(host.p, host.n - length - 1);
+    return bytes_of(host.p, host.n - domain.n - 1);
 }
 
-/* Given the endpoint "localhost", SDKs put the bucket before it unasked. Their request would otherwise be taken for one to the bucket
+/* The same for the domain "localhost", or a node's name. */
+static struct bytes bucket_before_node(struct shard *s, struct bytes host)
+{
+    const uint8_t *last_dot = host.n > 1 ? memrchr(host.p, '.', host.n - 1) : NULL;
+    if (last_dot == NULL || (last_dot[1] >= '0' && last_dot[1] <= '9'))
+        return (struct bytes){0}; /* one label, or an IP address */
+    for (size_t at = 1; at < host.n; at++) {
+        struct bytes domain = bytes_of(host.p + at, host.n - at);
+        if (host.p[at - 1] == '.' && node_is_named(s, domain)) return bucket_in_host(s, host, domain);
+    }
+    return bucket_in_host(s, host, BYTES_LIT(LOCAL_DOMAIN));
+}
+
+/* Given an endpoint with a host's name, SDKs put the bucket before it unasked. Their request would otherwise be taken for one to the bucket
  * that the key begins with. Such a name may also just stand for the node, so other clients still reach the node's routes under it. */
 static struct bytes bucket_of_request(struct shard *s, const struct http_head *head)
 {
     const char *authority = pairs_get(head->headers, "host");
     struct bytes host = http_host_name(bytes_str(authority != NULL ? authority : ""));
-    struct bytes bucket = bucket_in_host(s, host, s->node->options.s3_domain);
+    struct s3_endpoint endpoint;
+    if (s3_endpoint_parse(head->path, &endpoint) && endpoint.host.n != 0) return bucket_in_host(s, host, endpoint.host);
+    struct bytes bucket = bucket_in_host(s, host, bytes_str(s->node->options.s3_domain));
     if (bucket.n != 0) return bucket;
-    bucket = bucket_in_host(s, host, LOCAL_DOMAIN);
+    bucket = bucket_before_node(s, host);
     bool is_for_node = bucket.n != 0 && (dynamo_is_request(head) ||
                                          (name_is_reserved(first_segment(head)) && !comes_from_s3_client(head)));
     return is_for_node ? (struct bytes){0} : bucket;
@@ -71,8 +87,8 @@ static bool serves_files_as(void *shard, struct bytes host)
 {
     struct shard *s = shard;
     struct http_site site = node_site(s);
-    return site.knows_host(site.ctx, host) || bucket_in_host(s, host, s->node->options.s3_domain).n != 0 ||
-           bucket_in_host(s, host, LOCAL_DOMAIN).n != 0;
+    return site.knows_host(site.ctx, host) || bucket_in_host(s, host, bytes_str(s->node->options.s3_domain)).n != 0 ||
+           bucket_before_node(s, host).n != 0;
 }
 
 /* A stray request for an unknown name must not create the table of files, and gets the node's own 404 while there is none. */
@@ -80,7 +96,7 @@ bool node_is_file_request(void *ctx, const struct http_head *head)
 {
     struct shard *s = ctx;
     if (head->path[0] != '/') return false;
-    if (bucket_of_request(s, head).n != 0) return true;
+    if (bucket_of_request(s, head).n != 0 || s3_endpoint_parse(head->path, &(struct s3_endpoint){0})) return true;
     if (node_is_backup_route(head->path) || is_for_console(head)) return true;
     if (hdfs_is_route(head->path) || node_is_job_route(head->path) || dynamo_is_request(head)) return true;
     struct bytes first = first_segment(head);

@@ -133,7 +133,39 @@ def check_each_event():
     assert (first["s3"]["object"]["size"], first["s3"]["object"]["eTag"]) == (5, put["ETag"].strip('"')), first
     assert first["responseElements"]["x-amz-request-id"] == put["ResponseMetadata"]["RequestId"], first
     assert first["requestParameters"] == {"sourceIPAddress": "127.0.0.1"}, first
-    assert last["s3"]["object"] == {"key": "moved", "versionId": marker}, last
+    assert last["s3"]["object"].pop("sequencer") and last["s3"]["object"] == {"key": "moved", "versionId": marker}, last
+
+
+def check_encoded_filters():
+    bucket = prepare("encoded", CREATED)
+    rules = [rule("encoded", CREATED, Prefix="year%3D2027/", Suffix="a+b%2B%C3%A9"),
+             rule("encoded", CREATED, Prefix="9%")]
+    configure(s3, "encoded", *rules)
+    shown = s3.get_bucket_notification_configuration(**bucket)["TopicConfigurations"]
+    assert [each["Filter"] for each in shown] == [each["Filter"] for each in rules], shown
+    for key in "year=2027/a b+é", "year%3D2027/a b+é", "year=2027/a+b+é", "9%":
+        s3.put_object(**bucket, Key=key)
+    assert [record["key"] for record in records("encoded")] == ["encoded/year=2027/a b+é", "encoded/9%"]
+
+
+def check_sequencers():
+    """They grow in the order of a key's changes, whichever nodes and protocols make them."""
+    file = prepare("ordered", CREATED, REMOVED) | {"Key": "hot"}
+
+    def change(client):
+        for _ in range(10):
+            client.put_object(**file)
+            client.delete_object(**file)
+
+    writers = [threading.Thread(target=change, args=[client]) for client in [s3, other] * 2]
+    for writer in writers:
+        writer.start()
+    run("sql", "SELECT cairn.put_file('/ordered/hot', 'x'), cairn.delete_file('/ordered/hot'), "
+               "cairn.put_file('/ordered/hot', 'y')")
+    for writer in writers:
+        writer.join()
+    sequencers = [record["s3"]["object"]["sequencer"] for record in records("ordered")]
+    assert len(sequencers) > 40 and sequencers == sorted(set(sequencers)), sequencers
 
 
 def check_one_commit():
@@ -194,6 +226,9 @@ def check_projects_and_branches():
     client.put_object(**bucket, Key="old")
     expected = [("ObjectCreated:Put", "old"), ("LifecycleExpiration:Delete", "old")]
     wait_until(lambda: events("shared", login) == expected, "the object expires")
+    created, expired = records("shared", login)
+    assert expired["requestParameters"] == {"sourceIPAddress": "s3.amazonaws.com"}, expired
+    assert expired["s3"]["object"]["sequencer"] > created["s3"]["object"]["sequencer"], expired
     copy = json.loads(run("branch", "create", "copy", "--project", "shop", "--json"))
     s3_client(node, copy).put_object(**bucket, Key="in-the-branch")
     assert events("shared", (copy["user"], copy["password"])) == expected + [("ObjectCreated:Put", "in-the-branch")]
@@ -241,6 +276,6 @@ def check_grants():
 with Cluster(sys.argv[1], nodes=3, options=["--lifecycle-day", "1s", "--free-deleted-after", "1s"]) as cluster:
     node = cluster.nodes[0]
     s3, other = map(s3_client, cluster.nodes[:2])
-    for check in (check_configuration, check_each_event, check_one_commit, check_troubled_topics,
-                  check_projects_and_branches, check_grants):
+    for check in (check_configuration, check_each_event, check_encoded_filters, check_sequencers, check_one_commit,
+                  check_troubled_topics, check_projects_and_branches, check_grants):
         check()

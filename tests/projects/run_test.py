@@ -18,7 +18,7 @@ LINGERING = "setsid sh -c 'sleep 1000 & sleep 1000' > /dev/null 2>&1 & echo $PPI
 WITHOUT_ENDPOINT = """
 import os, boto3
 def check(request, **_):
-    assert request.url.startswith(os.environ["AWS_ENDPOINT_URL"] + "/"), request.url
+    assert request.url.startswith("http://" + os.environ["CAIRN_ADDRESS"] + "/"), request.url
     if "Action=" in str(request.body):
         raise StopIteration
 session = boto3.Session()
@@ -158,8 +158,9 @@ def test_workers():
               'cairn run --reset; cairn branch create "of$CAIRN_RUN_WORKER" --project $CAIRN_RUN_BRANCH > /dev/null &&'
               'echo "$own|$(psql -Atc "SELECT count(*) FROM t")"; [ $CAIRN_RUN_WORKER != 2 ] || exit 5')
     misleading = {"CAIRN_TLS": str(tools), "CAIRN_SHARDS": "wrong", "PGSERVICE": "absent"}
-    output, _ = finish(start("--setup", setup, "--workers", "3", "--", "sh", "-c", worker,
-                             env=environment | misleading), 5)
+    output, errors = finish(start("--setup", setup, "--workers", "3", "--", "sh", "-c", worker,
+                                  env=environment | misleading), 5)
+    assert errors == "cairn: worker 2 has failed with exit code 5\n", errors
     assert sorted(output.splitlines()) == ["1|2|1", "2|2|1", "3|2|1", "set up"], output
 
 

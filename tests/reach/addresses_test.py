@@ -140,6 +140,8 @@ def sentinel_describes_the_nodes():
                "each node is the master or a replica")
     assert [each["port"] for each in sentinel.sentinels[0].sentinel_sentinels("mymaster")] == outside[:-1]
     assert ask_redis(connect(last.port), "SENTINEL get-master-addr-by-name other").startswith("*-1")
+    assert ask_redis(connect(last.port), "SENTINEL ckquorum mymaster").startswith("+OK 3 usable Sentinels")
+    assert [module[b"name"] for module in sentinel.master_for("mymaster").module_list()] == [b"ReJSON"]
     assert "No such master" in ask_redis(connect(last.port), "SENTINEL replicas other")
 
 

@@ -240,6 +240,7 @@ enum status backup_create(struct backup_run *run, struct create_options options,
         run_note(run, "a restore into this cluster is unfinished, and the backup has only what it has written so far");
     if (st == ST_OK) record_and_prune(run, options, out_name);
     if (c.holding) release_hold(&c, st == ST_OK ? run->cluster.moment : 0);
+    if (st == ST_OK && (options.keep != 0 || options.retain_ms != 0)) record_old_versions(run);
     if (st == ST_OK && c.previous.inventory.moment == 0) note_rules_of_store(run); /* the place's first backup */
     run->progress.stage = NULL;
     backup_manifest_deinit(&c.previous);

@@ -239,6 +239,7 @@ static const struct {
     {"remove-schedule", serve_remove_schedule},
     {"record-window", serve_record_window},
     {"record-tables", serve_record_tables},
+    {"record-old-versions", serve_record_old_versions},
     {"record-findings", serve_record_findings},
     {"record-chain", serve_record_chain},
     {"record-check", serve_record_check},

@@ -64,6 +64,7 @@ enum status serve_standby_withdraw(struct served *r);
 /* server_record.c */
 enum status serve_record_window(struct served *r);
 enum status serve_record_tables(struct served *r);
+enum status serve_record_old_versions(struct served *r);
 enum status serve_record_findings(struct served *r);
 enum status serve_record_chain(struct served *r);
 enum status serve_record_check(struct served *r);

@@ -8,6 +8,7 @@
 
 #include "backup/archive/unprotected.h"
 #include "backup/server/server_internal.h"
+#include "backup/storage/old_versions.h"
 #include "base/diag.h"
 #include "data/bulk/transfer.h"
 #include "data/clock.h"
@@ -108,6 +109,25 @@ enum status serve_record_tables(struct served *r)
     snprintf(tables.value, sizeof tables.value, "%" PRIu64 " %" PRIu64, place, last);
     bool is_known = strcmp(data_setting(data_of(r->session), tables.name), tables.value) == 0;
     return st == ST_OK && place == record.place && !is_known ? served_write(r, tables) : st;
+}
+
+enum status serve_record_old_versions(struct served *r)
+{
+    struct backup_record record;
+    struct backup_setting setting = {OLD_VERSIONS_SETTING};
+    struct old_versions versions;
+    char text[sizeof setting.value - 32];
+    const char *location;
+    uint64_t place = take_place(&r->in, &location);
+    const char *reported = protocol_take_text(&r->in);
+    if (!reader_done(&r->in)) return served_malformed(r);
+    if (reported != NULL && old_versions_decode(reported, &versions)) {
+        old_versions_encode(&versions, text, sizeof text);
+        snprintf(setting.value, sizeof setting.value, "%" PRIu64 " %s", place, text);
+    }
+    enum status st = served_read_record(r, &record);
+    bool is_known = strcmp(data_setting(data_of(r->session), setting.name), setting.value) == 0;
+    return st == ST_OK && place == record.place && !is_known ? served_write(r, setting) : st;
 }
 
 /* ---- findings ---- */

@@ -7,6 +7,7 @@
 #include "base/pairs.h"
 #include "env/tls.h"
 #include "wire/http/http_text.h"
+#include "wire/s3/s3_endpoint.h"
 #include "wire/s3/s3_xml.h"
 
 static struct s3_storage *s3_of(struct storage *s) { return CONTAINER_OF(s, struct s3_storage, storage); }
@@ -211,9 +212,17 @@ enum status s3_load_tls(const struct s3_account *account, struct env_worker *wor
     return s3_is_encrypted(account) ? http_load_tls(worker, tls, err) : ST_OK;
 }
 
+/* The only path that it may have is that of a project of Cairn. */
 static bool parse_endpoint(const char *endpoint, struct http_url *out)
 {
-    return http_url_parse(bytes_str(endpoint), out) && out->path.n <= 1;
+    enum { PATH_BYTES_MAX = 330 };
+    struct s3_endpoint of_project;
+    if (!http_url_parse(bytes_str(endpoint), out)) return false;
+    if (out->path.n <= 1) return true;
+    const char *path = (const char *)out->path.p;
+    return out->path.n <= PATH_BYTES_MAX &&
+           path[strspn(path, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./")] == 0 &&
+           s3_endpoint_parse(path, &of_project) && of_project.project.n != 0 && strlen(of_project.rest) <= 1;
 }
 
 /* With AWS_BUCKET_IN_HOST, the bucket is addressed by its own host name. */
@@ -224,10 +233,13 @@ static enum status choose_endpoint(struct s3_storage *s3, const char *endpoint, 
     if (is_valid && strncmp(s3->endpoint.address, AWS_BUCKET_IN_HOST, strlen(AWS_BUCKET_IN_HOST)) == 0) {
         snprintf(with_bucket, sizeof with_bucket, "http%s://%s.%s", s3->endpoint.is_https ? "s" : "", s3->bucket,
                  s3->endpoint.address + strlen(AWS_BUCKET_IN_HOST));
-        is_valid = parse_endpoint(with_bucket, &s3->endpoint);
+        is_valid = s3->endpoint.path.n <= 1 && parse_endpoint(with_bucket, &s3->endpoint);
         s3->endpoint.path = (struct bytes){0};
-    } else {
-        snprintf(s3->bucket_path, sizeof s3->bucket_path, "/%s", s3->bucket);
+    } else if (is_valid) {
+        struct bytes path = s3->endpoint.path;
+        path.n -= path.n != 0 && path.p[path.n - 1] == '/';
+        snprintf(s3->bucket_path, sizeof s3->bucket_path, "%.*s/%s", (int)path.n,
+                 path.n != 0 ? (const char *)path.p : "", s3->bucket);
     }
     if (is_valid && strchr(s3->endpoint.address, '{') == NULL) return ST_OK;
     return error_set(err, ST_INVALID,
@@ -253,6 +265,7 @@ bool s3_place_is_within(const char *endpoint, const char *url, struct bytes allo
     struct bytes root = listed.path;
     while (root.n != 0 && root.p[root.n - 1] == '/') root.n--;
     if (root.n == 0) return true;
+    if (given.path.n > 1) return false; /* the entry names a bucket, which is not that of a project */
     if (strncmp(url, STORAGE_S3_SCHEME, strlen(STORAGE_S3_SCHEME)) != 0) return false;
     const char *path = url + strlen(STORAGE_S3_SCHEME) - 1; /* "/BUCKET/PREFIX" */
     return strncmp(path, (const char *)root.p, root.n) == 0 && (path[root.n] == 0 || path[root.n] == '/') &&

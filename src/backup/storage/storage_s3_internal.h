@@ -19,8 +19,9 @@ struct s3_storage {
     struct aws_keys keys;
     struct http_url endpoint;
     char region[AWS_REGION_BYTES], bucket[64];
-    char prefix[800];     /* empty, or ends with '/' */
-    char bucket_path[66]; /* "/BUCKET"; empty if the endpoint's host names the bucket */
+    char prefix[800]; /* empty, or ends with '/' */
+    char bucket_path
+        [400]; /* "/BUCKET", after the path of a project's endpoint; empty if the endpoint's host names the bucket */
     bool lacks_batches;
 
     /* storage_s3_request.c */

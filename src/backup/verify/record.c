@@ -7,6 +7,7 @@
 #include "backup/protocol.h"
 #include "backup/repository/ledger.h"
 #include "backup/repository/segment.h"
+#include "backup/storage/old_versions.h"
 #include "backup/verify/findings.h"
 #include "base/buf_array.h"
 
@@ -106,6 +107,22 @@ enum status record_tables(struct backup_run *run)
     buf_put_varint(&body, last);
     enum status st = run_call(run, "record-tables", &body, NULL, &run->err);
     return st == ST_STALE ? ST_OK : st; /* a node of 0.5.0 */
+}
+
+void record_old_versions(struct backup_run *run)
+{
+    struct old_versions versions;
+    struct buf body = {0};
+    struct error ignored;
+    char text[OLD_VERSIONS_TEXT_BYTES] = "";
+    if (strncmp(run->options.storage->location, STORAGE_S3_SCHEME, strlen(STORAGE_S3_SCHEME)) != 0) return;
+    if (old_versions_measure(run->options.storage, &versions) && (versions.bytes != 0 || versions.is_partial)) {
+        if (!versions.has_rule) run_note(run, "%s", old_versions_describe(&versions, text));
+        old_versions_encode(&versions, text, sizeof text);
+    }
+    put_place(run, &body);
+    protocol_put_text(text, &body);
+    (void)run_call(run, "record-old-versions", &body, NULL, &ignored);
 }
 
 enum status record_chain(struct backup_run *run, struct backup_chain chain)

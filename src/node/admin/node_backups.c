@@ -4,10 +4,12 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "backup/archive/unprotected.h"
 #include "backup/backup.h"
 #include "backup/schedule/runner.h"
+#include "backup/storage/old_versions.h"
 #include "backup/unrestored.h"
 #include "data/bulk/transfer.h"
 #include "model/catalog/catalog_restore.h"
@@ -73,6 +75,20 @@ static void put_unarchived_tables(struct json *j, const struct catalog *catalog,
     json_end_array(j);
 }
 
+static void put_old_versions(struct json *j, const struct catalog *catalog, const struct backup_record *record)
+{
+    struct old_versions versions;
+    char *rest, text[OLD_VERSIONS_TEXT_BYTES];
+    uint64_t place = strtoull(catalog_setting(catalog, OLD_VERSIONS_SETTING), &rest, 10);
+    if (place != record->place || !old_versions_decode(rest, &versions)) return;
+    json_begin_object(j, "old_versions");
+    json_put_u64(j, "bytes", versions.bytes);
+    json_put_bool(j, "partial", versions.is_partial);
+    json_put_text(j, "lifecycle_rule", versions.has_rule ? versions.rule : NULL);
+    json_put_text(j, "text", old_versions_describe(&versions, text));
+    json_end_object(j);
+}
+
 static void put_restorable(struct json *j, const struct shard *s, const struct backup_record *record)
 {
     const struct backup_window *window = &record->claim;
@@ -96,6 +112,7 @@ static void put_restorable(struct json *j, const struct shard *s, const struct b
     }
     json_end_array(j);
     if (window->spans[0].first_second != 0) put_unarchived_tables(j, s->catalog, record);
+    put_old_versions(j, s->catalog, record);
     json_end_object(j);
 }
 

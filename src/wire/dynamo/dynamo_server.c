@@ -4,6 +4,7 @@
 #include "wire/dynamo/dynamo.h"
 #include "wire/dynamo/dynamo_login.h"
 #include "wire/http/http_project.h"
+#include "wire/s3/s3_endpoint.h"
 #include "wire/timed_request.h"
 
 #define CONTENT_TYPE "application/x-amz-json-1.0"
@@ -12,7 +13,9 @@ enum { MEMORY_PER_BODY_BYTE = 4 };
 
 bool dynamo_is_request(const struct http_head *head)
 {
-    const char *target = strcmp(head->path, "/") == 0 ? pairs_get(head->headers, "x-amz-target") : NULL;
+    struct s3_endpoint endpoint; /* a client may be given that of S3. Its key names the project */
+    s3_endpoint_parse(head->path, &endpoint);
+    const char *target = strlen(endpoint.rest) <= 1 ? pairs_get(head->headers, "x-amz-target") : NULL;
     return target != NULL && strncmp(target, "DynamoDB", strlen("DynamoDB")) == 0 && strcmp(head->method, "POST") == 0;
 }
 

@@ -106,9 +106,10 @@ static void put_filter(struct bytes fields, struct buf *xml)
     buf_printf(xml, "<Filter><S3Key>");
     for (struct pair field; pairs_next(&fields, &field);) {
         if (!s3_is_among(field.name, "prefix suffix")) continue;
+        const char *given = pairs_get(fields, field.name[0] == 'p' ? "given-prefix" : "given-suffix");
         s3_xml_open(xml, "FilterRule");
         s3_xml_text(xml, "Name", field.name[0] == 'p' ? "Prefix" : "Suffix");
-        s3_xml_text(xml, "Value", field.value);
+        s3_xml_text(xml, "Value", given != NULL ? given : field.value);
         s3_xml_close(xml, "FilterRule");
     }
     buf_printf(xml, "</S3Key></Filter>");
@@ -142,6 +143,19 @@ static enum status put_field(const char *name, const char *value, struct buf *ou
     return error_set(err, ST_INVALID, "The notification rules may have 32 KiB at most.");
 }
 
+/* S3 takes a filter as a form's field: '+' is a space, and %3D is '='. Keys are compared with the decoded text, and the given one is only
+ * shown again. One that is not encoded in that way, such as "100%", stands for itself. */
+static enum status put_affix(bool is_prefix, const char *value, struct buf *out, struct error *err)
+{
+    struct buf decoded = {0};
+    bool differs = http_unescape(bytes_str(value), true, &decoded) == ST_OK &&
+                   !bytes_equal(buf_view(&decoded), bytes_str(value));
+    buf_put_u8(&decoded, 0);
+    enum status st = put_field(is_prefix ? "prefix" : "suffix", differs ? (const char *)decoded.p : value, out, err);
+    buf_deinit(&decoded);
+    return st == ST_OK && differs ? put_field(is_prefix ? "given-prefix" : "given-suffix", value, out, err) : st;
+}
+
 static enum status parse_filter(const struct s3_element *filter, struct buf *out, struct error *err)
 {
     const struct s3_element *key = s3_xml_child(filter, "S3Key");
@@ -157,7 +171,7 @@ static enum status parse_filter(const struct s3_element *filter, struct buf *out
             return error_set(err, ST_INVALID, "A Filter may have one prefix and one suffix, and nothing else.");
         seen[is_prefix] = true;
         st = s3_xml_check(e, "Name Value", "", err);
-        if (st == ST_OK) st = put_field(is_prefix ? "prefix" : "suffix", value, out, err);
+        if (st == ST_OK) st = put_affix(is_prefix, value, out, err);
     }
     return st;
 }

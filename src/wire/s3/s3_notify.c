@@ -9,6 +9,9 @@
  * events would otherwise never learn of that object. */
 #include "wire/s3/s3_notify.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "base/json.h"
 #include "data/as_node.h"
 #include "topic/produce.h"
@@ -17,7 +20,8 @@
 #include "wire/s3/s3_events.h"
 #include "wire/s3/s3_internal.h"
 
-#define ROOT "NotificationConfiguration"
+#define ROOT    "NotificationConfiguration"
+#define SERVICE "s3.amazonaws.com" /* what consumers expect in place of an address, for the service's own work */
 
 /* ---- the configuration ---- */
 
@@ -86,9 +90,10 @@ static void put_requester(struct json *j, struct blob_client *c, struct buf *tex
     const struct blob_requester *who = &c->requester;
     struct principal principal = who->kind == REQUESTER_OF_SESSION ? data_principal(c->session) : who->principal;
     const char *user = access_name(data_access(data_of(c->session)), principal);
-    put_identity(j, "userIdentity", s3_or(user, c->cause == CAUSE_LIFECYCLE ? S3_OWNER : "anonymous"));
+    put_identity(j, "userIdentity", c->cause == CAUSE_LIFECYCLE ? SERVICE : s3_or(user, "anonymous"));
     json_begin_object(j, "requestParameters");
-    json_put_text(j, "sourceIPAddress", s3_terminated(http_host_name(bytes_str(s3_or(who->origin.peer, ""))), text));
+    struct bytes address = http_host_name(bytes_str(s3_or(who->origin.peer, "")));
+    json_put_text(j, "sourceIPAddress", address.n != 0 ? s3_terminated(address, text) : SERVICE);
     json_end_object(j);
     json_begin_object(j, "responseElements");
     json_put_text(j, "x-amz-request-id", s3_or(c->request_id, ""));
@@ -96,7 +101,17 @@ static void put_requester(struct json *j, struct blob_client *c, struct buf *tex
     json_end_object(j);
 }
 
-static void put_subject(struct json *j, const struct file_event *event, struct buf *text)
+/* It grows with each event of a key. The transaction has read the key's row for update, so its token is at least the time of the key's
+ * last commit, which was above the token of that transaction. The node's clock orders the events of one transaction. */
+static void put_sequencer(struct json *j, struct blob_client *c)
+{
+    char text[33];
+    snprintf(text, sizeof text, "%016" PRIX64 "%016" PRIX64, data_token(c->session),
+             env_now_ns(env_loop_env(data_loop(data_of(c->session)))));
+    json_put_text(j, "sequencer", text);
+}
+
+static void put_subject(struct json *j, struct blob_client *c, const struct file_event *event, struct buf *text)
 {
     const struct file *file = event->file;
     struct version_id version = version_id_of(&file->version);
@@ -116,6 +131,7 @@ static void put_subject(struct json *j, const struct file_event *event, struct b
         json_put_text(j, "eTag", file->etag);
     }
     if (file->version.stamp != 0) json_put_text(j, "versionId", version.text);
+    if (event->effect != EFFECT_EDITED || c->cause == CAUSE_COPY) put_sequencer(j, c);
     json_end_object(j);
 }
 
@@ -139,7 +155,7 @@ static void put_message(struct blob_client *c, const struct file_event *event, c
     json_begin_object(&j, "s3");
     json_put_text(&j, "s3SchemaVersion", "1.0");
     json_put_text(&j, "configurationId", rule_id);
-    put_subject(&j, event, &text);
+    put_subject(&j, c, event, &text);
     json_end_object(&j);
     json_end_object(&j);
     json_end_array(&j);

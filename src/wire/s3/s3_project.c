@@ -1,12 +1,13 @@
 /* s3_project.c - finds the project of an S3 request.
  * SPDX-License-Identifier: Apache-2.0
  *
- * The first of these decides: a bucket that is written NAME~PROJECT, a password or a token, and the id of the access key in a signature.
- * The first and the last prove nothing, so the request enters as a stranger. Its signature is then checked against the keys of that
+ * The first of these decides: the endpoint's path or a bucket that is written NAME~PROJECT, a password or a token, and the id of the access
+ * key in a signature. The first and the last prove nothing, so the request enters as a stranger. Its signature is then checked against the keys of that
  * project alone. A stranger takes none of the project's places for connections, or anybody could shut the project out. */
 #include "data/access/project.h"
 #include "data/backends.h"
 #include "wire/http/http_project.h"
+#include "wire/s3/s3_endpoint.h"
 #include "wire/s3/s3_internal.h"
 
 void s3_open_client(struct s3_request *r, struct blob_service *service)
@@ -43,6 +44,11 @@ static enum status enter(struct s3_request *r, uint32_t project)
 
 enum status s3_enter_named_project(struct s3_request *r)
 {
+    struct s3_endpoint endpoint;
+    if (s3_endpoint_parse(r->head->path, &endpoint)) {
+        const struct project *named = policy_open_project(access_cluster_policy(r->access), endpoint.project);
+        return named != NULL ? enter(r, named->id) : s3_refuse_stranger(r);
+    }
     const char *mark = strchr(r->name.bucket, PROJECT_MARK);
     if (mark == NULL || r->bucket_in_host || !access_is_project_login(r->access, bytes_str(r->name.bucket)))
         return enter(r, r->principal.project);

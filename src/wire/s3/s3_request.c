@@ -7,6 +7,7 @@
 #include "data/data.h"
 #include "wire/http/http_project.h"
 #include "wire/http/http_text.h"
+#include "wire/s3/s3_endpoint.h"
 #include "wire/s3/s3_internal.h"
 
 #define CLOCK_SKEW_S_MAX 900u
@@ -118,13 +119,21 @@ void s3_hold(struct s3_request *r, size_t bytes)
 
 bool s3_is_signature(const char *authorization) { return authorization != NULL && s3_has_prefix(authorization, "AWS"); }
 
-/* Version 2 signs the bucket's name before the path, also if it is in the host's. */
+/* Version 2 signs the bucket's name before the path, also if it is in the host's. Clients differ in whether they sign the endpoint's
+ * path, which can be left out because a key is valid in only one project. */
 static bool verify_request(struct s3_request *r, const char *secret)
 {
     struct http_head head = *r->head;
-    if (r->signature.kind == S3_SIGNED_V2 && r->bucket_in_host)
-        head.raw_path = arena_printf(&r->arena, "/%s%s", r->name.bucket, head.raw_path);
-    return s3_signature_verify(&r->signature, &head, buf_view(&r->params), secret);
+    struct s3_endpoint endpoint;
+    if (r->signature.kind != S3_SIGNED_V2)
+        return s3_signature_verify(&r->signature, &head, buf_view(&r->params), secret);
+    bool has_endpoint = s3_endpoint_parse(head.raw_path, &endpoint);
+    const char *paths[] = {head.raw_path, endpoint.rest[0] != 0 ? endpoint.rest : "/"};
+    for (size_t i = 0; i < 1u + has_endpoint; i++) {
+        head.raw_path = r->bucket_in_host ? arena_printf(&r->arena, "/%s%s", r->name.bucket, paths[i]) : paths[i];
+        if (s3_signature_verify(&r->signature, &head, buf_view(&r->params), secret)) return true;
+    }
+    return false;
 }
 
 enum status s3_verify_signature(struct s3_request *r, const char *form_policy)
@@ -411,7 +420,9 @@ static void drop_query_headers(struct s3_request *r)
 
 static struct file_name name_of(struct s3_request *r, struct bytes bucket_in_host)
 {
-    const char *path = r->head->path + 1;
+    struct s3_endpoint endpoint;
+    s3_endpoint_parse(r->head->path, &endpoint);
+    const char *path = endpoint.rest + (endpoint.rest[0] != 0);
     if (bucket_in_host.n != 0) return (struct file_name){arena_string(&r->arena, bucket_in_host), path};
     size_t length = strcspn(path, "/");
     return (struct file_name){arena_string(&r->arena, bytes_of(path, length)), path + length + (path[length] != 0)};

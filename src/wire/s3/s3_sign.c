@@ -12,6 +12,7 @@
 #include "base/hex.h"
 #include "base/mem.h"
 #include "wire/http/http_text.h"
+#include "wire/s3/s3_endpoint.h"
 #include "wire/s3/s3_text.h"
 
 #define V4_ALGORITHM    "AWS4-HMAC-SHA256"
@@ -402,7 +403,10 @@ static bool verify_v2(const struct s3_signature *s, const struct http_head *head
 {
     const char *date = (const char *)(s->presigned ? param(params, "Expires") : param(head->headers, "date")).p;
     if (!s->presigned && pairs_get(head->headers, "x-amz-date") != NULL) date = "";
-    bool bare_bucket = strchr(head->raw_path + 1, '/') == NULL; /* boto3 signs "/bucket/" and sends "/bucket" */
+    struct s3_endpoint endpoint;
+    s3_endpoint_parse(head->raw_path, &endpoint);
+    bool bare_bucket = endpoint.rest[0] == 0 ||
+                       strchr(endpoint.rest + 1, '/') == NULL; /* boto3 signs "/bucket/" and sends "/bucket" */
     if (s->presigned && !query_headers_are_plain(params)) return false;
     struct http_head lifted = *head;
     struct buf headers = {0};
