@@ -173,6 +173,8 @@ struct column_reading column_survey_decide(const struct column_survey *survey, c
         reading.notation = number_notation(survey, options, evidence, &reading.doubt);
     reading.type = type_of(survey->forms[reading.notation]);
     reading.cast_type = cast_type_of(survey->forms[reading.notation]);
+    if ((survey->forms[reading.notation] & MARK_NOT_ISO) != 0 && column_type_is_time(reading.cast_type))
+        reading.cast_type = COLUMN_TEXT; /* as it was for those views */
     reading.cast_notation = reading.notation;
     if (reading.type == COLUMN_TEXT || reading.type == COLUMN_JSONB) reading.notation = NOTATION_PLAIN;
     if (reading.cast_type != COLUMN_TEXT || !detects) return reading;

@@ -162,6 +162,57 @@ static unsigned iso_form(struct bytes text)
     return is_date(year, month, day) ? time_form(&r, 2) : FORM_TEXT;
 }
 
+/* From 1 to 12, or -1. */
+static int take_month_name(struct reader *r)
+{
+    for (int i = 0; i < 12; i++)
+        if (take_word(r, month_names[i], strlen(month_names[i])) || take_word(r, month_names[i], 3)) return i + 1;
+    return -1;
+}
+
+/* 2024/1/5, 2024-1-5 or 2024.01.05. With dots, fewer digits would more likely be a version. */
+static bool take_year_first(struct reader *r)
+{
+    int year = take_number(r, 4, 4);
+    if (year < 0 || !take(r, "/-.")) return false;
+    uint8_t separator = r->p[-1];
+    size_t least = separator == '.' ? 2 : 1;
+    int month = take_number(r, least, 2);
+    return take_byte(r, separator) && is_date(year, month, take_number(r, least, 2));
+}
+
+/* 5 Jan 2024, 05-Jan-2024 or January 5, 2024. */
+static bool take_named_month(struct reader *r)
+{
+    int day = take_number(r, 1, 2), month;
+    if (day >= 0) {
+        if (!take(r, " -")) return false;
+        uint8_t separator = r->p[-1];
+        month = take_month_name(r);
+        if (!take_byte(r, separator)) return false;
+    } else {
+        month = take_month_name(r);
+        day = month > 0 && take_byte(r, ' ') ? take_number(r, 1, 2) : -1;
+        take_byte(r, ',');
+        if (!take_byte(r, ' ')) return false;
+    }
+    return is_date(take_number(r, 4, 4), month, day);
+}
+
+/* Besides ISO 8601, the dates that SQL's casts read in only one way, whatever the session's DateStyle is. */
+static unsigned date_form(struct bytes text)
+{
+    unsigned form = iso_form(text);
+    if (form != FORM_TEXT || text.n < strlen("2024/1/5")) return form;
+    struct reader r = reader_of(text);
+    if (!take_year_first(&r)) {
+        r = reader_of(text);
+        if (!take_named_month(&r)) return FORM_TEXT;
+    }
+    form = reader_done(&r) || *r.p == ' ' ? time_form(&r, 1) : FORM_TEXT;
+    return form != FORM_TEXT ? form | MARK_NOT_ISO : FORM_TEXT;
+}
+
 /* Dates with dots are not written month first. */
 static unsigned read_year_last(struct bytes text, bool day_first, struct buf *out)
 {
@@ -252,10 +303,7 @@ static int take_field(struct reader *r, enum spelling spelling)
     case AS_SHORT_YEAR: /* 1969 to 2068, as in POSIX */
         value = take_number(r, 2, 2);
         return value < 0 ? -1 : value + (value < 69 ? 2000 : 1900);
-    case AS_NAME:
-        for (int i = 0; i < 12; i++)
-            if (take_word(r, month_names[i], strlen(month_names[i])) || take_word(r, month_names[i], 3)) return i + 1;
-        return -1;
+    case AS_NAME: return take_month_name(r);
     case AS_FRACTION:
         value = take_number(r, 1, 6);
         for (ptrdiff_t digits = r->p - start; digits < 6; digits++) value *= 10;
@@ -315,7 +363,7 @@ unsigned notation_form(enum notation notation, const struct type_options *option
     default:
         form = number_form(text, '.', 0);
         if (form != FORM_TEXT) return form;
-        return bytes_equal_nocase(text, "true") || bytes_equal_nocase(text, "false") ? FORM_BOOLEAN : iso_form(text);
+        return bytes_equal_nocase(text, "true") || bytes_equal_nocase(text, "false") ? FORM_BOOLEAN : date_form(text);
     }
 }
 
@@ -335,7 +383,7 @@ bool notation_is_lookalike(struct bytes text)
     for (size_t i = 0; text.n <= LOOKALIKE_BYTES_MAX && i < text.n; i++) digits += isdigit(text.p[i]) != 0;
     for (struct reader r = reader_of(text); digits != 0 && !reader_done(&r);) {
         bool follows_digit = r.p != text.p && isdigit(r.p[-1]);
-        if (take_digits(&r) == 0 && !take(&r, " \t+-.,:/'%$()") && !take_symbol(&r) && take_field(&r, AS_NAME) < 0 &&
+        if (take_digits(&r) == 0 && !take(&r, " \t+-.,:/'%$()") && !take_symbol(&r) && take_month_name(&r) < 0 &&
             !(follows_digit && take(&r, "TZEe")))
             return false;
     }

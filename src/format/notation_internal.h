@@ -21,10 +21,11 @@ enum {
     MARK_GROUPS = 1 << 11,   /* it has the notation's separator of thousands */
     MARK_LONG = 1 << 12,     /* a double would lose some of its digits */
     MARK_MEASURE = 1 << 13,  /* it has decimals or a signed exponent, which codes lack */
+    MARK_NOT_ISO = 1 << 14,  /* a date that is written otherwise, but can't be misread: "2024/12/31", "5 Jan 2024" */
 
     FORMS_NUMBER = FORM_INTEGER | FORM_DECIMAL | FORM_EXPONENT,
     FORMS_TIME = FORM_DATE | FORM_TIMESTAMP | FORM_TIMESTAMPTZ,
-    MARKS = MARK_LOOSE | MARK_FRACTION | MARK_GROUPS | MARK_LONG | MARK_MEASURE,
+    MARKS = MARK_LOOSE | MARK_FRACTION | MARK_GROUPS | MARK_LONG | MARK_MEASURE | MARK_NOT_ISO,
 };
 
 /* `out` is as for notation_read. */

@@ -44,9 +44,9 @@ class TypingTest(unittest.TestCase):
 
     def test_text_is_explained_by_a_value(self):
         for shown, *others in [
-                ("1E5", "12E3", "2310"), ("NA", "9.5", "100.25"), ("1,234.50", "99.00"), ("2024/12/31",), ("007", "7"),
+                ("1E5", "12E3", "2310"), ("NA", "9.5", "100.25"), ("1,234.50", "99.00"), ("2024.1.5",), ("007", "7"),
                 ("+4930", "1"), ("$5.00",), ("12 %",), ("1 234", "5"), ("(5)", "5"), ("3,5", "4"), (" 5", "6"),
-                ("01/02/2024",), ("31/12/24",), ("5 Jan 2024",), ("2023-02-29", "2023-02-28"), ("yes", "true", "false"),
+                ("01/02/2024",), ("31/12/24",), ("5 Jan 24",), ("2023-02-29", "2023-02-28"), ("yes", "true", "false"),
                 ("2024-01-01 10:00", "2024-01-01 10:00Z"), ("2024-01-01 10:00:00.123456789",),
                 ("2024-01-01 10:00 CST",), ("-", "1", "-", "-", "-"), ("NA", "31.12.2024")]:
             with self.subTest(shown):
@@ -68,6 +68,22 @@ class TypingTest(unittest.TestCase):
         table, _ = readers.both(f'''{{"a": 10, "b": "2024-01-31", "c": true, "d": {{}}, "e": {{}}, "f": 1E5}}
             {{"a": "", "b": "", "c": "", "d": "", "e": 2, "f": 2, "g": "{nanoseconds}"}}''', "json")
         self.assertEqual(table.types, ["text", "text", "text", "jsonb", "jsonb", "numeric", "text"])
+
+    def test_dates_that_cannot_be_misread(self):
+        days = ["2024/01/05", "2024/1/5", "2024-1-5", "2024.01.05", "5 Jan 2024", "05-JAN-2024", '"January 5, 2024"']
+        for time, kind, shown in ("", "date", ""), (" 9:30", "timestamp", " 09:30:00"):
+            values = [day[:-1] + time + '"' if day[0] == '"' else day + time for day in days]
+            table, _ = readers.both("id,day\n" + "".join(f"1,{value}\n" for value in values))
+            self.assertEqual((table.types[1], set(table.rows)), (kind, {("1", "2024-01-05" + shown)}))
+
+    def test_a_delimiter_at_the_end_of_each_line(self):
+        table, _ = readers.both("id;;name;\n1;;a;\n2;;b;\n")
+        self.assertEqual((table.names, table.rows), (["id", "name"], [("1", "a"), ("2", "b")]))
+        sql.put("/typing/file", b"id,\n" + b"1,\n" * 30000 + b"2,late\n")
+        sql.fails("SELECT count(*) FROM read_csv('/typing/file', sample_size => '16KiB')", "22P04",
+                  "field 2 has a value")
+        self.assertEqual(sql.one("""SELECT max(column2) FROM read_csv('/typing/file', sample_size => '16KiB',
+                                                                      types => '{"column2": "text"}')"""), "late")
 
     def test_codes_among_measures(self):
         for values in [("1E5", "2.5"), ("2.5", "1E5")]:

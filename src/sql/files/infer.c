@@ -15,6 +15,7 @@ struct column_facts {
     const struct type_choice *choice; /* or NULL */
     uint32_t guessed_type;            /* Parquet: that of a file which has only NULLs in it */
     int32_t guessed_typmod;
+    bool is_unnamed; /* CSV: its field in the header is empty */
 };
 
 struct inference {
@@ -106,7 +107,7 @@ static bool decide_column(struct inference *inference, struct file_column *colum
     struct column_reading reading = column_survey_decide(&facts->survey, &scan->types, inference->evidence);
     if (column->origin != FROM_RECORD) { /* a path's values are read by SQL's input functions */
         reading = column_survey_decide(&facts->survey, &(struct type_options){0}, (struct number_evidence){0});
-        if (reading.cast_notation != NOTATION_PLAIN || reading.doubt != DOUBT_NONE)
+        if (reading.cast_notation != NOTATION_PLAIN || reading.doubt != DOUBT_NONE || reading.cast_type == COLUMN_TEXT)
             reading = (struct column_reading){COLUMN_TEXT, .cast_type = COLUMN_TEXT};
     }
     enum column_type type = scan->declared            ? column_type_of_sql(column->type)
@@ -253,8 +254,11 @@ static bool sample_records(struct inference *inference, struct text_records *rec
     if (!records->csv.options.is_exact && inference->evidence.delimiter == 0)
         inference->evidence.delimiter = records->csv.layout.dialect.delimiter;
     if (scan->delimiter == 0) scan->delimiter = records->csv.layout.dialect.delimiter;
-    for (size_t i = 0; adds && i < records->csv.columns; i++)
-        if (column_named(inference, records->csv.names[i], i) == NULL) return false;
+    for (size_t i = 0; adds && i < records->csv.columns; i++) {
+        const struct file_column *column = column_named(inference, records->csv.names[i], i);
+        if (column == NULL) return false;
+        facts_of(inference, column)->is_unnamed = records->csv.unnamed[i] && !records->csv.options.is_exact;
+    }
     for (unsigned count = 1; wants_more(inference, records->bytes_taken - records->head_bytes, bytes); count++) {
         struct record record;
         enum record_step step = text_records_next(records, &record, inference->err);
@@ -418,6 +422,22 @@ static bool apply_choices(struct inference *inference)
     return true;
 }
 
+/* A delimiter at the end of each line makes a column with neither a name nor a value. A view that has such a column names it among
+ * its types, or is one of those that infer the types of casts. */
+static void leave_out_empty_columns(struct inference *inference)
+{
+    struct file_scan *scan = inference->scan;
+    size_t kept = 0;
+    for (size_t i = 0; i < scan->column_count; i++) {
+        const struct column_facts *facts = &inference->facts[i];
+        if (facts->is_unnamed && facts->survey.values == 0 && facts->choice == NULL && !scan->infers_cast_types)
+            continue;
+        inference->facts[kept] = *facts;
+        scan->columns[kept++] = scan->columns[i];
+    }
+    scan->column_count = kept;
+}
+
 static bool infer(struct inference *inference, double *out_rows)
 {
     struct file_scan *scan = inference->scan;
@@ -444,8 +464,9 @@ static bool infer(struct inference *inference, double *out_rows)
     for (size_t i = 0; i < scan->column_count; i++) /* as if the files had no value in common */
         scan->columns[i].distinct *= *out_rows / MAX(inference->sampled_rows, 1.0);
     arena_deinit(&listing);
-    return ok && apply_choices(inference) && decide_columns(inference) &&
-           (!scan->filename || add_extra(inference, "filename", FROM_FILE_NAME)) &&
+    if (!ok || !apply_choices(inference)) return false;
+    leave_out_empty_columns(inference);
+    return decide_columns(inference) && (!scan->filename || add_extra(inference, "filename", FROM_FILE_NAME)) &&
            (scan->on_error != ON_ERROR_KEEP || add_extra(inference, "error", FROM_ERROR));
 }
 

@@ -26,6 +26,7 @@ struct split_reader {
 
     /* The columns that are read from the records: their positions in the scan, and in the file. */
     size_t *targets, *sources, count;
+    size_t *left_out, left_out_count; /* CSV: the positions of the fields without a name that are no columns */
 
     struct text_records records;
     bool checks_members;  /* JSON: a member that is no column is an error */
@@ -160,8 +161,13 @@ static bool match_columns(struct split_reader *reader, const char *const *names,
         if (source != ABSENT) taken[source] = true;
         add_target(reader, i, source);
     }
-    for (size_t i = 0; !scan->declared && i < count; i++)
-        if (!taken[i]) return columns_differ(err, names[i], false);
+    for (size_t i = 0; !scan->declared && i < count; i++) {
+        if (taken[i]) continue;
+        if (scan->format != FILE_CSV || !reader->records.csv.unnamed[i]) return columns_differ(err, names[i], false);
+        reader->left_out = arena_grow(&reader->arena, reader->left_out, reader->left_out_count,
+                                      sizeof *reader->left_out);
+        reader->left_out[reader->left_out_count++] = i;
+    }
     return true;
 }
 
@@ -312,6 +318,21 @@ static bool check_members(struct split_reader *reader, const struct record *reco
     return true;
 }
 
+/* Likewise for a value in a column without a name, which was empty in the sample. */
+static bool check_left_out(const struct split_reader *reader, const struct record *record, struct sql_error *err)
+{
+    for (size_t i = 0; i < reader->left_out_count && reader->left_out[i] < record->count; i++) {
+        const struct record_field *field = &record->fields[reader->left_out[i]];
+        if (field->value.n == 0 || field_is_null(field, reader->records.null_text)) continue;
+        sql_error_set(err, "22P04", "field %zu has a value, but it has no name, and no value in the sample",
+                      reader->left_out[i] + 1);
+        return sql_hint(err,
+                        "Name it in the option types, as in '{\"column%zu\": \"text\"}', or give a larger sample_size.",
+                        reader->left_out[i] + 1);
+    }
+    return true;
+}
+
 static bool convert_field(struct sql_context *context, const struct file_column *column,
                           const struct record_field *field, struct value *out)
 {
@@ -367,6 +388,7 @@ static bool convert_record(struct split_reader *reader, struct sql_context *cont
         return sql_hint(context->error,
                         "List the columns with their types, as in AS t (name text, ...), or give on_error => 'skip'.");
     }
+    if (!check_left_out(reader, record, context->error)) return false;
     return !reader->checks_members || members == record->count || check_members(reader, record, context->error);
 }
 
