@@ -1,5 +1,5 @@
 /* demo.c - `cairn demo cap`: three tables and a network that is cut. `cairn demo distance`: what agreeing on a write takes between nodes that
- * are far from each other. `cairn demo regions`: see check/distances.h.
+ * are far from each other. `cairn demo async`: what a failover loses. `cairn demo regions`: see check/distances.h.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sim/demo.h"
 
@@ -143,7 +143,44 @@ static void tell_after(struct demo *d)
     d->surprises += strstr(d->clients[0][AP].replies[0], "Oslo") == NULL;
 }
 
-/* ---- the other one: far from each other ---- */
+/* ---- a failover ---- */
+
+/* The leader is cut off, and gets one more write, to which it answers `wanted`. */
+static void tell_failover(struct demo *d, unsigned table, const char *wanted)
+{
+    char node[32];
+    uint64_t leader = 0;
+    ask(d, 1, table, "SET balance 100", "OK");
+    if (!bytes_to_u64(bytes_str(field(d->clients[0][table].replies[1], " node ", node)), &leader) || leader == 0 ||
+        leader > NODES) {
+        d->surprises++;
+        return;
+    }
+    world_run(d->w, NS_PER_S);
+    printf("The leader, node %u, is cut off. It does not know that yet:\n", (unsigned)leader);
+    cut(d, (unsigned)leader);
+    ask(d, (unsigned)leader, table, "SET balance 70", wanted);
+    world_run(d->w, 20 * NS_PER_S);
+    printf("The others have elected a leader:\n");
+    ask(d, (unsigned)leader % NODES + 1, table, "GET balance", "100");
+    net_heal_all(d->w);
+    settle(d);
+    printf("The network is whole again, and the old leader follows:\n");
+    ask(d, (unsigned)leader, table, "GET balance", "100");
+}
+
+static void tell_async(struct demo *d)
+{
+    console_ask(&d->clients[0][0], "TABLE CREATE async REPLICATION primary:async", 1);
+    console_ask(&d->clients[0][0], "TABLE CREATE raft", 1);
+    settle(d);
+    printf("With replication primary:async, the leader acknowledges a write that only it has.\n\n");
+    tell_failover(d, 0, "OK");
+    printf("\nAn acknowledged write is lost. With replication raft, the same write is never acknowledged.\n\n");
+    tell_failover(d, 1, "UN");
+}
+
+/* ---- far from each other ---- */
 
 /* Sends each of these clients a write at the same moment. In ms: until all are answered. */
 static double write_at_once(struct demo *d, struct console *const *clients, unsigned count)
@@ -216,13 +253,17 @@ int demo_main(int argc, char **argv)
     static const struct {
         const char *name, *tables[TABLES];
         void (*tell)(struct demo *d);
-    } demos[] = {{"cap", {"cp", "stale", "ap"}, tell_cap}, {"distance", {"classic", "stable", "fast"}, tell_distance}};
+    } demos[] = {{"cap", {"cp", "stale", "ap"}, tell_cap},
+                 {"async", {"async", "raft", "unused"}, tell_async},
+                 {"distance", {"classic", "stable", "fast"}, tell_distance}};
     static struct demo d; /* what nodes write into is nobody's heap */
     size_t which = 0;
     if (argc == 2 && strcmp(argv[1], "regions") == 0) return tell_regions();
     while (argc == 2 && which < ARRAY_COUNT(demos) && strcmp(argv[1], demos[which].name) != 0) which++;
     if (argc != 2 || which == ARRAY_COUNT(demos)) {
-        fprintf(stderr, "cairn demo: there are three: cairn demo cap, cairn demo distance, cairn demo regions\n");
+        fprintf(
+            stderr,
+            "cairn demo: there are four: cairn demo cap, cairn demo async, cairn demo distance, cairn demo regions\n");
         return 2;
     }
     struct sim_cluster_options options = {.nodes = NODES, .shards = 1, .partitions = 1};
