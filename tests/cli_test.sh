@@ -130,8 +130,8 @@ says 'cairn [0-9]+\.[0-9]+\.[0-9]+' version
 says 'cairn [0-9]' --version
 says '--value-max SIZE.*16MiB' help serve
 says '--pipeline' bench --help
-says '^cairn table salt NAME KEY.*--parts N .*--as TYPE [^-]*$' table salt --help
-says '^cairn table unsalt NAME KEY.*--no-wait [^-]*$' help table unsalt
+says '^cairn table salt NAME KEY.*--parts N .*--as TYPE [^-]*--json [^-]*Example: cairn table salt' table salt --help
+says '^cairn table unsalt NAME KEY.*--no-wait [^-]*--json [^-]*(Example: cairn table unsalt.*)?$' help table unsalt
 expect 2 "no command 'sevre'.*Did you mean 'cairn serve'" sevre
 expect 2 "no command 'xyzzy'.*cairn help" xyzzy
 expect 2 "no command 'xyzzy'" help xyzzy
@@ -518,7 +518,8 @@ if start --data doors --stores 1 --partitions 2 --retention 1h; then
 fi
 
 # ---- demonstrations: real nodes on a simulated network ----
-expect 2 'cairn demo cap, cairn demo distance' demo
+expect 2 'cairn demo cap, cairn demo async' demo
+says 'async> SET balance 70 +OK.*GET balance +100.*raft> +SET balance 70 +UN' demo async
 says 'GET balance +UNAVAILABLE not executed.*never arrives.*SMEMBERS cart +apples pears plums.*CONFLICTS address .*Oslo' demo cap
 says 'classic.* = 2\.0 round trips.*fast.* = 1\.0 round trips' demo distance
 says 'goal zone .* 0 messages.*nothing lost; writes after' demo regions

@@ -16,8 +16,10 @@
 #include "cli/cluster/upgrade.h"
 #include "cli/data/job.h"
 #include "cli/data/topic.h"
+#include "cli/help.h"
 #include "cli/project/branch.h"
 #include "cli/project/project.h"
+#include "cli/result.h"
 #include "cli/run/run.h"
 #include "cql/value/cql_sql.h"
 #include "node/settings.h"
@@ -71,12 +73,7 @@ static const struct cli_command commands[] = {
     {"node",
      "list | ready | drain ID | undrain ID | decommission ID  [--force] [--wait | --no-wait] [--address HOST:PORT]",
      "lists, drains and removes nodes",
-     "ready succeeds if the node at --address serves and its replicas have caught up, so that another may restart.\n"
-     "drain moves a node's leaders and replicas to other nodes; it stays a member, and undrain "
-     "reverses this.\n"
-     "decommission (or remove) drains a node and ends it permanently. A change that would break a placement\n"
-     "rule is refused, and the message names the rule.",
-     node_main, node_help},
+     "A change that would break a placement rule is refused, and the message names the rule.", node_main, node_help},
     {"settings", "[set NAME VALUE | reset NAME]  [--this-node] [--json] [--address HOST:PORT]",
      "shows and changes the settings that apply without a restart",
      "set stores a value for the whole cluster, and reset removes it. A node keeps a value of its own, from a flag or\n"
@@ -93,11 +90,7 @@ static const struct cli_command commands[] = {
      rebalance_help},
     {"moves", "[pause|resume [ID] | cancel ID | rate|min-rate BYTES]  [--json] [--address HOST:PORT]",
      "shows and controls the moves of replicas between nodes",
-     "Without arguments, it lists each move with its progress, rate and time left. ID is a partition; "
-     "without one,\n"
-     "pause and resume apply to all moves. cancel returns a partition to its previous replicas and "
-     "holds it there\n"
-     "until it is resumed. rate limits the bytes copied per second in the whole cluster; 0 removes the limit. "
+     "Without arguments, it lists each move with its progress, rate and time left. ID is a partition.\n"
      "Copying slows down when requests suffer, but not below min-rate.",
      moves_main, moves_help},
     {"locks", "[--json] [--address HOST:PORT]", "lists the transactions that hold locks, and who waits for whom",
@@ -122,28 +115,18 @@ static const struct cli_command commands[] = {
      table_help},
     {"partition", "split ID [--at SLOT] | split TABLE KEY | merge ID | unsplit ID | unmerge ID  [--address HOST:PORT]",
      "splits a partition, or merges a partition with the next one",
-     "A split copies no data: the new partition starts on the same nodes. unsplit and unmerge "
-     "withdraw a change\n"
-     "that has not happened yet.",
-     partition_main, partition_help},
+     "A split copies no data: the new partition starts on the same nodes.", partition_main, partition_help},
     {"backup",
      "schedule set --to PLACE --every TIME | schedule show | schedule remove | "
      "create --to PLACE | schedule --to PLACE --every TIME | archive --to PLACE | end-archive | list | verify [NAME] | "
      "restore [NAME] [--at TIME] --from PLACE | abandon | forget NAME | dismiss | expect AGE",
      "backs up a whole cluster as it was at one moment, and restores it",
-     "A backup runs while the cluster serves, and stores only what the place lacks. It can be restored into a cluster of\n"
-     "any size. Without NAME or --at, restore takes the newest moment. abandon gives up an unfinished restore, and forget a\n"
-     "backup that can't be restored. expect raises an alert when the last good backup is older than AGE.\n"
-     "archive stays in the foreground and stores every change, so that restore --at can give any second.\n"
-     "dismiss ends the status's reminders of the schedule, the webhook and the slots that a restore has not brought back.\n"
-     "schedule set has the cluster itself make, archive, verify and remove backups; schedule alone stays in the foreground.",
-     backup_main, backup_help},
+     "A backup runs while the cluster serves, and can be restored into a cluster of any size.", backup_main,
+     backup_help},
     {"standby", "start --from PLACE | show | demote | promote",
      "keeps a second cluster a second or two behind this one, and switches to it",
-     "start makes an empty cluster follow the backups and the archive in the primary's place. It serves reads, and refuses writes.\n"
-     "promote opens it, says what may be lost, and leaves a mark in the place that makes the old primary read-only.\n"
-     "For a planned switch, which loses nothing, demote the primary first: that makes it read-only, and waits for its archive.\n"
-     "promote also opens a demoted cluster again.",
+     "A standby serves reads, and refuses writes. promote leaves a mark in the place that makes the old primary read-only.\n"
+     "For a planned switch, which loses nothing, demote the primary first.",
      standby_main, standby_help},
     {"checkpoint", "[list]  [--address HOST:PORT]", "makes or lists checkpoints, which are copies of one node",
      "A checkpoint is a directory of hard links in DATA/checkpoints/. Copy it to other storage to "
@@ -174,8 +157,8 @@ static const struct cli_command commands[] = {
      cert_main, cert_help},
     {"query", "[--address HOST:PORT] COMMAND [ARGUMENT …]", "sends one Redis command and prints its reply", NULL,
      query_main, query_help},
-    {"sql", "[--address HOST:PORT] [--database NAME] [--csv] [STATEMENT]", "runs SQL, or is a SQL shell at a terminal",
-     NULL, sql_main, sql_help},
+    {"sql", "[--address HOST:PORT] [--database NAME] [--csv | --json] [STATEMENT]",
+     "runs SQL, or is a SQL shell at a terminal", NULL, sql_main, sql_help},
     {"check", "[NAME] [--database NAME] [--json] [--address HOST:PORT]",
      "compares indexes and constraints with the rows, and names what to rebuild",
      "Covers the tables of SQL, CQL and DynamoDB and the collections of MongoDB, or only the one that is named. It reads\n"
@@ -210,8 +193,8 @@ static const struct cli_command commands[] = {
      fs_main, fs_help},
     {"bucket", "create NAME [--replicas N | --erasure K+M] | alter NAME | list | show NAME | drop NAME [--force]",
      "creates, lists, shows and drops buckets of files", NULL, bucket_main, bucket_help},
-    {"topic", "create NAME [SETTING=VALUE …] [--partitions N] [--address HOST:PORT] …", "creates a Kafka topic", NULL,
-     topic_main, topic_help},
+    {"topic", "list | create NAME [SETTING=VALUE …] [--partitions N] [--address HOST:PORT] …",
+     "lists and creates Kafka topics", NULL, topic_main, topic_help},
     {"job",
      "mapreduce --input PATH --output PATH --mapper COMMAND … | sql STATEMENTS | run FILE | list | show ID | logs ID | cancel ID | forget ID | pause ID | resume ID | replace ID FILE",
      "runs MapReduce jobs, SQL jobs and topologies, and follows them",
@@ -224,14 +207,10 @@ static const struct cli_command commands[] = {
      bench_main, bench_help},
     {"sim", "[--seed S] [--seeds N] [--seconds T] [--nodes N] …",
      "runs simulated clusters under faults and checks the results", NULL, sim_main, sim_help},
-    {"demo", "cap | distance | regions", "shows how tables behave on a cut or slow network",
-     "Sends real commands to simulated nodes, and writes no files.\n"
-     "cap: during a network cut, one table refuses requests, one serves stale reads and one accepts writes.\n"
-     "distance: how long replicas that are 25 ms apart take to agree on a write.\n"
-     "regions: what reads and writes cost in three regions, and what survives the loss of one.",
-     demo_main, NULL},
-    {"version", "", "prints the version", NULL, version_main, NULL},
-    {"help", "[COMMAND]", "prints this list, or the help of a command", NULL, help_main, NULL},
+    {"demo", "cap | async | distance | regions", "shows how tables behave on a cut or slow network",
+     "Sends real commands to simulated nodes, and writes no files.", demo_main, NULL},
+    {"version", "", "prints the version", NULL, version_main, version_help},
+    {"help", "[COMMAND [SUBCOMMAND]]", "prints this list, or the help of a command", NULL, help_main, NULL},
 };
 
 /* The order of `cairn help`. Each command is in one group. */
@@ -245,16 +224,6 @@ static const struct {
     {"Add and remove nodes, and move data", {"node", "moves", "rebalance", "partition"}},
     {"Back up and recover", {"backup", "standby", "undo", "checkpoint", "restore", "recover"}},
     {"Learn about Cairn", {"demo", "sim", "bench", "version", "help"}},
-};
-
-/* Verbs of a command that have a help of their own. */
-static const struct cli_command verbs[] = {
-    {"table salt", "NAME KEY [--parts N] [--as TYPE] …", "spreads one counter, set or stream over several partitions",
-     "Clients keep using the same table and key. While the key is salted, INCR returns the value of "
-     "one part, not\n"
-     "the sum, and SET, expiry, transactions and commands with several keys are refused.",
-     NULL, table_salt_help},
-    {"table unsalt", "NAME KEY …", "merges the parts of a salted key again", NULL, NULL, table_unsalt_help},
 };
 
 static const struct cli_command *find(const char *name)
@@ -278,27 +247,12 @@ static int unknown(const char *name)
     return EXIT_USAGE;
 }
 
-/* verb: the word behind the command's name; NULL: there is none. */
-static void help_of(const struct cli_command *c, const char *verb)
-{
-    char name[64];
-    snprintf(name, sizeof name, "%s %s", c->name, verb != NULL ? verb : "");
-    for (size_t i = 0; i < ARRAY_COUNT(verbs); i++)
-        if (strcmp(verbs[i].name, name) == 0) c = &verbs[i];
-    printf("cairn %s%s%s\n\n%s\n", c->name, c->arguments[0] != 0 ? " " : "", c->arguments, c->summary);
-    if (c->about != NULL) printf("\n%s\n", c->about);
-    if (c->more != NULL) {
-        printf("\n");
-        c->more();
-    }
-}
-
 static int help_main(int argc, char **argv)
 {
     if (argc > 1) {
         const struct cli_command *c = find(argv[1]);
         if (c == NULL) return unknown(argv[1]);
-        help_of(c, argv[2]);
+        cli_help(c, argc - 2, argv + 2);
         return EXIT_OK;
     }
     printf("cairn %s: a distributed data system in one binary\n", CAIRN_VERSION);
@@ -331,10 +285,11 @@ int main(int argc, char **argv)
     if (c == NULL) return unknown(argv[1]);
     for (int i = 2; i < argc && strcmp(argv[i], "--") != 0; i++) {
         if (strcmp(argv[i], "--help") != 0) continue;
-        help_of(c, argv[2]);
+        cli_help(c, argc - 2, argv + 2);
         return EXIT_OK;
     }
     int code = c->run(argc - 1, argv + 1);
+    cli_result_end();
     if (fflush(stdout) != 0 && code == EXIT_OK) {
         cli_error("what it printed could not be written: is the disk full, or the reader gone?");
         code = EXIT_FAILED;

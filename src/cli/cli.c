@@ -12,6 +12,7 @@
 #include "base/release.h"
 #include "cli/connection.h"
 #include "cli/escape.h"
+#include "cli/result.h"
 #include "env/real.h"
 #include "node/address_list.h"
 #include "node/settings.h"
@@ -34,13 +35,15 @@ void cli_error(const char *fmt, ...)
     fflush(stderr);
 }
 
+static const struct cli_option version_options[] = {CLI_JSON_OPTION};
+
+void version_help(void) { cli_options_help(version_options, ARRAY_COUNT(version_options)); }
+
 int version_main(int argc, char **argv)
 {
-    if (argc > 1) {
-        cli_error("version takes no arguments");
-        return EXIT_USAGE;
-    }
-    printf("cairn %s\n", CAIRN_VERSION);
+    if (!cli_options(version_options, ARRAY_COUNT(version_options), &argc, argv, 0)) return EXIT_USAGE;
+    cli_say("cairn %s\n", CAIRN_VERSION);
+    CLI_RESULT(FIELD("version", CAIRN_VERSION));
     return EXIT_OK;
 }
 
@@ -185,26 +188,6 @@ bool cli_options(const struct cli_option *options, size_t count, int *argc, char
     if ((!given && !take_address_variable(address)) || !connection_prepare()) return false;
     if (address->type == CLI_ADDRESS) *(const char **)address->out = connection_choose(*(const char **)address->out);
     return true;
-}
-
-static void print_option(const struct cli_option *option)
-{
-    char left[64];
-    snprintf(left, sizeof left, "--%s %s", option->name, option->argument != NULL ? option->argument : "");
-    printf("  %-26s %s%s\n", left, option->help, connects(option, 1) ? ", or $CAIRN_ADDRESS" : "");
-    if (option->type == CLI_ADDRESS)
-        printf("  %-26s of several, separated by commas, the first healthy one is used\n", "");
-}
-
-void cli_options_help(const struct cli_option *options, size_t count)
-{
-    size_t shared_count;
-    const struct cli_option *shared = connection_options(&shared_count);
-    printf("Options:\n");
-    for (size_t i = 0; i < count; i++) {
-        print_option(&options[i]);
-        for (size_t k = 0; connects(&options[i], 1) && k < shared_count; k++) print_option(&shared[k]);
-    }
 }
 
 /* ---- numbers for people ---- */

@@ -50,7 +50,9 @@ struct cli_option {
  * Arguments after "--" are never options. At most args_max of them are allowed. false: an error was printed: return
  * EXIT_USAGE. */
 bool cli_options(const struct cli_option *options, size_t count, int *argc, char **argv, int args_max);
+/* For a subcommand, these two print only its own options and examples (help.h). */
 void cli_options_help(const struct cli_option *options, size_t count);
+void cli_help_text(const char *text);
 
 /* Prints "cairn: text" to stderr, one line. */
 void cli_error(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
@@ -102,8 +104,6 @@ int recover_main(int argc, char **argv);
 void recover_help(void);
 int table_main(int argc, char **argv);
 void table_help(void);
-void table_salt_help(void);
-void table_unsalt_help(void);
 int partition_main(int argc, char **argv);
 void partition_help(void);
 int checkpoint_main(int argc, char **argv);
@@ -125,5 +125,6 @@ void fs_help(void);
 int bucket_main(int argc, char **argv);
 void bucket_help(void);
 int version_main(int argc, char **argv);
+void version_help(void);
 
 #endif

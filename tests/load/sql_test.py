@@ -55,6 +55,16 @@ class SqlLoadTest(unittest.TestCase):
         cairn(*load, "--decimal", ",", "--date-format", "DD/MM/YYYY", data=data)
         self.assertEqual(rows("SELECT * FROM lager"), ["1200,2025-06-04,1.200"])
 
+    def test_a_refused_row_is_named_by_its_line_in_the_file(self):
+        cairn("sql", "CREATE TABLE strict (id int CHECK (id > 0), note text)")
+        load, above = ["load", "-", "--sql", "strict"], 'A title\n\nid,note\n1,"two\nlines"\n\n'
+        self.assertIn(": line 7, column id: invalid input syntax for type integer",
+                      cairn(*load, data=above + "x,y\n", code=1))
+        refusal = cairn(*load, data=above + "2,y\n" * 9000 + "0,z\n", code=1)
+        self.assertIn(": line 9007: new row for relation", refusal)
+        self.assertNotIn("COPY", refusal)
+        self.assertIn(": line 1, record 2: ", cairn(*load, data='[{"id": 1}, {"id": 0}]', code=1))
+
     def test_failure_leaves_no_table(self):
         self.assertIn("line 3", cairn("load", "-", "--sql", "never", data="id,a\n1,x\n2,y,z\n", code=1))
         self.assertIn("duplicate key", cairn("load", "-", "--sql", "never", "--key", "id", data="id\n1\n1\n", code=1))

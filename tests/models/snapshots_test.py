@@ -100,6 +100,7 @@ def test_a_consumer_loses_no_order(c):
 COUNTS = {
     "rows": "SELECT count(*) FROM steps",
     "records": f"SELECT count(*) FROM {records('steps')}",
+    "topics": "SELECT offsets FROM cairn.topics() WHERE name = 'steps'",
     "offset": "SELECT cairn.committed_offset('walkers', 'steps', 0)",
     "documents": "SELECT count(*) FROM cairn.documents('walk', 'steps')",
     "collections": "SELECT count(*) FROM cairn.collections() WHERE database = 'stairs'",

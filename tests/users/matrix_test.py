@@ -74,7 +74,7 @@ COMMANDS = {name: users for users, names in [
         client|reply client|no-evict client|no-touch client|capa client|tracking client|trackinginfo client|getredir
         client|caching cluster|slots cluster|shards cluster|nodes cluster|info cluster|keyslot cluster|myid
         sentinel|get-master-addr-by-name sentinel|master sentinel|masters sentinel|myid sentinel|replicas
-        sentinel|sentinels sentinel|slaves
+        sentinel|sentinels sentinel|slaves sentinel|ckquorum module|list
         cluster|replicas cluster|links table|use table|list table|show unsubscribe punsubscribe sunsubscribe"""),
     (READ, """watch cluster|countkeysinslot cluster|getkeysinslot table|tenants subscribe psubscribe ssubscribe
         pubsub|channels pubsub|shardchannels pubsub|numpat pubsub|numsub pubsub|shardnumsub script|load

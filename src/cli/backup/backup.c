@@ -21,6 +21,7 @@
 #include "cli/cli.h"
 #include "cli/connection.h"
 #include "cli/project/project_environment.h"
+#include "cli/result.h"
 #include "cli/text_file.h"
 #include "data/access/project_login.h"
 #include "env/real.h"
@@ -75,18 +76,20 @@ static const struct cli_option option_table[] = {
      64},
     {"quiet", CLI_FLAG, &options.quiet, NULL, "shows no progress"},
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "any node of the cluster [" DEFAULT_ADDRESS "]"},
+    CLI_JSON_OPTION,
 };
 
 void backup_help(void)
 {
     cli_options_help(option_table, ARRAY_COUNT(option_table));
     backup_schedule_help();
-    printf("\nKeys for S3 are found as by the AWS SDKs: in $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY, a profile,\n"
-           "a web identity, or the role of the container or the instance. $AWS_REGION names the region.\n"
-           "\nExample: cairn backup schedule set --to /mnt/backups/shop --every 6h --retain 14d --archive\n"
-           "         cairn backup create --to /mnt/backups/shop --keep 14\n"
-           "         cairn backup restore --from /mnt/backups/shop --database shop --as shop_yesterday\n"
-           "         cairn backup restore --from /mnt/backups/shop --at 2026-12-28T09:14:00Z\n");
+    cli_help_text(
+        "\nKeys for S3 are found as by the AWS SDKs: in $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY, a profile,\n"
+        "a web identity, or the role of the container or the instance. $AWS_REGION names the region.\n"
+        "\nExample: cairn backup schedule set --to /mnt/backups/shop --every 6h --retain 14d --archive\n"
+        "         cairn backup create --to /mnt/backups/shop --keep 14\n"
+        "         cairn backup restore --from /mnt/backups/shop --database shop --as shop_yesterday\n"
+        "         cairn backup restore --from /mnt/backups/shop --at 2026-12-28T09:14:00Z\n");
 }
 
 struct command {
@@ -139,8 +142,13 @@ static void show_progress(struct env_timer *timer)
 
 static uint64_t now_ns(const struct backup_run *run) { return env_now_ns(env_loop_env(run->options.loop)); }
 
-static void print_nodes(const struct backup_progress *progress, FILE *out)
+/* Ends the line about a backup or a restore. */
+static void report_work(const struct backup_progress *progress, const char *name, uint64_t took_ns, FILE *out)
 {
+    CLI_RESULT(FIELD("name", name), FIELD("keys", progress->keys), FIELD("bytes", progress->bytes),
+               FIELD("took_ms", took_ns / NS_PER_MS), FIELD("nodes", progress->nodes),
+               FIELD("repeated_tasks", progress->repeated_tasks));
+    if (cli_json) return;
     if (progress->nodes != 0) fprintf(out, ", by %u node%s", progress->nodes, progress->nodes == 1 ? "" : "s");
     if (progress->repeated_tasks != 0) fprintf(out, " (tasks repeated: %" PRIu64 ")", progress->repeated_tasks);
     fputc('\n', out);
@@ -153,10 +161,12 @@ static enum status make_backup(struct backup_run *run, char name[BACKUP_NAME_BYT
     enum status st = backup_create(run, (struct create_options){options.full, options.keep}, name);
     if (st != ST_OK) return error_prefix(&run->err, st, "no backup was made: ");
     clear_progress();
-    printf("%s: %s keys and %s in %s; %s added to %s", name, cli_thousands(run->progress.keys, keys),
-           cli_bytes(run->progress.bytes, bytes), cli_time(now_ns(run) - began_ns, took),
-           cli_bytes(run->progress.stored_bytes, stored), options.to);
-    print_nodes(&run->progress, stdout);
+    cli_say("%s: %s keys and %s in %s; %s added to %s", name, cli_thousands(run->progress.keys, keys),
+            cli_bytes(run->progress.bytes, bytes), cli_time(now_ns(run) - began_ns, took),
+            cli_bytes(run->progress.stored_bytes, stored), options.to);
+    report_work(&run->progress, name, now_ns(run) - began_ns, stdout);
+    CLI_RESULT(FIELD("added_bytes", run->progress.stored_bytes));
+    cli_result_end();
     fflush(stdout);
     return ST_OK;
 }
@@ -211,7 +221,8 @@ static enum status expect(struct backup_run *run, const char *age)
         return error_set(&run->err, ST_INVALID,
                          "give the age at which a backup is overdue, such as 26h; or 0s for no alert");
     enum status st = backup_expect(run, (age_ns + NS_PER_MS - 1) / NS_PER_MS);
-    if (st == ST_OK) printf("done\n");
+    if (st == ST_OK) cli_say("done\n");
+    if (st == ST_OK) CLI_RESULT(FIELD("expected_within_ms", (age_ns + NS_PER_MS - 1) / NS_PER_MS));
     return st;
 }
 
@@ -223,14 +234,16 @@ static enum status archive(struct backup_run *run, const char *unused)
 static enum status end_archive(struct backup_run *run, const char *unused)
 {
     enum status st = backup_end_archive(run);
-    if (st == ST_OK) printf("the cluster no longer keeps changes for an archive\n");
+    if (st == ST_OK) cli_say("the cluster no longer keeps changes for an archive\n");
+    if (st == ST_OK) CLI_RESULT(FIELD("archives", false));
     return st;
 }
 
 static enum status dismiss(struct backup_run *run, const char *unused)
 {
     enum status st = backup_dismiss_reminders(run);
-    if (st == ST_OK) printf("the status no longer names what was not restored\n");
+    if (st == ST_OK) cli_say("the status no longer names what was not restored\n");
+    if (st == ST_OK) CLI_RESULT(FIELD("dismissed", true));
     return st;
 }
 
@@ -238,10 +251,11 @@ static enum status abandon(struct backup_run *run, const char *unused)
 {
     bool existed;
     enum status st = backup_abandon_restore(run, &existed);
-    if (st == ST_OK)
-        puts(existed ? "the restore is given up. Clients now see the part of the data that it has written"
-                     : "no restore is unfinished");
-    return st;
+    if (st != ST_OK) return st;
+    cli_say(existed ? "the restore is given up. Clients now see the part of the data that it has written\n"
+                    : "no restore is unfinished\n");
+    CLI_RESULT(FIELD("abandoned", existed));
+    return ST_OK;
 }
 
 static enum status list_archive(struct backup_run *run)
@@ -249,26 +263,34 @@ static enum status list_archive(struct backup_run *run)
     struct buf spans = {0};
     char first[BACKUP_NAME_BYTES], last[BACKUP_NAME_BYTES];
     enum status st = backup_archived_spans(run, &spans);
-    for (size_t i = BUF_COUNT(spans, struct archived_span); i-- != 0;)
-        printf("archived from %s to %s\n",
-               backup_time_text(BUF_ITEMS(spans, struct archived_span)[i].first_second, first),
-               backup_time_text(BUF_ITEMS(spans, struct archived_span)[i].last_second, last));
+    for (size_t i = BUF_COUNT(spans, struct archived_span); i-- != 0;) {
+        const struct archived_span *span = &BUF_ITEMS(spans, struct archived_span)[i];
+        cli_say("archived from %s to %s\n", backup_time_text(span->first_second, first),
+                backup_time_text(span->last_second, last));
+        CLI_RESULT_ITEM("archived", FIELD("from", first), FIELD("to", last));
+    }
     buf_deinit(&spans);
     return st;
 }
 
-static void print_projects(const struct inventory *inventory)
+static json_t *report_projects(const struct inventory *inventory)
 {
     struct policy users;
-    size_t count = 0;
-    if (!policy_decode(inventory->policy, &users)) return;
-    for (size_t i = 0; i < users.project_count; i++) {
-        const struct project *project = &users.projects[i];
-        const char *kind = project->state == PROJECT_DROPPED ? " (dropped)" : project->branch.n != 0 ? " (branch)" : "";
-        if (project_is_whole(project)) printf("%s%s%s", count++ == 0 ? "  projects: " : ", ", project->name, kind);
+    json_t *listed = json_array();
+    if (!policy_decode(inventory->policy, &users)) return listed;
+    for (const struct project *project = users.projects; project < users.projects + users.project_count; project++) {
+        if (!project_is_whole(project)) continue;
+        bool is_dropped = project->state == PROJECT_DROPPED, is_branch = project->branch.n != 0;
+        cli_say("%s%s%s", json_array_size(listed) == 0 ? "  projects: " : ", ", project->name,
+                is_dropped  ? " (dropped)"
+                : is_branch ? " (branch)"
+                            : "");
+        json_array_append_new(
+            listed, CLI_OBJECT(FIELD("name", project->name), FIELD("dropped", is_dropped), FIELD("branch", is_branch)));
     }
-    if (count != 0) putchar('\n');
+    if (json_array_size(listed) != 0) cli_say("\n");
     policy_deinit(&users);
+    return listed;
 }
 
 static void print_backup(const char *name, const struct backup_manifest *manifest)
@@ -276,9 +298,11 @@ static void print_backup(const char *name, const struct backup_manifest *manifes
     uint64_t keys = ranges_count_keys(manifest->ranges, manifest->range_count), table_bytes = 0;
     char texts[3][32];
     for (size_t i = 0; i < manifest->range_count; i++) table_bytes += manifest->ranges[i].bytes;
-    printf("%-20s  %5zu  %15s  %10s  %10s\n", name, manifest->inventory.node_count, cli_thousands(keys, texts[0]),
-           cli_bytes(table_bytes, texts[1]), cli_bytes(manifest->chunks.bytes, texts[2]));
-    print_projects(&manifest->inventory);
+    cli_say("%-20s  %5zu  %15s  %10s  %10s\n", name, manifest->inventory.node_count, cli_thousands(keys, texts[0]),
+            cli_bytes(table_bytes, texts[1]), cli_bytes(manifest->chunks.bytes, texts[2]));
+    CLI_RESULT_ITEM("backups", FIELD("name", name), FIELD("nodes", manifest->inventory.node_count), FIELD("keys", keys),
+                    FIELD("table_bytes", table_bytes), FIELD("file_bytes", manifest->chunks.bytes),
+                    FIELD("projects", report_projects(&manifest->inventory)));
 }
 
 static enum status list(struct backup_run *run, const char *unused)
@@ -286,8 +310,9 @@ static enum status list(struct backup_run *run, const char *unused)
     struct buf names = {0};
     size_t damaged = 0;
     enum status st = backup_list(run, &names);
-    if (st == ST_OK && names.n == 0) printf("%s holds no backups\n", options.from);
-    if (names.n != 0) printf("%-20s  %5s  %15s  %10s  %10s\n", "NAME", "NODES", "KEYS", "TABLES", "FILES");
+    if (st == ST_OK) CLI_RESULT(FIELD("backups", json_array()), FIELD("archived", json_array()));
+    if (st == ST_OK && names.n == 0) cli_say("%s holds no backups\n", options.from);
+    if (names.n != 0) cli_say("%-20s  %5s  %15s  %10s  %10s\n", "NAME", "NODES", "KEYS", "TABLES", "FILES");
     for (size_t at = 0; st == ST_OK && at < names.n; at += BACKUP_NAME_BYTES) {
         const char *name = (const char *)names.p + at;
         struct backup_manifest manifest;
@@ -312,17 +337,24 @@ static void print_whole(const struct backup_run *run, const char *name)
     char blocks[32], bytes[32];
     clear_progress();
     cli_bytes(run->progress.bytes, bytes);
-    if (name != NULL) printf("%s is whole: %s blocks, %s\n", name, cli_thousands(run->progress.total, blocks), bytes);
-    else if (run->progress.total != 0) printf("the archive is whole: %s\n", bytes);
+    if (name != NULL) cli_say("%s is whole: %s blocks, %s\n", name, cli_thousands(run->progress.total, blocks), bytes);
+    else if (run->progress.total != 0) cli_say("the archive is whole: %s\n", bytes);
+    if (name != NULL)
+        CLI_RESULT_ITEM("whole", FIELD("name", name), FIELD("blocks", run->progress.total),
+                        FIELD("bytes", run->progress.bytes));
+    else CLI_RESULT(FIELD("archive_bytes", run->progress.total != 0 ? run->progress.bytes : 0));
 }
 
 static enum status verify(struct backup_run *run, const char *wanted)
 {
     bool is_recorded;
+    CLI_RESULT(FIELD("whole", json_array()));
     enum status st = backup_verify_place(run, wanted, print_whole, &is_recorded);
-    if (st == ST_OK && wanted == NULL && run->options.key != NULL && run->options.key->other_count != 0)
-        printf("the place %s\n",
-               run->progress.has_used_other_key ? "still needs more than the first key" : "needs only the first key");
+    if (st == ST_OK && wanted == NULL && run->options.key != NULL && run->options.key->other_count != 0) {
+        cli_say("the place %s\n",
+                run->progress.has_used_other_key ? "still needs more than the first key" : "needs only the first key");
+        CLI_RESULT(FIELD("needs_earlier_keys", run->progress.has_used_other_key));
+    }
     if (st == ST_CORRUPT && !is_recorded)
         print_note("no cluster raises an alert for this: that needs --address of the backup's cluster, and a login");
     return st == ST_OK ? backup_check_expiry(run, &run->err) : st;
@@ -332,7 +364,8 @@ static enum status forget(struct backup_run *run, const char *name)
 {
     if (name == NULL) return error_set(&run->err, ST_INVALID, "name the backup that can't be restored");
     enum status st = backup_forget(run, name);
-    if (st == ST_OK) printf("the place no longer has the backup %s\n", name);
+    if (st == ST_OK) cli_say("the place no longer has the backup %s\n", name);
+    if (st == ST_OK) CLI_RESULT(FIELD("forgotten", name));
     return st;
 }
 
@@ -401,10 +434,11 @@ static enum status restore(struct backup_run *run, const char *wanted)
     clear_progress();
     if (st != ST_OK) return st;
     FILE *report = restores_whole_project() ? stderr : stdout; /* the output may go into an environment file */
-    fprintf(report, "%s %s keys and %s of %s in %s", sql_table.database != NULL ? "read" : "restored",
-            cli_thousands(run->progress.keys, keys), cli_bytes(run->progress.bytes, bytes), name,
-            cli_time(now_ns(run) - began_ns, took));
-    print_nodes(&run->progress, report);
+    if (!cli_json)
+        fprintf(report, "%s %s keys and %s of %s in %s", sql_table.database != NULL ? "read" : "restored",
+                cli_thousands(run->progress.keys, keys), cli_bytes(run->progress.bytes, bytes), name,
+                cli_time(now_ns(run) - began_ns, took));
+    report_work(&run->progress, name, now_ns(run) - began_ns, report);
     return ST_OK;
 }
 
@@ -592,15 +626,17 @@ static void restore_sql_table(struct command *c)
         table_restore_end(&sql_table);
         buf_deinit(&sql_table.grants);
     }
-    if (c->status == ST_OK) printf("restored the table %s.%s\n", sql_table.schema, sql_table.new_name);
-    else if (err.status != ST_OK) print_note(err.text);
+    if (c->status != ST_OK && err.status != ST_OK) print_note(err.text);
+    if (c->status != ST_OK) return;
+    cli_say("restored the table %s.%s\n", sql_table.schema, sql_table.new_name);
+    CLI_RESULT(FIELD("schema", sql_table.schema), FIELD("table", sql_table.new_name));
 }
 
 static bool print_new_environment(void)
 {
     json_t *login = json_loadb((const char *)new_login.p, new_login.n, 0, NULL);
-    bool is_printed = project_print_environment(options.address, login);
-    json_decref(login);
+    bool is_printed = cli_json || project_print_environment(options.address, login);
+    CLI_RESULT(FIELD("login", login));
     return is_printed;
 }
 

@@ -12,6 +12,7 @@
 #include "backup/schedule/policy.h"
 #include "base/units.h"
 #include "cli/cluster/status.h"
+#include "cli/result.h"
 #include "env/real.h"
 
 #define PATIENCE_NS (30 * NS_PER_S)
@@ -20,7 +21,7 @@
 static struct {
     const char *address, *to, *endpoint, *key_file;
     uint64_t every_ns, retain_ns, verify_every_ns, rate, parallel;
-    bool archive, json;
+    bool archive;
 } options = {.address = DEFAULT_ADDRESS, .verify_every_ns = DAY_MS * NS_PER_MS, .rate = 256u << 20, .parallel = 4};
 
 static const struct cli_option set_options[] = {
@@ -39,15 +40,16 @@ static const struct cli_option set_options[] = {
     {"parallel", CLI_NUMBER, &options.parallel, "N", "tasks under way at once, on each node [4]", 1,
      SCHEDULE_PARALLEL_MAX},
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "any node of the cluster [" DEFAULT_ADDRESS "]"},
+    CLI_JSON_OPTION,
 };
 static const struct cli_option show_options[] = {
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "any node of the cluster [" DEFAULT_ADDRESS "]"},
-    {"json", CLI_FLAG, &options.json, NULL, "prints JSON"},
+    CLI_JSON_OPTION,
 };
 
 void backup_schedule_help(void)
 {
-    printf("\nschedule set takes these; schedule show takes --json.\n");
+    cli_help_text("\nschedule set takes these:\n");
     cli_options_help(set_options, ARRAY_COUNT(set_options));
 }
 
@@ -119,6 +121,8 @@ static void print_restorable(const json_t *restorable)
     if (num(restorable, "verified_backup_ms") != 0)
         printf("  the backup of %s was verified\n", time_of(restorable, "verified_backup_ms", from));
     else if (count != 0) printf("  no backup is verified\n");
+    const json_t *old_versions = json_object_get(restorable, "old_versions");
+    if (old_versions != NULL) printf("  %s\n", text(old_versions, "text"));
 }
 
 static bool print_backups(const json_t *backups, const char *before)
@@ -150,7 +154,7 @@ static int show(void)
     const json_t *backups = json_object_get(cluster.seen, "backups"), *schedule = json_object_get(backups, "schedule");
     size_t i;
     json_t *problem;
-    if (options.json) {
+    if (cli_json) {
         json_dumpf(backups, stdout, JSON_COMPACT);
         putchar('\n');
     } else {
@@ -223,7 +227,8 @@ static enum status set_schedule(struct backup_run *run)
 {
     enum status st = backup_set_schedule(run, &chosen);
     if (st == ST_OK)
-        printf("the schedule is set, and %u of %zu nodes can run it\n", run->progress.nodes, run->cluster.node_count);
+        cli_say("the schedule is set, and %u of %zu nodes can run it\n", run->progress.nodes, run->cluster.node_count);
+    if (st == ST_OK) CLI_RESULT(FIELD("able_nodes", run->progress.nodes), FIELD("nodes", run->cluster.node_count));
     return st;
 }
 
@@ -232,7 +237,8 @@ static enum status remove_schedule(struct backup_run *run)
     bool existed = false;
     enum status st = backup_remove_schedule(run, &existed);
     if (st == ST_OK)
-        printf("%s\n", existed ? "the schedule is removed, and its backups stay" : "the cluster has no schedule");
+        cli_say("%s\n", existed ? "the schedule is removed, and its backups stay" : "the cluster has no schedule");
+    if (st == ST_OK) CLI_RESULT(FIELD("removed", existed));
     return st;
 }
 
@@ -290,9 +296,10 @@ int backup_schedule_main(int argc, char **argv)
     struct error err;
     if (strcmp(verb, "show") == 0)
         return cli_options(show_options, ARRAY_COUNT(show_options), &argc, argv, 2) ? show() : EXIT_USAGE;
-    if (strcmp(verb, "remove") == 0) /* it takes only the address */
-        return cli_options(show_options, 1, &argc, argv, 2) ? backup_schedule_ask(options.address, remove_schedule)
-                                                            : EXIT_USAGE;
+    if (strcmp(verb, "remove") == 0)
+        return cli_options(show_options, ARRAY_COUNT(show_options), &argc, argv, 2)
+                   ? backup_schedule_ask(options.address, remove_schedule)
+                   : EXIT_USAGE;
     if (!cli_options(set_options, ARRAY_COUNT(set_options), &argc, argv, 2)) return EXIT_USAGE;
     if (take_schedule(&err) == ST_OK) return backup_schedule_ask(options.address, set_schedule);
     cli_error("%s", err.text);

@@ -9,10 +9,11 @@
 #include "backup/standby/standby.h"
 #include "cli/backup/backup_schedule.h"
 #include "cli/cluster/status.h"
+#include "cli/result.h"
 
 static struct {
     const char *address, *from, *endpoint, *key_file;
-    bool planned, now, drill, force, accept_unarchived, json;
+    bool planned, now, drill, force, accept_unarchived;
 } options = {.address = DEFAULT_ADDRESS};
 
 #define ADDRESS_OPTION                                                                                         \
@@ -25,13 +26,14 @@ static const struct cli_option start_options[] = {
     {"key-file", CLI_TEXT, &options.key_file, "FILE", "the place's key, which each node must have at this path"},
     {"s3-endpoint", CLI_TEXT, &options.endpoint, "URL", "the S3 service of an s3:// place [$AWS_ENDPOINT_URL]"},
     ADDRESS_OPTION,
+    CLI_JSON_OPTION,
 };
-static const struct cli_option show_options[] = {{"json", CLI_FLAG, &options.json, NULL, "prints JSON"},
-                                                 ADDRESS_OPTION};
+static const struct cli_option show_options[] = {ADDRESS_OPTION, CLI_JSON_OPTION};
 static const struct cli_option demote_options[] = {
     {"accept-unarchived", CLI_FLAG, &options.accept_unarchived, NULL,
      "also if the cluster has tables that the archive leaves out"},
     ADDRESS_OPTION,
+    CLI_JSON_OPTION,
 };
 static const struct cli_option promote_options[] = {
     {"planned", CLI_FLAG, &options.planned, NULL, "only if the primary is demoted, and nothing can be lost"},
@@ -40,6 +42,7 @@ static const struct cli_option promote_options[] = {
     {"force", CLI_FLAG, &options.force, NULL,
      "opens an old primary although its standby was, or may have been, promoted"},
     ADDRESS_OPTION,
+    CLI_JSON_OPTION,
 };
 
 /* ---- printing ---- */
@@ -51,10 +54,11 @@ static const char *time_of(const json_t *object, const char *key, char out[BACKU
 
 static void print_owed_mark(const char *problem)
 {
-    printf("the promotion's mark could not be written to the old primary's place%s%s\n"
-           "the nodes keep trying. Until then nothing stops the old primary from taking writes: shut it down, or keep "
-           "its clients away\n",
-           problem[0] != 0 ? ": " : "", problem);
+    fprintf(cli_remarks(),
+            "the promotion's mark could not be written to the old primary's place%s%s\n"
+            "the nodes keep trying. Until then nothing stops the old primary from taking writes: shut it down, or keep "
+            "its clients away\n",
+            problem[0] != 0 ? ": " : "", problem);
 }
 
 void standby_print_status(const json_t *status, const char *before)
@@ -95,7 +99,7 @@ static int show(void)
     int code = load_cluster(options.address, &cluster);
     if (code != EXIT_OK) return code;
     json_t *standby = json_object_get(cluster.seen, "standby");
-    if (options.json) {
+    if (cli_json) {
         const char *role = text(cluster.seen, "cluster_role");
         json_t *shown = standby != NULL ? json_copy(standby) : json_object();
         json_object_set_new(shown, "role", json_string(role[0] != 0 ? role : "primary"));
@@ -121,9 +125,12 @@ static enum status start(struct backup_run *run)
     enum status st = backup_schedule_take_place(options.from, options.endpoint, options.key_file, &place, &run->err);
     if (st == ST_OK) st = standby_start(run, &place);
     if (st == ST_OK)
-        printf("the cluster is a standby, and %u of %zu nodes can follow the place. From now on it has the primary's "
-               "users; `cairn standby show` tells how far it is\n",
-               run->progress.nodes, run->cluster.node_count);
+        cli_say("the cluster is a standby, and %u of %zu nodes can follow the place. From now on it has the primary's "
+                "users; `cairn standby show` tells how far it is\n",
+                run->progress.nodes, run->cluster.node_count);
+    if (st == ST_OK)
+        CLI_RESULT(FIELD("role", "standby"), FIELD("able_nodes", run->progress.nodes),
+                   FIELD("nodes", run->cluster.node_count));
     return st;
 }
 
@@ -133,9 +140,11 @@ static enum status demote(struct backup_run *run)
     uint64_t final_second;
     enum status st = standby_demote(run, options.accept_unarchived, &final_second);
     if (st == ST_OK)
-        printf("the cluster is read-only, and its archive has all its writes, up to %s. Now run `cairn standby promote "
-               "--planned` on the standby\n",
-               backup_time_text(final_second, time));
+        cli_say(
+            "the cluster is read-only, and its archive has all its writes, up to %s. Now run `cairn standby promote "
+            "--planned` on the standby\n",
+            backup_time_text(final_second, time));
+    if (st == ST_OK) CLI_RESULT(FIELD("role", "demoted"), FIELD("archived_until", time));
     return st;
 }
 
@@ -143,14 +152,15 @@ static void print_promotion(const struct promoted *promoted, uint64_t now_ms)
 {
     char time[BACKUP_NAME_BYTES];
     backup_time_text(promoted->applied.ms / 1000, time);
-    printf("the standby is promoted, and takes writes. It has the primary's data of %s\n", time);
-    if (promoted->lost_nothing) printf("nothing is lost: the primary was demoted before then\n");
+    cli_say("the standby is promoted, and takes writes. It has the primary's data of %s\n", time);
+    CLI_RESULT(FIELD("applied_ms", promoted->applied.ms), FIELD("lost_nothing", promoted->lost_nothing));
+    if (promoted->lost_nothing) cli_say("nothing is lost: the primary was demoted before then\n");
     else
-        printf("what the primary has acknowledged since then is lost: at most the last %" PRIu64
-               " s. Values of sequences "
-               "and offsets of topics from that time will be given out again\n",
-               (now_ms - MIN(now_ms, promoted->applied.ms)) / 1000 + 1);
-    printf("this cluster has no backups yet: set a schedule with a place of its own\n");
+        cli_say("what the primary has acknowledged since then is lost: at most the last %" PRIu64
+                " s. Values of sequences "
+                "and offsets of topics from that time will be given out again\n",
+                (now_ms - MIN(now_ms, promoted->applied.ms)) / 1000 + 1);
+    cli_say("this cluster has no backups yet: set a schedule with a place of its own\n");
 }
 
 static enum status promote(struct backup_run *run)
@@ -159,17 +169,19 @@ static enum status promote(struct backup_run *run)
     enum promotion how = options.planned ? PROMOTE_PLANNED : options.now ? PROMOTE_NOW : PROMOTE_CAUGHT_UP;
     enum status st = standby_promote(run, (struct promote_options){how, options.drill, options.force}, &promoted);
     if (st != ST_OK) return st;
-    if (promoted.was == CLUSTER_PRIMARY) printf("the cluster takes writes%s\n", options.force ? "" : " already");
+    CLI_RESULT(FIELD("role", "primary"), FIELD("mark_written", (bool)(promoted.mark == MARK_WRITTEN)));
+    if (promoted.was == CLUSTER_PRIMARY) cli_say("the cluster takes writes%s\n", options.force ? "" : " already");
     else if (promoted.was == CLUSTER_DEMOTED)
-        printf("the demoted cluster takes writes again. If its standby was promoted meanwhile, both now do\n");
+        cli_say("the demoted cluster takes writes again. If its standby was promoted meanwhile, both now do\n");
     else print_promotion(&promoted, env_wall_ms(env_loop_env(run->options.loop)));
     if (promoted.mark == MARK_WRITTEN)
-        printf("the place has the promotion's mark: the old primary refuses writes once it has read that\n");
+        cli_say("the place has the promotion's mark: the old primary refuses writes once it has read that\n");
     else if (promoted.mark == MARK_OWED) print_owed_mark(promoted.mark_problem);
     else if (promoted.mark == MARK_TOO_NEW)
-        printf("no mark was written, as the cluster's upgrade is not finished. So nothing stops the old primary from "
-               "taking writes: shut it down, or keep its clients away\n");
-    else if (options.drill) printf("this is a drill: the primary is not told, and goes on taking writes\n");
+        fprintf(cli_remarks(),
+                "no mark was written, as the cluster's upgrade is not finished. So nothing stops the old primary from "
+                "taking writes: shut it down, or keep its clients away\n");
+    else if (options.drill) cli_say("this is a drill: the primary is not told, and goes on taking writes\n");
     return ST_OK;
 }
 
@@ -188,7 +200,9 @@ static const struct verb {
 void standby_help(void)
 {
     for (size_t i = 0; i < ARRAY_COUNT(verbs); i++) {
-        printf("\n%s takes these:\n", verbs[i].name);
+        char heading[40];
+        snprintf(heading, sizeof heading, "\n%s takes these:\n", verbs[i].name);
+        cli_help_text(heading);
         cli_options_help(verbs[i].options, verbs[i].option_count);
     }
 }

@@ -5,6 +5,7 @@
 #include "base/arena.h"
 #include "cli/cli.h"
 #include "cli/client/sql_client.h"
+#include "cli/result.h"
 #include "scalar/value/value.h"
 
 static struct {
@@ -15,6 +16,7 @@ static const struct cli_option option_table[] = {
     {"database", CLI_TEXT, &options.database, "NAME", "the SQL database whose tables are meant [cairn]", 0, 0},
     {"kind", CLI_TEXT, &options.kind, "KIND", "table, collection or database, if several have the name", 0, 0},
     {"as", CLI_TEXT, &options.as, "NAME", "the new name of a collection or of an SQL database", 0, 0},
+    CLI_JSON_OPTION,
 };
 
 void undo_help(void)
@@ -46,16 +48,20 @@ static void add_loss(void *ctx, const struct bytes *values, size_t value_count)
 static void print_losses(const struct losses *losses)
 {
     static const struct loss heading = {{"INTACT AT", "KIND", "LOST BY", "NAME"}};
-    if (losses->count == 0) printf("Nothing was dropped or truncated within the retention.\n");
+    CLI_RESULT(FIELD("undoable", json_array()));
+    for (const struct loss *loss = losses->all; loss < losses->all + losses->count; loss++)
+        CLI_RESULT_ITEM("undoable", FIELD("intact_at", loss->values[INTACT_AT]), FIELD("kind", loss->values[KIND]),
+                        FIELD("lost_by", loss->values[LOST_BY]), FIELD("name", loss->values[NAME]));
+    if (losses->count == 0) cli_say("Nothing was dropped or truncated within the retention.\n");
     for (size_t i = 0; losses->count != 0 && i <= losses->count; i++) {
         const char *const *values = (i == 0 ? &heading : &losses->all[i - 1])->values;
-        printf("%-28s %-11s %-13s %s\n", values[INTACT_AT], values[KIND], values[LOST_BY], values[NAME]);
+        cli_say("%-28s %-11s %-13s %s\n", values[INTACT_AT], values[KIND], values[LOST_BY], values[NAME]);
     }
 }
 
 static void print_notice(void *ctx, const char *severity, const char *message)
 {
-    printf("%s: %s\n", severity, message);
+    fprintf(cli_remarks(), "%s: %s\n", severity, message);
 }
 
 static bool is(const struct loss *loss, int column, const char *text)
@@ -77,8 +83,10 @@ static enum status bring_back(struct sql_client *client, const struct loss *loss
     buf_printf(&sql, ")%c", 0);
     enum status st = sql_client_query(client, (const char *)sql.p, &(struct sql_client_handler){.notice = print_notice},
                                       err);
-    if (st == ST_OK && options.as != NULL) printf("%s is back as %s.\n", name, options.as);
-    else if (st == ST_OK) printf("%s is back.\n", name);
+    if (st == ST_OK && options.as != NULL) cli_say("%s is back as %s.\n", name, options.as);
+    else if (st == ST_OK) cli_say("%s is back.\n", name);
+    if (st == ST_OK)
+        CLI_RESULT_ITEM("undone", FIELD("kind", loss->values[KIND]), FIELD("name", name), FIELD("as", options.as));
     buf_deinit(&sql);
     return st;
 }

@@ -28,6 +28,8 @@ struct sql_client {
     enum client_state state;
     struct sql_client_handler handler;
     struct error error; /* of the statement that runs, or why the connection was lost */
+    struct error cause; /* the last error of the node, without its context */
+    char context[2048];
     char sqlstate[6], hint[256];
     uint64_t error_position, began_ns;
     uint8_t transaction_status; /* of ReadyForQuery */
@@ -90,8 +92,9 @@ static void take_error(struct sql_client *client, struct bytes body)
     snprintf(client->sqlstate, sizeof client->sqlstate, "%s", field_or_empty(body, 'C'));
     snprintf(client->hint, sizeof client->hint, "%s", field_or_empty(body, 'H'));
     if (!bytes_to_u64(bytes_str(field_or_empty(body, 'P')), &client->error_position)) client->error_position = 0;
-    error_set(&client->error, ST_INVALID, "%s%s%s%s%s", field_or_empty(body, 'M'), *detail != 0 ? ": " : "", detail,
-              *where != 0 ? "; in " : "", where);
+    snprintf(client->context, sizeof client->context, "%s", where);
+    error_set(&client->cause, ST_INVALID, "%s%s%s", field_or_empty(body, 'M'), *detail != 0 ? ": " : "", detail);
+    error_set(&client->error, ST_INVALID, "%s%s%s", client->cause.text, *where != 0 ? "; in " : "", where);
     if (client->state == CLIENT_COPYING) client->state = CLIENT_WAITING;
 }
 
@@ -344,6 +347,8 @@ enum status sql_client_query(struct sql_client *client, const char *sql, const s
 }
 
 const char *sql_client_sqlstate(const struct sql_client *client) { return client->sqlstate; }
+const char *sql_client_error_cause(const struct sql_client *client) { return client->cause.text; }
+const char *sql_client_error_context(const struct sql_client *client) { return client->context; }
 const char *sql_client_error_hint(const struct sql_client *client) { return client->hint; }
 size_t sql_client_error_position(const struct sql_client *client) { return client->error_position; }
 uint64_t sql_client_elapsed_ns(const struct sql_client *client) { return env_now_ns(client->env) - client->began_ns; }

@@ -39,10 +39,12 @@ void sql_client_close(struct sql_client *client); /* NULL is fine */
 /* Runs one statement or several, until all have ended or one begins COPY FROM STDIN. The handler may be NULL. */
 enum status sql_client_query(struct sql_client *client, const char *sql, const struct sql_client_handler *handler,
                              struct error *err);
-const char *sql_client_sqlstate(const struct sql_client *client);   /* of the last error; "" if there was none */
-const char *sql_client_error_hint(const struct sql_client *client); /* likewise */
-size_t sql_client_error_position(const struct sql_client *client);  /* in characters of the query, from 1; 0: none */
-uint64_t sql_client_elapsed_ns(const struct sql_client *client);    /* since the last query was sent */
+const char *sql_client_sqlstate(const struct sql_client *client);      /* of the last error; "" if there was none */
+const char *sql_client_error_hint(const struct sql_client *client);    /* likewise */
+const char *sql_client_error_cause(const struct sql_client *client);   /* its message and detail, without its context */
+const char *sql_client_error_context(const struct sql_client *client); /* lines such as "COPY t, line 3" */
+size_t sql_client_error_position(const struct sql_client *client);     /* in characters of the query, from 1; 0: none */
+uint64_t sql_client_elapsed_ns(const struct sql_client *client);       /* since the last query was sent */
 
 enum sql_client_state { SQL_CLIENT_IDLE, SQL_CLIENT_IN_TRANSACTION, SQL_CLIENT_FAILED, SQL_CLIENT_LOST };
 enum sql_client_state sql_client_state(const struct sql_client *client);

@@ -16,6 +16,7 @@
 
 #include "base/release.h"
 #include "cli/cluster/status.h"
+#include "cli/result.h"
 
 #define ASK_NS (10 * NS_PER_S)
 #define FOLDER "cairn-debug/"
@@ -28,6 +29,7 @@ static struct {
 static const struct cli_option option_table[] = {
     {"output", CLI_TEXT, &options.output, "FILE", "the archive, which must not exist [cairn-debug-TIME.tar.gz]"},
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "any node of the cluster [" DEFAULT_ADDRESS "]"},
+    CLI_JSON_OPTION,
 };
 
 void debug_help(void) { cli_options_help(option_table, ARRAY_COUNT(option_table)); }
@@ -179,8 +181,10 @@ static void add_nodes(struct bundle *bundle, const struct cluster *c)
             missing += add_node(bundle, num(node, "id"), text(node, "address"));
     }
     add_file(bundle, 0, "summary.txt", buf_view(&bundle->summary));
+    CLI_RESULT(FIELD("missing_pages", missing));
     if (missing != 0)
-        printf(
+        fprintf(
+            cli_remarks(),
             "Some pages are missing. For a node that is down, add crash.new from its data directory, if it has one.\n%.*s",
             (int)bundle->summary.n, (const char *)bundle->summary.p);
 }
@@ -203,8 +207,9 @@ static int write_bundle(const struct cluster *c, const char *path)
         unlink(path);
         return EXIT_FAILED;
     }
-    printf("Wrote %s. It has addresses and the names of tables, topics and groups, but no secrets, keys or values.\n",
-           path);
+    cli_say("Wrote %s. It has addresses and the names of tables, topics and groups, but no secrets, keys or values.\n",
+            path);
+    CLI_RESULT(FIELD("file", path));
     return EXIT_OK;
 }
 

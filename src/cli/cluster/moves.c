@@ -8,21 +8,21 @@
 
 #include "base/units.h"
 #include "cli/cluster/status.h"
+#include "cli/result.h"
 
 #define MOVES_PATH "/moves.json"
 
 static struct {
     const char *address;
-    bool json;
 } options;
 static const struct cli_option option_table[] = {
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of any node [" DEFAULT_ADDRESS "]", 0, 0},
-    {"json", CLI_FLAG, &options.json, NULL, "prints the moves as JSON", 0, 0},
+    CLI_JSON_OPTION,
 };
 void moves_help(void)
 {
     cli_options_help(option_table, ARRAY_COUNT(option_table));
-    printf("\nExample: cairn moves rate 50MiB\n");
+    cli_help_text("\nExample: cairn moves rate 50MiB\n");
 }
 
 /* ---- showing ---- */
@@ -122,7 +122,7 @@ static int show(void)
     ask_all(&c, MOVES_PATH);
     for (size_t i = 0; i < c.count; i++)
         if (newest == NULL || num(c.nodes[i].status, "epoch") > num(newest, "epoch")) newest = c.nodes[i].status;
-    if (options.json) print_json(&c, newest);
+    if (cli_json) print_json(&c, newest);
     else print_moves(&c, newest);
     code = report_refusals(&c);
     free_cluster(&c);
@@ -135,8 +135,8 @@ static int change(const char *path, const char *who, const char *what)
 {
     json_t *answer = ask_leader(options.address, "POST", path);
     if (answer == NULL) return EXIT_FAILED;
-    json_decref(answer);
-    printf("%s%s\n", who, what);
+    cli_result_merge(answer);
+    cli_say("%s%s\n", who, what);
     return EXIT_OK;
 }
 
@@ -183,7 +183,6 @@ static int set_rate(const char *which, const char *value)
 int moves_main(int argc, char **argv)
 {
     options.address = DEFAULT_ADDRESS;
-    options.json = false;
     if (!cli_options(option_table, ARRAY_COUNT(option_table), &argc, argv, 2)) return EXIT_USAGE;
     if (argc == 1) return show();
     bool rests = strcmp(argv[1], "pause") == 0 || strcmp(argv[1], "resume") == 0;

@@ -9,6 +9,7 @@
 
 #include "base/units.h"
 #include "cli/cluster/readiness.h"
+#include "cli/result.h"
 
 static struct {
     const char *address;
@@ -20,6 +21,7 @@ static const struct cli_option node_options_table[] = {
      "accepts fewer replicas, or replicas that share a zone, but never a loss of data", 0, 0},
     {"no-wait", CLI_FLAG, &options.no_wait, NULL, "does not wait until a drained node is empty", 0, 0},
     {"wait", CLI_FLAG, &options.wait, NULL, "waits until a decommissioned node is empty", 0, 0},
+    CLI_JSON_OPTION,
 };
 static const struct cli_option rebalance_options_table[] = {
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of any node [" DEFAULT_ADDRESS "]", 0, 0},
@@ -30,12 +32,26 @@ static const struct cli_option rebalance_options_table[] = {
 void node_help(void)
 {
     cli_options_help(node_options_table, ARRAY_COUNT(node_options_table));
-    printf("\nExample: cairn node drain 3\n");
+    cli_help_text("\nExample: cairn node drain 3\n");
 }
 
 void rebalance_help(void) { cli_options_help(rebalance_options_table, ARRAY_COUNT(rebalance_options_table)); }
 
 /* ---- cairn node ---- */
+
+/* The catalog's entry of each node, and whether the node answers. */
+static void report_nodes(const struct cluster *c)
+{
+    json_t *nodes = json_deep_copy(json_object_get(c->seen, "nodes"));
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        json_t *node = json_array_get(nodes, i);
+        bool answers = false;
+        for (size_t k = 0; k < c->count; k++)
+            answers |= c->nodes[k].id == num(node, "id") && c->nodes[k].status != NULL;
+        json_object_set_new(node, "answers", json_boolean(answers));
+    }
+    CLI_RESULT(FIELD("nodes", nodes));
+}
 
 static int list_nodes(void)
 {
@@ -43,7 +59,8 @@ static int list_nodes(void)
     int code = load_cluster(options.address, &c);
     if (code != EXIT_OK) return code;
     ask_all(&c, STATUS_PATH);
-    print_nodes(&c);
+    if (cli_json) report_nodes(&c);
+    else print_nodes(&c);
     code = report_refusals(&c);
     free_cluster(&c);
     return code;
@@ -66,9 +83,10 @@ static int check_ready(void)
     nanosleep(&(struct timespec){.tv_nsec = APPLY_NS}, NULL);
     json_t *own = ask_leader(options.address, "GET", ALL_REPLICAS_PATH); /* every node answers this itself */
     bool ready = own != NULL && readiness_check(&earlier, own, &err) == ST_OK;
-    if (ready) printf("node %" PRIu64 " is ready: its replicas have caught up\n", num(own, "node"));
+    if (ready) cli_say("node %" PRIu64 " is ready: its replicas have caught up\n", num(own, "node"));
     else if (own != NULL && report_refusals(&earlier) == EXIT_OK)
         cli_error("the node at %s is not ready: %s", options.address, err.text);
+    if (own != NULL) CLI_RESULT(FIELD("node", num(own, "node")), FIELD("ready", ready));
     json_decref(own);
     forget_copies(&earlier);
     free_cluster(&earlier);
@@ -98,17 +116,19 @@ static int watch_drain(uint64_t id, bool removed)
             return EXIT_FAILED;
         }
         if (copies == 0 && !files_left) break;
-        if (copies != said && copies == 0) printf("node %" PRIu64 ": waiting for the fragments of files\n", id);
-        else if (copies != said) printf("node %" PRIu64 ": %" PRIu64 " replicas left\n", id, copies);
+        if (copies != said && copies == 0)
+            fprintf(cli_remarks(), "node %" PRIu64 ": waiting for the fragments of files\n", id);
+        else if (copies != said) fprintf(cli_remarks(), "node %" PRIu64 ": %" PRIu64 " replicas left\n", id, copies);
         fflush(stdout);
         said = copies;
         nanosleep(&(struct timespec){.tv_nsec = WATCH_NS}, NULL);
     }
-    if (removed) printf("node %" PRIu64 " is empty: its data directory may be deleted\n", id);
+    CLI_RESULT(FIELD("empty", true));
+    if (removed) cli_say("node %" PRIu64 " is empty: its data directory may be deleted\n", id);
     else
-        printf("node %" PRIu64 " is empty: it may be stopped. cairn node undrain %" PRIu64
-               " gives it its share again\n",
-               id, id);
+        cli_say("node %" PRIu64 " is empty: it may be stopped. cairn node undrain %" PRIu64
+                " gives it its share again\n",
+                id, id);
     return EXIT_OK;
 }
 
@@ -119,11 +139,12 @@ static int change_node(const char *what, uint64_t id)
     json_t *answer = ask_leader(options.address, "POST", path);
     if (answer == NULL) return EXIT_FAILED;
     bool drain = strcmp(what, "drain") == 0;
-    printf("node %" PRIu64 " is %s: %s\n", id,
-           drain                               ? "being drained"
-           : strcmp(what, "decommission") == 0 ? "removed"
-                                               : "undrained",
-           text(answer, "text"));
+    cli_say("node %" PRIu64 " is %s: %s\n", id,
+            drain                               ? "being drained"
+            : strcmp(what, "decommission") == 0 ? "removed"
+                                                : "undrained",
+            text(answer, "text"));
+    CLI_RESULT(FIELD("node", id), FIELD("change", what));
     json_decref(answer);
     bool waits = drain ? !options.no_wait : options.wait;
     return waits ? watch_drain(id, !drain) : EXIT_OK;

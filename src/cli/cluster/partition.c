@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/cli.h"
+#include "cli/result.h"
 
 static struct {
     const char *address;
@@ -14,14 +15,15 @@ static struct {
 static const struct cli_option option_table[] = {
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of any node [" DEFAULT_ADDRESS "]", 0, 0},
     {"at", CLI_NUMBER, &options.at, "SLOT", "where the new partition begins [the middle]", 1, 16383},
+    CLI_JSON_OPTION,
 };
 void partition_help(void)
 {
     cli_options_help(option_table, ARRAY_COUNT(option_table));
-    printf("\n"
-           "Examples: cairn partition split 3 --at 1500\n"
-           "          cairn partition split log 2026-03\n"
-           "          cairn partition merge 3     merges partition 3 with the next one\n");
+    cli_help_text("\n"
+                  "Examples: cairn partition split 3 --at 1500\n"
+                  "          cairn partition split log 2026-03\n"
+                  "          cairn partition merge 3     merges partition 3 with the next one\n");
 }
 
 /* key NULL: the partition has this id; else it is the one that has the key in the table of that name. */
@@ -42,21 +44,22 @@ static int change(const char *what, const char *id, const char *key)
     json_int_t with = json_integer_value(json_object_get(answer, "with"));
     const char *at = json_string_value(json_object_get(answer, "at"));
     if (status == 200 && at != NULL)
-        printf("partition %" JSON_INTEGER_FORMAT " is being split at %s: cairn status shows it\n", partition, at);
+        cli_say("partition %" JSON_INTEGER_FORMAT " is being split at %s: cairn status shows it\n", partition, at);
     else if (status == 200 && slot != 0)
-        printf("partition %" JSON_INTEGER_FORMAT " is being split at slot %" JSON_INTEGER_FORMAT
-               ": cairn status shows it\n",
-               partition, slot);
+        cli_say("partition %" JSON_INTEGER_FORMAT " is being split at slot %" JSON_INTEGER_FORMAT
+                ": cairn status shows it\n",
+                partition, slot);
     else if (status == 200 && with != 0 && strcmp(what, "merge") == 0)
-        printf("partition %" JSON_INTEGER_FORMAT " takes over partition %" JSON_INTEGER_FORMAT
-               ": cairn status shows it\n",
-               partition, with);
+        cli_say("partition %" JSON_INTEGER_FORMAT " takes over partition %" JSON_INTEGER_FORMAT
+                ": cairn status shows it\n",
+                partition, with);
     else if (status == 200 && with != 0)
-        printf("partition %s stays as it is, unless it has already merged with the next one: cairn status shows it\n",
-               id);
+        cli_say("partition %s stays as it is, unless it has already merged with the next one: cairn status shows it\n",
+                id);
     else if (status == 200)
-        printf("partition %s stays whole, unless it has been split already: cairn status shows it\n", id);
+        cli_say("partition %s stays whole, unless it has been split already: cairn status shows it\n", id);
     else cli_refusal(options.address, status, buf_view(&body), &err);
+    if (status == 200) cli_result_merge(json_incref(answer));
     json_decref(answer);
     buf_deinit(&body);
     return status == 200 ? EXIT_OK : EXIT_FAILED;

@@ -12,6 +12,7 @@
 
 #include "base/mem.h"
 #include "cli/cluster/status.h"
+#include "cli/result.h"
 #include "node/recover/recover_plan.h"
 
 #define SHOWN    40 /* partitions */
@@ -30,6 +31,7 @@ static const struct cli_option option_table[] = {
     {"log", CLI_FLAG, &options.log, NULL, "shows past recoveries and who ran them", 0, 0},
     {"yes", CLI_FLAG, &options.yes, NULL, "does not ask: for scripts, with --lost", 0, 0},
     {"lost", CLI_TEXT, &options.lost, "ID,…", "ids of the lost nodes, or none; all other nodes must answer", 0, 0},
+    CLI_JSON_OPTION,
 };
 void recover_help(void) { cli_options_help(option_table, ARRAY_COUNT(option_table)); }
 
@@ -73,18 +75,18 @@ static void print_partition(const struct cluster *c, const struct recover_plan *
     char from[60], sure[32], last[32], at[40];
     const char *name = q->id == META ? "(catalog)" : text(t, "name");
     if (is_filled(c, p, q)) {
-        printf("  %9" PRIu64 "  %-12s another replica takes its place, and gets all from those that are left\n", q->id,
-               name);
+        cli_say("  %9" PRIu64 "  %-12s another replica takes its place, and gets all from those that are left\n", q->id,
+                name);
         return;
     }
     if (q->state == RECOVER_EMPTY) {
-        printf("  %9" PRIu64 "  %-12s NO REPLICA IS LEFT: it would start empty\n", q->id, name);
+        cli_say("  %9" PRIu64 "  %-12s NO REPLICA IS LEFT: it would start empty\n", q->id, name);
         return;
     }
     if (q->state == RECOVER_BACK) {
-        printf("  %9" PRIu64 "  %-12s no replica is left; partition %" PRIu64
-               " takes its keys back, as they were before the split\n",
-               q->id, name, q->into);
+        cli_say("  %9" PRIu64 "  %-12s no replica is left; partition %" PRIu64
+                " takes its keys back, as they were before the split\n",
+                q->id, name, q->into);
         return;
     }
     show_time(q->copy.last_ms, at);
@@ -92,8 +94,8 @@ static void print_partition(const struct cluster *c, const struct recover_plan *
              q->copy.doubtful ? " (doubtful)"
              : q->copy.astray ? " (astray)"
                               : "");
-    printf("  %9" PRIu64 "  %-12s %u of %u   %-20s %12s %12s  %s\n", q->id, name, q->left, q->voters, from,
-           cli_thousands(q->sure, sure), cli_thousands(q->copy.last_index, last), at);
+    cli_say("  %9" PRIu64 "  %-12s %u of %u   %-20s %12s %12s  %s\n", q->id, name, q->left, q->voters, from,
+            cli_thousands(q->sure, sure), cli_thousands(q->copy.last_index, last), at);
 }
 
 static void print_plan(const struct cluster *c, const struct recover_plan *p)
@@ -101,14 +103,14 @@ static void print_plan(const struct cluster *c, const struct recover_plan *p)
     char lost[400];
     size_t shown = 0, doubtful = 0, astray = 0, emptied = 0;
     if (p->lost_count != 0)
-        printf("Node%s %s %s not answer.\n", p->lost_count == 1 ? "" : "s", list_lost(p, ", ", lost, sizeof lost),
-               p->lost_count == 1 ? "does" : "do");
-    printf("%zu of %zu partitions can't have a leader%s:\n\n", p->alone + p->empty + p->back, p->count,
-           p->lost_count == 0   ? ": too many of their logs are damaged"
-           : p->lost_count == 1 ? " without it"
-                                : " without them");
-    printf("  %9s  %-12s %-8s %-20s %12s %12s  %s\n", "partition", "table", "left", "continues from", "sure up to",
-           "has up to", "written (UTC)");
+        cli_say("Node%s %s %s not answer.\n", p->lost_count == 1 ? "" : "s", list_lost(p, ", ", lost, sizeof lost),
+                p->lost_count == 1 ? "does" : "do");
+    cli_say("%zu of %zu partitions can't have a leader%s:\n\n", p->alone + p->empty + p->back, p->count,
+            p->lost_count == 0   ? ": too many of their logs are damaged"
+            : p->lost_count == 1 ? " without it"
+                                 : " without them");
+    cli_say("  %9s  %-12s %-8s %-20s %12s %12s  %s\n", "partition", "table", "left", "continues from", "sure up to",
+            "has up to", "written (UTC)");
     for (size_t i = 0; i < p->count; i++) {
         const struct recover_partition *q = &p->partitions[i];
         if (q->state < RECOVER_ALONE) continue;
@@ -117,26 +119,47 @@ static void print_plan(const struct cluster *c, const struct recover_plan *p)
         if (shown++ < SHOWN) print_partition(c, p, q);
         emptied += q->state == RECOVER_EMPTY && !is_filled(c, p, q);
     }
-    if (shown > SHOWN) printf("  … and %zu more\n", shown - SHOWN);
-    printf(
+    if (shown > SHOWN) cli_say("  … and %zu more\n", shown - SHOWN);
+    cli_say(
         "\nWhat you lose: of each partition every write that was acknowledged after the time shown, if there was any. Entries\n"
         "up to \"sure up to\" are there for certain; those after it, up to \"has up to\", stay too, acknowledged or not.\n");
     if (doubtful != 0)
-        printf("A doubtful replica has lost part of its log, or has wrong rows; there is no better one. It is "
-               "taken as it is.\n");
+        cli_say("A doubtful replica has lost part of its log, or has wrong rows; there is no better one. It is "
+                "taken as it is.\n");
     if (astray != 0)
-        printf("An astray replica had missed that its partition was split or merged; there is no better one. It "
-               "lets go of keys that other\n"
-               "partitions have by now, and takes over those that nobody else has, as far as they are on its node.\n");
-    if (emptied != 0) printf("Of %zu partition%s all keys are lost.\n", emptied, emptied == 1 ? "" : "s");
+        cli_say("An astray replica had missed that its partition was split or merged; there is no better one. It "
+                "lets go of keys that other\n"
+                "partitions have by now, and takes over those that nobody else has, as far as they are on its node.\n");
+    if (emptied != 0) cli_say("Of %zu partition%s all keys are lost.\n", emptied, emptied == 1 ? "" : "s");
     if (p->lost_count != 0)
-        printf("\n"
-               "The nodes %s are given up permanently: should one come back, it is told so and ends. Two of "
-               "them that come back\n"
-               "where they reach each other but none of the nodes left here can't know, and would serve what "
-               "they have: make sure\n"
-               "that they can't, by switching them off or wiping their disks.\n",
-               lost);
+        cli_say("\n"
+                "The nodes %s are given up permanently: should one come back, it is told so and ends. Two of "
+                "them that come back\n"
+                "where they reach each other but none of the nodes left here can't know, and would serve what "
+                "they have: make sure\n"
+                "that they can't, by switching them off or wiping their disks.\n",
+                lost);
+}
+
+static void report_plan(const struct cluster *c, const struct recover_plan *p)
+{
+    CLI_RESULT(FIELD("lost_nodes", json_array()), FIELD("partitions", json_array()), FIELD("recovered", false));
+    for (size_t i = 0; i < p->lost_count; i++) cli_result_append("lost_nodes", cli_json_number(p->lost[i]));
+    for (const struct recover_partition *q = p->partitions; q < p->partitions + p->count; q++) {
+        if (q->state < RECOVER_ALONE) continue;
+        const char *empty = is_filled(c, p, q) ? "filled" : "empty";
+        json_t *item = CLI_OBJECT(FIELD("id", q->id), FIELD("table", q->table),
+                                  FIELD("plan", q->state == RECOVER_ALONE  ? "continues"
+                                                : q->state == RECOVER_BACK ? "taken_back"
+                                                                           : empty));
+        if (q->state == RECOVER_BACK) json_object_set_new(item, "into", cli_json_number(q->into));
+        if (q->state == RECOVER_ALONE)
+            json_object_update_new(
+                item, CLI_OBJECT(FIELD("node", q->copy.node), FIELD("sure_up_to", q->sure),
+                                 FIELD("has_up_to", q->copy.last_index), FIELD("written_ms", q->copy.last_ms),
+                                 FIELD("doubtful", q->copy.doubtful), FIELD("astray", q->copy.astray)));
+        cli_result_append("partitions", item);
+    }
 }
 
 static int print_log(const struct cluster *c)
@@ -144,20 +167,21 @@ static int print_log(const struct cluster *c)
     json_t *recoveries = json_object_get(c->seen, "recoveries"), *partitions = json_object_get(c->seen, "partitions"),
            *x, *p;
     size_t i, k;
-    if (json_array_size(recoveries) == 0) printf("No majority was ever given up here.\n");
+    CLI_RESULT(FIELD("recoveries", recoveries != NULL ? json_incref(recoveries) : json_array()));
+    if (json_array_size(recoveries) == 0) cli_say("No majority was ever given up here.\n");
     json_array_foreach(recoveries, i, x)
     {
-        printf("%s\n", text(x, "note"));
+        cli_say("%s\n", text(x, "note"));
         json_array_foreach(partitions, k, p)
         {
             const json_t *r = json_object_get(p, "recovered");
             char at[40];
             if (num(r, "epoch") != num(x, "epoch")) continue;
             show_time(num(r, "at_ms"), at);
-            if (num(r, "replica") == 0) printf("  partition %" PRIu64 " started empty\n", num(p, "id"));
+            if (num(r, "replica") == 0) cli_say("  partition %" PRIu64 " started empty\n", num(p, "id"));
             else
-                printf("  partition %" PRIu64 " continued from replica %" PRIu64 ", entry %" PRIu64 ", written %s\n",
-                       num(p, "id"), num(r, "replica"), num(r, "index"), at);
+                cli_say("  partition %" PRIu64 " continued from replica %" PRIu64 ", entry %" PRIu64 ", written %s\n",
+                        num(p, "id"), num(r, "replica"), num(r, "index"), at);
         }
     }
     return EXIT_OK;
@@ -229,7 +253,7 @@ static bool carry_out(const struct cluster *c, const struct recover_plan *p)
     const struct recover_partition *meta = p->count != 0 && p->partitions[0].id == META ? &p->partitions[0] : NULL;
     if (meta == NULL || meta->state != RECOVER_ALONE) return order_rest(options.address, p);
     if (!order_meta(c, &meta->copy)) return false;
-    printf("The catalog continues on node %" PRIu64 ".\n", meta->copy.node);
+    cli_say("The catalog continues on node %" PRIu64 ".\n", meta->copy.node);
     return order_rest(address_of(c, meta->copy.node), p);
 }
 
@@ -274,10 +298,10 @@ static bool may_go_on(const struct recover_plan *p, int *code)
     *code = EXIT_FAILED;
     if (p->alone + p->empty == 0) {
         *code = EXIT_OK;
-        printf(p->waits == 0
-                   ? "Every partition has a leader: there is nothing to recover.\n"
-                   : "Every partition has enough replicas: those without a leader will have one in a moment.\n");
-        if (p->lost_count != 0) printf("Nodes that are gone for good are removed with cairn node decommission.\n");
+        cli_say(p->waits == 0
+                    ? "Every partition has a leader: there is nothing to recover.\n"
+                    : "Every partition has enough replicas: those without a leader will have one in a moment.\n");
+        if (p->lost_count != 0) cli_say("Nodes that are gone for good are removed with cairn node decommission.\n");
     } else if (p->untold != 0) {
         cli_error(
             "the nodes do not tell of %" PRIu64
@@ -322,9 +346,10 @@ static int wait_for_leaders(void)
         size_t left = l.plan.alone + l.plan.empty + l.plan.waits, count = l.plan.count;
         look_away(&l);
         if (left == 0) {
-            printf("All %zu partitions have a leader. Further replicas are being made: cairn moves shows them, "
-                   "cairn recover --log what was done.\n",
-                   count);
+            CLI_RESULT(FIELD("recovered", true));
+            cli_say("All %zu partitions have a leader. Further replicas are being made: cairn moves shows them, "
+                    "cairn recover --log what was done.\n",
+                    count);
             return EXIT_OK;
         }
         if (i == PATIENCE) {
@@ -359,8 +384,13 @@ int recover_main(int argc, char **argv)
         cli_error("--yes needs --lost with the ids of the nodes that you know to be lost");
         return EXIT_USAGE;
     }
+    if (cli_json && !options.yes && !options.explain && !options.log) {
+        cli_error("--json shows no plan before the question: give --explain, --log or --yes");
+        return EXIT_USAGE;
+    }
     int code = look(&l);
     if (code != EXIT_OK) return code;
+    if (!options.log) report_plan(&l.cluster, &l.plan);
     if (options.log) {
         code = print_log(&l.cluster);
     } else if (may_go_on(&l.plan, &code)) {

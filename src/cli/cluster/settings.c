@@ -31,7 +31,7 @@ static const struct cli_option option_table[] = {
 void settings_help(void)
 {
     cli_options_help(option_table, ARRAY_COUNT(option_table));
-    printf("\nExample: cairn settings set replace-after 30m\n");
+    cli_help_text("\nExample: cairn settings set replace-after 30m\n");
 }
 
 /* ---- comparing nodes ---- */

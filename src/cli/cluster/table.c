@@ -13,6 +13,7 @@
 #include "cli/cli.h"
 #include "cli/cluster/status.h"
 #include "cli/escape.h"
+#include "cli/result.h"
 #include "cli/shell/lines.h"
 #include "table/definition.h"
 #include "table/salt.h"
@@ -22,7 +23,7 @@
 static struct {
     const char *address;
     uint64_t if_epoch, parts;
-    bool yes, force, json, cancel, leave;
+    bool yes, force, cancel, leave;
     const char *split_at, *sample, *on, *as;
     const char *values[TABLE_OPTION_COUNT];
 } options;
@@ -45,7 +46,7 @@ static const struct cli_option own_options[OWN_OPTIONS] = {
      0},
     {"parts", CLI_NUMBER, &options.parts, "N", "salt: number of parts [8]", 2, SALT_PARTS_MAX},
     {"as", CLI_TEXT, &options.as, "TYPE", "salt: counter, set or stream [the key's type]", 0, 0},
-    {"json", CLI_FLAG, &options.json, NULL, "list, show: prints JSON", 0, 0},
+    CLI_JSON_OPTION,
 };
 
 /* Ours, then the table's. */
@@ -62,29 +63,15 @@ void table_help(void)
 {
     struct cli_option all[OWN_OPTIONS + TABLE_OPTION_COUNT];
     cli_options_help(all, all_options(all));
-    printf("\nExamples: cairn table create orders --partitions 4 --hash-of until:/\n"
-           "          cairn table create log --partitioning range --split-at 2026-01,2026-02\n"
-           "          cairn table alter orders --retention 1h\n"
-           "          cairn table repartition orders --partitioning hash --partitions 32\n"
-           "          cairn table create shops --partitioning directory --tenant until:/\n"
-           "          cairn table assign shops acme initech\n"
-           "          cairn table assign shops acme --on zone:eu-1\n"
-           "          cairn table salt default visits --parts 8\n");
+    cli_help_text("\nExamples: cairn table create orders --partitions 4 --hash-of until:/\n"
+                  "          cairn table create log --partitioning range --split-at 2026-01,2026-02\n"
+                  "          cairn table alter orders --retention 1h\n"
+                  "          cairn table repartition orders --partitioning hash --partitions 32\n"
+                  "          cairn table create shops --partitioning directory --tenant until:/\n"
+                  "          cairn table assign shops acme initech\n"
+                  "          cairn table assign shops acme --on zone:eu-1\n"
+                  "          cairn table salt default visits --parts 8\n");
 }
-
-static void salting_help(bool salts)
-{
-    struct cli_option some[OWN_OPTIONS];
-    size_t n = 0;
-    for (const struct cli_option *o = own_options; o < own_options + OWN_OPTIONS; o++) {
-        bool of_both = o->out == &options.address || o->out == &options.if_epoch || o->out == &options.leave;
-        if (of_both || (salts && (o->out == &options.parts || o->out == &options.as))) some[n++] = *o;
-    }
-    cli_options_help(some, n);
-}
-
-void table_salt_help(void) { salting_help(true); }
-void table_unsalt_help(void) { salting_help(false); }
 
 /* ---- asking ---- */
 
@@ -95,8 +82,8 @@ static json_t *ask(const char *method, const char *path, json_t *request)
     struct error err = {0};
     char *text = request != NULL ? json_dumps(request, JSON_COMPACT) : NULL;
     int status = cli_http(options.address, method, path, bytes_str(text != NULL ? text : ""), CHANGE_NS, &body, &err);
-    json_t *answer = options.json ? json_loadb((const char *)body.p, body.n, JSON_ALLOW_NUL, NULL)
-                                  : cli_page(buf_view(&body));
+    json_t *answer = cli_json ? json_loadb((const char *)body.p, body.n, JSON_ALLOW_NUL, NULL)
+                              : cli_page(buf_view(&body));
     bool answered = status == 200 && answer != NULL;
     if (!answered) cli_refusal(options.address, status, buf_view(&body), &err);
     free(text);
@@ -124,6 +111,7 @@ static int print_json(json_t *answer)
 
 static void print_table(const json_t *t)
 {
+    cli_result_merge(json_deep_copy(t));
     char value[100];
     const json_t *salted;
     size_t at;
@@ -131,20 +119,20 @@ static void print_table(const json_t *t)
     for (size_t i = 0; i < ARRAY_COUNT(first) + TABLE_OPTION_COUNT; i++) {
         const char *key = i < ARRAY_COUNT(first) ? first[i] : definition_option((unsigned)(i - ARRAY_COUNT(first)));
         value_text(t, key, value, sizeof value);
-        printf("%-13s %s\n", key, value);
+        cli_say("%-13s %s\n", key, value);
     }
     json_array_foreach(json_object_get(t, "salted"), at, salted)
     {
         char *key = json_dumps(json_object_get(salted, "key"),
                                JSON_ENCODE_ANY); /* nothing in it reaches the terminal */
         bool done = strcmp(text(salted, "state"), "salted") == 0;
-        printf("%-13s %s: a %s in %" PRIu64 " parts%s%s\n", "salted", key, text(salted, "as"), num(salted, "parts"),
-               done ? "" : ", ", done ? "" : text(salted, "state"));
+        cli_say("%-13s %s: a %s in %" PRIu64 " parts%s%s\n", "salted", key, text(salted, "as"), num(salted, "parts"),
+                done ? "" : ", ", done ? "" : text(salted, "state"));
         free(key);
     }
-    if (text(t, "automatic")[0] != 0) printf("%-13s %s\n", "automatic", text(t, "automatic"));
-    if (text(t, "refused")[0] != 0) printf("%-13s %s\n", "refused", text(t, "refused"));
-    if (text(t, "waits")[0] != 0) printf("%-13s %s\n", "waits", text(t, "waits"));
+    if (text(t, "automatic")[0] != 0) cli_say("%-13s %s\n", "automatic", text(t, "automatic"));
+    if (text(t, "refused")[0] != 0) cli_say("%-13s %s\n", "refused", text(t, "refused"));
+    if (text(t, "waits")[0] != 0) cli_say("%-13s %s\n", "waits", text(t, "waits"));
 }
 
 static int list(void)
@@ -158,7 +146,7 @@ static int list(void)
     char value[100];
     size_t i;
     if (answer == NULL) return EXIT_FAILED;
-    if (!options.json) {
+    if (!cli_json) {
         for (size_t k = 0; k < ARRAY_COUNT(columns); k++) {
             json_array_foreach(json_object_get(answer, "tables"), i, t)
             {
@@ -189,7 +177,7 @@ static int show(const char *name)
     snprintf(path, sizeof path, "/api/tables?name=%s", name);
     json_t *answer = ask("GET", path, NULL);
     if (answer == NULL) return EXIT_FAILED;
-    if (options.json) print_json(answer);
+    if (cli_json) print_json(answer);
     else print_table(answer);
     json_decref(answer);
     return EXIT_OK;
@@ -282,12 +270,13 @@ static int change(const char *name, bool create)
     if (answer == NULL) return EXIT_FAILED;
     bool moves = num(answer, "successor") != 0; /* its keys go to other partitions */
     if (moves) {
-        printf("table '%s' is being altered\n", name);
+        cli_say("table '%s' is being altered\n", name);
+        cli_result_merge(json_incref(answer));
     } else {
-        printf("table '%s' %s\n", name, create ? "created" : "altered");
+        cli_say("table '%s' %s\n", name, create ? "created" : "altered");
         print_table(answer);
     }
-    if (text(answer, "warning")[0] != 0) printf("%s\n", text(answer, "warning"));
+    if (text(answer, "warning")[0] != 0) fprintf(cli_remarks(), "%s\n", text(answer, "warning"));
     json_decref(answer);
     return moves && !options.leave ? follow(name) : EXIT_OK;
 }
@@ -297,7 +286,7 @@ static bool confirmed(const char *name)
 {
     char line[200] = "";
     if (options.yes) return true;
-    printf("All keys of table '%s' will be deleted permanently. Type its name to confirm: ", name);
+    fprintf(cli_remarks(), "All keys of table '%s' will be deleted permanently. Type its name to confirm: ", name);
     fflush(stdout);
     if (fgets(line, sizeof line, stdin) != NULL) line[strcspn(line, "\r\n")] = 0;
     if (strcmp(line, name) == 0) return true;
@@ -313,8 +302,9 @@ static int drop(const char *name)
     if (!confirmed(name)) return EXIT_FAILED;
     json_t *answer = ask("DELETE", path, NULL);
     if (answer == NULL) return EXIT_FAILED;
-    printf("table '%s' is dropped; its rows are being removed\n", name);
-    if (text(answer, "warning")[0] != 0) printf("%s\n", text(answer, "warning"));
+    cli_say("table '%s' is dropped; its rows are being removed\n", name);
+    CLI_RESULT(FIELD("dropped", name));
+    if (text(answer, "warning")[0] != 0) fprintf(cli_remarks(), "%s\n", text(answer, "warning"));
     json_decref(answer);
     return EXIT_OK;
 }
@@ -351,22 +341,22 @@ static int follow(const char *name)
         const char *refused = text(t, "refused");
         if (next == 0 || given_up) {
             given_up = given_up || refused[0] != 0;
-            printf("\r%-60s\n", given_up ? "abandoned: the table is unchanged" : "done");
+            cli_say("\r%-60s\n", given_up ? "abandoned: the table is unchanged" : "done");
             if (refused[0] != 0) cli_error("%s", refused);
             else if (next == 0) print_table(t);
             json_decref(t);
             return given_up ? EXIT_FAILED : EXIT_OK;
         }
         if (text(t, "waits")[0] != 0 && strncmp(text(t, "waits"), said, sizeof said - 1) != 0) {
-            printf("\r%s\n", text(t, "waits"));
+            fprintf(cli_remarks(), "\r%s\n", text(t, "waits"));
             snprintf(said, sizeof said, "%s", text(t, "waits"));
         }
         if (isatty(STDOUT_FILENO) && load_cluster(options.address, &c) == EXIT_OK) {
             ask_all(&c, STATUS_PATH);
             char copied[32], all[32];
             uint64_t keys = keys_of(&c, num(t, "id"));
-            printf("\r%s of %s keys are in their new partitions ", cli_thousands(MIN(keys_of(&c, next), keys), copied),
-                   cli_thousands(keys, all));
+            cli_say("\r%s of %s keys are in their new partitions ", cli_thousands(MIN(keys_of(&c, next), keys), copied),
+                    cli_thousands(keys, all));
             fflush(stdout);
             free_cluster(&c);
         }
@@ -385,7 +375,8 @@ static int repartition(const char *name)
     json_decref(request);
     if (answer == NULL) return EXIT_FAILED;
     json_decref(answer);
-    printf(options.cancel ? "table '%s' stays as it is\n" : "table '%s' is being repartitioned\n", name);
+    CLI_RESULT(FIELD("name", name));
+    cli_say(options.cancel ? "table '%s' stays as it is\n" : "table '%s' is being repartitioned\n", name);
     return options.cancel || options.leave ? EXIT_OK : follow(name);
 }
 
@@ -403,14 +394,14 @@ static int tenants(const char *name)
     json_t *answer = ask_tenants(name), *t;
     size_t i;
     if (answer == NULL) return EXIT_FAILED;
-    if (options.json) {
+    if (cli_json) {
         print_json(answer);
     } else {
-        printf("%-30s %10s  %-11s  on\n", "tenant", "partitions", "state");
+        cli_say("%-30s %10s  %-11s  on\n", "tenant", "partitions", "state");
         json_array_foreach(json_object_get(answer, "tenants"), i, t)
         {
-            printf("%-30s %10" PRIu64 "  %-11s  %s\n", text(t, "tenant"), num(t, "partitions"), text(t, "state"),
-                   text(t, "on"));
+            cli_say("%-30s %10" PRIu64 "  %-11s  %s\n", text(t, "tenant"), num(t, "partitions"), text(t, "state"),
+                    text(t, "on"));
         }
     }
     json_decref(answer);
@@ -427,7 +418,7 @@ static size_t in_state(const json_t *answer, char **names, int count, const char
         if (strcmp(text(t, "state"), state) != 0) continue;
         for (int k = 0; k < count; k++) {
             struct buf name = {0}; /* as the answer has it */
-            if (options.json) buf_put_bytes(&name, bytes_str(names[k]));
+            if (cli_json) buf_put_bytes(&name, bytes_str(names[k]));
             else cli_escape(bytes_str(names[k]), &name);
             n += bytes_equal(buf_view(&name), bytes_str(text(t, "tenant")));
             buf_deinit(&name);
@@ -446,7 +437,7 @@ static bool follow_tenants(const char *name, char **names, int count)
         size_t moving = in_state(answer, names, count, "moving");
         size_t left = in_state(answer, names, count, "splitting") + moving;
         if (!said && moving != 0 && json_is_true(json_object_get(answer, "moves_paused"))) {
-            printf("waiting, as all moves are paused: cairn moves resume\n");
+            fprintf(cli_remarks(), "waiting, as all moves are paused: cairn moves resume\n");
             fflush(stdout);
             said = true;
         }
@@ -470,10 +461,11 @@ static int assign(const char *name, char **names, int count, bool assigned)
     if (answer == NULL) return EXIT_FAILED;
     json_decref(answer);
     if (assigned && !options.leave && !follow_tenants(name, names, count)) return EXIT_FAILED;
-    printf("table '%s': %d tenant%s %s\n", name, count, count == 1 ? "" : "s",
-           !assigned       ? "will share partitions again, once these are small enough"
-           : options.leave ? "will get dedicated partitions"
-                           : "with dedicated partitions");
+    CLI_RESULT(FIELD("name", name), FIELD(assigned ? "assigned" : "unassigned", (uint64_t)count));
+    cli_say("table '%s': %d tenant%s %s\n", name, count, count == 1 ? "" : "s",
+            !assigned       ? "will share partitions again, once these are small enough"
+            : options.leave ? "will get dedicated partitions"
+                            : "with dedicated partitions");
     return EXIT_OK;
 }
 
@@ -501,8 +493,8 @@ static int follow_salt(const char *name, const char *key, bool salts)
         const json_t *is = salted_key(t, key);
         bool salted = strcmp(text(is, "state"), "salted") == 0, ended = is == NULL || salted;
         if (salted)
-            printf("table '%s': the %s is salted, in %" PRIu64 " parts\n", name, text(is, "as"), num(is, "parts"));
-        else if (ended && !salts) printf("table '%s': the key is whole again\n", name);
+            cli_say("table '%s': the %s is salted, in %" PRIu64 " parts\n", name, text(is, "as"), num(is, "parts"));
+        else if (ended && !salts) cli_say("table '%s': the key is whole again\n", name);
         else if (ended) cli_error("%s", text(t, "refused")[0] != 0 ? text(t, "refused") : "it was unsalted meanwhile");
         json_decref(t);
         if (ended) return salted == salts ? EXIT_OK : EXIT_FAILED;
@@ -520,8 +512,9 @@ static int salt(const char *name, const char *key, bool salts)
     json_decref(request);
     if (answer == NULL) return EXIT_FAILED;
     json_decref(answer);
+    CLI_RESULT(FIELD("name", name), FIELD(salts ? "salted" : "unsalted", key));
     if (!options.leave) return follow_salt(name, key, salts);
-    printf("table '%s': the key is being %s\n", name, salts ? "salted" : "unsalted");
+    cli_say("table '%s': the key is being %s\n", name, salts ? "salted" : "unsalted");
     return EXIT_OK;
 }
 

@@ -53,7 +53,7 @@ static const struct cli_option job_options[] = {
 void job_help(void)
 {
     cli_options_help(job_options, ARRAY_COUNT(job_options));
-    printf(
+    cli_help_text(
         "\nExample: cairn job mapreduce --input /logs/in --output /logs/out --mapper 'cut -f 2' --reducer 'uniq -c'\n"
         "         cairn job sql --output /logs/hosts \"SELECT host, count(*) FROM read_csv('/logs/in') GROUP BY 1\"\n");
 }

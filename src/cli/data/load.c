@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "cli/cli.h"
+#include "cli/result.h"
 #include "env/real.h"
 #include "format/parquet/parquet_records.h"
 #include "format/text.h"
@@ -52,6 +53,7 @@ static const struct cli_option option_table[] = {
      "CSV: rows labelled Total or Sum [a last one that adds up is an error]"},
     {"array", CLI_TEXT, &options.format.array, "NAME", "JSON: the member that holds the records [detected]"},
     {"deb822", CLI_TEXT, &given.deb822, "FILE", "the same as FILE --format deb822"},
+    CLI_JSON_OPTION,
 };
 
 void load_help(void)
@@ -254,8 +256,9 @@ static void print_notices(struct notices *notices)
     char text[NOTICE_BYTES];
     for (enum notice_kind kind = 0; kind < NOTICE_KIND_COUNT; kind++) {
         if (!notices_take(notices, kind, STYLE_COMMAND, text)) continue;
-        if (notices->first[kind].line == 0) printf("Notice: %s\n", text);
-        else printf("Notice: line %llu: %s\n", (unsigned long long)notices->first[kind].line, text);
+        if (notices->first[kind].line == 0) cli_say("Notice: %s\n", text);
+        else cli_say("Notice: line %llu: %s\n", (unsigned long long)notices->first[kind].line, text);
+        CLI_RESULT_ITEM("notices", FIELD("line", notices->first[kind].line), FIELD("text", text));
     }
 }
 
@@ -266,9 +269,11 @@ void load_summary(struct load_input *input, uint64_t records)
     uint64_t elapsed_ns = env_now_ns(input->env) - input->started_ns;
     if (input->parquet != NULL) buf_printf(&layout, "Parquet");
     else record_reader_describe(input->reader, &layout);
-    printf("%s (%s) stored in %s: %s a second\n", load_count(records, count), cli_bytes(input->position, size),
-           cli_time(elapsed_ns, took), rate_text(records, elapsed_ns, rate));
-    printf("Read as %.*s\n", (int)layout.n, (const char *)layout.p);
+    cli_say("%s (%s) stored in %s: %s a second\n", load_count(records, count), cli_bytes(input->position, size),
+            cli_time(elapsed_ns, took), rate_text(records, elapsed_ns, rate));
+    cli_say("Read as %.*s\n", (int)layout.n, (const char *)layout.p);
+    CLI_RESULT(FIELD("records", records), FIELD("bytes", input->position), FIELD("took_ms", elapsed_ns / NS_PER_MS),
+               FIELD("read_as", buf_view(&layout)), FIELD("notices", json_array()));
     print_notices(input->parquet != NULL ? input->parquet->file.notices : record_reader_notices(input->reader));
     buf_deinit(&layout);
 }

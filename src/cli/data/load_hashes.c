@@ -19,6 +19,7 @@
 #include "cli/client/reply.h"
 #include "cli/client/resp_client.h"
 #include "cli/data/load.h"
+#include "cli/result.h"
 #include "env/real.h"
 #include "format/text.h"
 
@@ -405,15 +406,19 @@ static void print_summary(struct loader *l)
 {
     char count[48], excerpt[48];
     load_summary(l->input, l->stored);
-    printf("Keys: %s", l->prefix);
+    CLI_RESULT(FIELD("table", l->options->table != NULL ? l->options->table : "default"), FIELD("prefix", l->prefix),
+               FIELD("replaced", l->replaced));
     for (size_t i = 0; i < l->key_column_count; i++)
-        printf("%s<%s>", i != 0 ? ":" : "", text_excerpt(l->key_columns[i], excerpt));
-    printf(" in table '%s'\n", l->options->table != NULL ? l->options->table : "default");
-    if (l->replaced != 0) printf("%s replaced an earlier one with the same key\n", load_count(l->replaced, count));
+        cli_result_append("key_columns", cli_json_bytes(l->key_columns[i]));
+    cli_say("Keys: %s", l->prefix);
+    for (size_t i = 0; i < l->key_column_count; i++)
+        cli_say("%s<%s>", i != 0 ? ":" : "", text_excerpt(l->key_columns[i], excerpt));
+    cli_say(" in table '%s'\n", l->options->table != NULL ? l->options->table : "default");
+    if (l->replaced != 0) cli_say("%s replaced an earlier one with the same key\n", load_count(l->replaced, count));
     /* With --table or --prefix, the user has asked for hashes. */
     bool has_columns = l->input->parquet != NULL || record_reader_delimiter(l->input->reader) != 0;
     if (has_columns && l->options->table == NULL && l->options->prefix == NULL)
-        puts("The records are Redis hashes. To get an SQL table instead, add --sql TABLE");
+        cli_say("The records are Redis hashes. To get an SQL table instead, add --sql TABLE\n");
 }
 
 static int report(struct loader *l)

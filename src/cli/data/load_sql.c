@@ -5,6 +5,7 @@
  * table. The second sends the rows with COPY, in the transaction that creates the table: all are stored, or none. */
 #include <ctype.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <strings.h>
 
 #include "base/bytes_map.h"
@@ -12,6 +13,7 @@
 #include "cli/cli.h"
 #include "cli/client/sql_client.h"
 #include "cli/data/load.h"
+#include "cli/result.h"
 #include "format/column_names.h"
 #include "format/parquet/parquet_records.h"
 #include "format/text.h"
@@ -346,6 +348,33 @@ static void put_row(struct sql_loader *l, const struct record *record, struct bu
     }
 }
 
+/* COPY counts the rows that it was sent. The file has a header, comments and values of several lines, so it is read again up to that
+ * record. */
+static void blame_record(struct sql_loader *l, struct error *err)
+{
+    const char *context = sql_client_error_context(l->client), *own = strstr(context, "\nCOPY ");
+    if (strncmp(context, "COPY ", strlen("COPY ")) == 0) own = context;
+    const char *number = own != NULL ? strstr(own, ", line ") : NULL;
+    if (number == NULL) return;
+    char *rest, place[64];
+    unsigned long long row = strtoull(number + strlen(", line "), &rest, 10), count = 0;
+    struct record record = {0};
+    struct error ignored;
+    uint64_t line_before = 0;
+    enum status st = load_input_start(l->input, &l->format, &ignored);
+    for (; st == ST_OK && l->input->parquet == NULL && count < row; count++) {
+        line_before = record.line;
+        st = load_input_next(l->input, &record, &ignored);
+    }
+    unsigned long long line = st == ST_OK ? record.line : 0;
+    if (line == 0) snprintf(place, sizeof place, "record %llu", row);
+    else if (line == line_before) snprintf(place, sizeof place, "line %llu, record %llu", line, row);
+    else snprintf(place, sizeof place, "line %llu", line);
+    bool names_column = strncmp(rest, ", column ", strlen(", column ")) == 0;
+    error_set(err, ST_INVALID, "%s%.*s: %s%s%.*s", place, names_column ? (int)strcspn(rest, ":") : 0, rest,
+              sql_client_error_cause(l->client), own != context ? "; in " : "", (int)(own - context), context);
+}
+
 static enum status copy_rows(struct sql_loader *l, struct error *err)
 {
     struct buf sql = {0}, rows = {0};
@@ -380,7 +409,7 @@ static void print_name(struct bytes name)
     char excerpt[48];
     for (size_t at = 0, size; at < name.n; at += size) { /* a character at a time, as an excerpt is short */
         for (size = 1; at + size < name.n && (name.p[at + size] & 0xc0) == 0x80;) size++;
-        printf("%s", text_excerpt(bytes_of(name.p + at, size), excerpt));
+        cli_say("%s", text_excerpt(bytes_of(name.p + at, size), excerpt));
     }
 }
 
@@ -394,28 +423,33 @@ static void explain_column(const struct sql_loader *l, const struct column *colu
 {
     char text[NOTICE_BYTES];
     if (!same_but_for_case(column->name, column->sql_name)) {
-        printf("Column ");
+        cli_say("Column ");
         print_name(column->sql_name);
-        printf(" stands for \"");
+        cli_say(" stands for \"");
         print_name(column->name);
-        printf("\"\n");
+        cli_say("\"\n");
     }
-    if (!explain_type(l, column, text)) return;
-    printf("Column ");
+    bool is_explained = explain_type(l, column, text);
+    CLI_RESULT_ITEM("columns", FIELD("name", column->sql_name), FIELD("in_file", column->name),
+                    FIELD("type", l->exists ? NULL : column->type_name), FIELD("notice", is_explained ? text : NULL));
+    if (!is_explained) return;
+    cli_say("Column ");
     print_name(column->sql_name);
-    printf(" %s\n", text);
+    cli_say(" %s\n", text);
 }
 
 static void print_summary(struct sql_loader *l)
 {
     load_summary(l->input, l->records);
+    CLI_RESULT(FIELD("table", l->options->sql_table), FIELD("created", (bool)!l->exists),
+               FIELD("columns_left_out", l->left_out));
     if (l->left_out != 0)
-        printf("Notice: %zu column%s with neither a name nor a value left out\n", l->left_out,
-               l->left_out == 1 ? "" : "s");
-    if (!l->exists) printf("Created table %s (", l->options->sql_table);
+        cli_say("Notice: %zu column%s with neither a name nor a value left out\n", l->left_out,
+                l->left_out == 1 ? "" : "s");
+    if (!l->exists) cli_say("Created table %s (", l->options->sql_table);
     for (size_t i = 0; !l->exists && i < l->count; i++) {
         print_name(l->columns[i]->sql_name);
-        printf(" %s%s", l->columns[i]->type_name, i + 1 < l->count ? ", " : ")\n");
+        cli_say(" %s%s", l->columns[i]->type_name, i + 1 < l->count ? ", " : ")\n");
     }
     for (size_t i = 0; i < l->count; i++) explain_column(l, l->columns[i]);
 }
@@ -435,7 +469,8 @@ int load_sql(struct load_input *input, const struct load_options *options)
     if (st == ST_OK) st = survey(l, &err);
     if (st == ST_OK) st = prepare_table(l, &err);
     if (st == ST_OK) st = check_doubts(l, &err);
-    if (st == ST_OK) st = copy_rows(l, &err);
+    if (st == ST_OK && (st = copy_rows(l, &err)) == ST_INVALID && *sql_client_sqlstate(l->client) != 0)
+        blame_record(l, &err);
     if (st == ST_OK) {
         st = sql_client_query(l->client, "COMMIT", NULL, &err);
         const char *sqlstate = sql_client_sqlstate(l->client);

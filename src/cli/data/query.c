@@ -3,9 +3,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/utf8.h"
 #include "cli/cli.h"
 #include "cli/client/reply.h"
 #include "cli/client/resp_client.h"
+#include "cli/result.h"
 #include "env/real.h"
 
 static struct {
@@ -17,6 +19,7 @@ static const struct cli_option option_table[] = {
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of any node [" DEFAULT_ADDRESS "]", 0, 0},
     {"timeout", CLI_DURATION, &options.timeout_ns, "TIME", "how long to wait for the reply [10s]", NS_PER_MS, 0},
     {"raw", CLI_FLAG, &options.raw, NULL, "prints a string reply as it is, without quotes", 0, 0},
+    CLI_JSON_OPTION,
 };
 void query_help(void)
 {
@@ -32,11 +35,41 @@ struct query {
     int code;
 };
 
+/* Takes the first element off a whole reply. An error is {"error": TEXT}, and a string that is not UTF-8 {"hex": DIGITS}. */
+static json_t *json_of_part(struct bytes *in, unsigned depth)
+{
+    enum { DEPTH_MAX = 1024 };
+    struct reply_part part;
+    int64_t number;
+    if (depth == DEPTH_MAX || reply_part(*in, &part) != REPLY_WHOLE) return json_null();
+    *in = bytes_of(in->p + part.size, in->n - part.size);
+    if (part.nil) return json_null();
+    if (part.type == '-' || part.type == '!') return CLI_OBJECT(FIELD("error", part.text));
+    if (part.type == ':' && bytes_to_i64(part.text, &number)) return json_integer(number);
+    if (part.type == '#') return json_boolean(bytes_equal(part.text, BYTES_LIT("t")));
+    if (strchr("*%~>|", part.type) != NULL) {
+        json_t *array = json_array();
+        for (uint64_t i = 0; i < part.count; i++) json_array_append_new(array, json_of_part(in, depth + 1));
+        return array;
+    }
+    if (utf8_is_valid(part.text)) return cli_json_bytes(part.text);
+    struct buf digits = {0};
+    for (size_t i = 0; i < part.text.n; i++) buf_printf(&digits, "%02x", part.text.p[i]);
+    json_t *object = CLI_OBJECT(FIELD("hex", buf_view(&digits)));
+    buf_deinit(&digits);
+    return object;
+}
+
 static void on_reply(struct resp_client *c, struct bytes reply)
 {
     struct query *q = c->ctx;
     struct reply_part part;
-    if (reply_part(reply, &part) == REPLY_WHOLE && options.raw && part.count == 0 && !part.nil && part.type != '-') {
+    if (cli_json) {
+        struct bytes rest = reply;
+        cli_result_merge(reply.p[0] == '-' || reply.p[0] == '!' ? json_of_part(&rest, 0)
+                                                                : CLI_OBJECT(FIELD("reply", json_of_part(&rest, 0))));
+    } else if (reply_part(reply, &part) == REPLY_WHOLE && options.raw && part.count == 0 && !part.nil &&
+               part.type != '-') {
         buf_put_bytes(&q->text, part.text);
         buf_put_u8(&q->text, '\n');
     } else {
@@ -66,7 +99,8 @@ static int words_at(int argc, char **argv)
     int at = 1;
     while (at < argc && strncmp(argv[at], "--", 2) == 0) {
         if (strcmp(argv[at], "--") == 0) return at + 1;
-        at += strchr(argv[at], '=') != NULL || strcmp(argv[at], "--raw") == 0 ? 1 : 2;
+        at += strchr(argv[at], '=') != NULL || strcmp(argv[at], "--raw") == 0 || strcmp(argv[at], "--json") == 0 ? 1
+                                                                                                                 : 2;
     }
     return at < argc ? at : argc;
 }

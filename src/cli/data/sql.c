@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "cli/cli.h"
+#include "cli/result.h"
 #include "cli/shell/shell.h"
 
 static struct {
@@ -14,6 +15,7 @@ static const struct cli_option option_table[] = {
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "of any node [" DEFAULT_ADDRESS "]", 0, 0},
     {"database", CLI_TEXT, &options.database, "NAME", "the database to use [cairn]", 0, 0},
     {"csv", CLI_FLAG, &options.csv, NULL, "prints rows as CSV with a header, and no command tags", 0, 0},
+    {"json", CLI_FLAG, &cli_json, NULL, "prints the result of each statement as JSON, on one line", 0, 0},
     {"autocommit", CLI_FLAG, &options.autocommit, NULL, "commits each statement of a script by itself", 0, 0},
     {"encoding", CLI_TEXT, &options.encoding, "NAME",
      "of scripts and rows, such as windows-1251 [utf-8, or a byte-order mark]", 0, 0},
@@ -51,7 +53,12 @@ int sql_main(int argc, char **argv)
         cli_error("--encoding: '%s' is not a known encoding", options.encoding);
         return EXIT_USAGE;
     }
-    struct shell shell = {options.address, mem_strdup(options.database), .output = {.csv = options.csv},
+    if (options.csv && cli_json) {
+        cli_error("give --csv or --json, not both");
+        return EXIT_USAGE;
+    }
+    struct shell shell = {options.address, mem_strdup(options.database),
+                          .output = {.is_for_scripts = options.csv || cli_json, .json = cli_json},
                           .encoding = encoding};
     bool ok = argc == 1 && isatty(STDIN_FILENO) ? terminal_run(&shell) : run_script(&shell, argc > 1 ? argv[1] : NULL);
     shell_deinit(&shell);

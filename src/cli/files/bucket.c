@@ -5,6 +5,7 @@
 #include "blob/chunk/layout.h"
 #include "blob/files/names.h"
 #include "cli/files/remote.h"
+#include "cli/result.h"
 #include "wire/s3/s3_xml.h"
 
 static struct {
@@ -24,12 +25,13 @@ static const struct cli_option bucket_options[] = {
     {"survive", CLI_TEXT, &options.survive, "GOAL", "create, alter: zone (all at home), region or default", 0, 0},
     {"force", CLI_FLAG, &options.force, NULL, "drop: delete the bucket's files and their versions first", 0, 0},
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "of any node [" DEFAULT_ADDRESS "]", 0, 0},
+    CLI_JSON_OPTION,
 };
 
 void bucket_help(void)
 {
     cli_options_help(bucket_options, ARRAY_COUNT(bucket_options));
-    printf("\nExample: cairn bucket create archive --erasure 4+2\n");
+    cli_help_text("\nExample: cairn bucket create archive --erasure 4+2\n");
 }
 
 static enum status put(struct remote *r, const char *query, const char *redundancy)
@@ -48,7 +50,8 @@ static enum status put(struct remote *r, const char *query, const char *redundan
 static enum status alter(struct remote *r, void *unused)
 {
     enum status st = put(r, "?home", NULL);
-    if (st == ST_OK) printf("altered bucket %s; its files move in the background\n", options.name);
+    if (st == ST_OK) cli_say("altered bucket %s; its files move in the background\n", options.name);
+    if (st == ST_OK) CLI_RESULT(FIELD("altered", options.name));
     return st;
 }
 
@@ -57,7 +60,8 @@ static enum status create(struct remote *r, void *unused)
     char redundancy[LAYOUT_TEXT_MAX];
     layout_format(options.layout, redundancy);
     enum status st = put(r, "", redundancy);
-    if (st == ST_OK) printf("created bucket %s with %s\n", options.name, redundancy);
+    if (st == ST_OK) cli_say("created bucket %s with %s\n", options.name, redundancy);
+    if (st == ST_OK) CLI_RESULT(FIELD("name", options.name), FIELD("redundancy", redundancy));
     return st;
 }
 
@@ -69,7 +73,8 @@ static enum status drop(struct remote *r, void *unused)
                                    : remote_s3(r, "DELETE", options.name, "", "", NULL);
     if (json_is_false(removed)) st = error_set(&r->err, ST_NOT_FOUND, "bucket '%s' does not exist", options.name);
     json_decref(removed);
-    if (st == ST_OK) printf("dropped bucket %s\n", options.name);
+    if (st == ST_OK) cli_say("dropped bucket %s\n", options.name);
+    if (st == ST_OK) CLI_RESULT(FIELD("dropped", options.name));
     return st;
 }
 
@@ -79,18 +84,29 @@ static const char *field(const struct s3_element *bucket, const char *name)
     return text != NULL ? text : "";
 }
 
+static json_t *describe(const struct s3_element *bucket)
+{
+    return CLI_OBJECT(FIELD("name", field(bucket, "Name")), FIELD("redundancy", field(bucket, "Redundancy")),
+                      FIELD("created", field(bucket, "CreationDate")), FIELD("home", s3_xml_child_text(bucket, "Home")),
+                      FIELD("survive", s3_xml_child_text(bucket, "Survive")));
+}
+
 static enum status show_one(struct remote *r, const struct s3_element *bucket)
 {
     json_t *summary;
     char files[32], size[32], space[32];
     enum status st = remote_hdfs_json(r, "GET", options.name, "GETCONTENTSUMMARY", "ContentSummary", &summary);
     if (st != ST_OK) return st;
-    printf("name        %s\nredundancy  %s\ncreated     %.19sZ\nfiles       %s\nsize        %s (%s with redundancy)\n",
-           options.name, field(bucket, "Redundancy"), field(bucket, "CreationDate"),
-           cli_thousands(remote_number(summary, "fileCount"), files), cli_bytes(remote_number(summary, "length"), size),
-           cli_bytes(remote_number(summary, "spaceConsumed"), space));
-    if (*field(bucket, "Home") != 0) printf("home        %s\n", field(bucket, "Home"));
-    if (*field(bucket, "Survive") != 0) printf("survive     %s\n", field(bucket, "Survive"));
+    cli_say("name        %s\nredundancy  %s\ncreated     %.19sZ\nfiles       %s\nsize        %s (%s with redundancy)\n",
+            options.name, field(bucket, "Redundancy"), field(bucket, "CreationDate"),
+            cli_thousands(remote_number(summary, "fileCount"), files),
+            cli_bytes(remote_number(summary, "length"), size),
+            cli_bytes(remote_number(summary, "spaceConsumed"), space));
+    if (*field(bucket, "Home") != 0) cli_say("home        %s\n", field(bucket, "Home"));
+    if (*field(bucket, "Survive") != 0) cli_say("survive     %s\n", field(bucket, "Survive"));
+    cli_result_merge(describe(bucket));
+    CLI_RESULT(FIELD("files", remote_number(summary, "fileCount")), FIELD("bytes", remote_number(summary, "length")),
+               FIELD("stored_bytes", remote_number(summary, "spaceConsumed")));
     json_decref(summary);
     return ST_OK;
 }
@@ -105,11 +121,13 @@ static enum status list(struct remote *r, void *unused)
     buf_deinit(&answer);
     if (st != ST_OK) return st;
     const struct s3_element *buckets = s3_xml_child(root, "Buckets");
-    if (options.name == NULL) printf("%-24s %-13s %s\n", "BUCKET", "REDUNDANCY", "CREATED");
+    if (options.name == NULL) CLI_RESULT(FIELD("buckets", json_array()));
+    if (options.name == NULL) cli_say("%-24s %-13s %s\n", "BUCKET", "REDUNDANCY", "CREATED");
     else st = error_set(&r->err, ST_NOT_FOUND, "bucket '%s' does not exist", options.name);
     for (const struct s3_element *b = buckets != NULL ? buckets->first_child : NULL; b != NULL; b = b->next) {
+        if (options.name == NULL) cli_result_append("buckets", describe(b));
         if (options.name == NULL)
-            printf("%-24s %-13s %.19sZ\n", field(b, "Name"), field(b, "Redundancy"), field(b, "CreationDate"));
+            cli_say("%-24s %-13s %.19sZ\n", field(b, "Name"), field(b, "Redundancy"), field(b, "CreationDate"));
         else if (strcmp(field(b, "Name"), options.name) == 0) st = show_one(r, b);
     }
     s3_xml_free(root);

@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "cli/files/remote.h"
+#include "cli/result.h"
 #include "wire/http/http_text.h"
 
 #define PROGRESS_NS (250 * NS_PER_MS)
@@ -327,8 +328,9 @@ enum status remote_copy(struct remote *r, char **sources, size_t count, const ch
     if (st == ST_OK && c.failures != 0)
         st = error_set(&r->err, ST_IO, "%zu could not be copied, and %s were", c.failures,
                        cli_thousands(c.files, files));
+    CLI_RESULT(FIELD("files", c.files), FIELD("bytes", c.bytes), FIELD("failures", c.failures));
     if (st != ST_OK || options.quiet) return st;
-    printf("copied %s %s%s%s\n", cli_thousands(c.files, files), c.files == 1 ? "file" : "files",
-           c.bytes != 0 ? ", " : "", c.bytes != 0 ? cli_bytes(c.bytes, bytes) : "");
+    cli_say("copied %s %s%s%s\n", cli_thousands(c.files, files), c.files == 1 ? "file" : "files",
+            c.bytes != 0 ? ", " : "", c.bytes != 0 ? cli_bytes(c.bytes, bytes) : "");
     return ST_OK;
 }

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "cli/files/remote.h"
+#include "cli/result.h"
 #include "wire/http/http_text.h"
 
 static struct {
@@ -19,12 +20,13 @@ static const struct cli_option fs_options[] = {
     {"parallel", CLI_NUMBER, &options.copy.parallel, "N", "cp: files copied at a time [8]", 1, 256},
     {"quiet", CLI_FLAG, &options.copy.quiet, NULL, "cp: print neither progress nor a summary", 0, 0},
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "of any node [" DEFAULT_ADDRESS "]", 0, 0},
+    CLI_JSON_OPTION,
 };
 
 void fs_help(void)
 {
     cli_options_help(fs_options, ARRAY_COUNT(fs_options));
-    printf("\nExample: cairn fs cp -r ./photos cairn:/backup/photos\n         cairn fs ls /backup/photos\n");
+    cli_help_text("\nExample: cairn fs cp -r ./photos cairn:/backup/photos\n         cairn fs ls /backup/photos\n");
 }
 
 struct arguments {
@@ -35,6 +37,12 @@ struct arguments {
 
 static void print_entry(const json_t *entry, const char *path, bool is_directory)
 {
+    if (cli_json) {
+        CLI_RESULT_ITEM("paths", FIELD("path", path), FIELD("directory", is_directory),
+                        FIELD("bytes", remote_number(entry, "length")),
+                        FIELD("modified_ms", remote_number(entry, "modificationTime")));
+        return;
+    }
     time_t seconds = (time_t)(remote_number(entry, "modificationTime") / 1000);
     struct tm tm;
     char when[32] = "-", size[32] = "-";
@@ -82,6 +90,7 @@ static enum status remove_path(struct remote *r, const char *path)
     enum status st = remote_hdfs_json(r, "DELETE", path, options.copy.recursive ? "DELETE&recursive=true" : "DELETE",
                                       "boolean", &removed);
     if (st == ST_OK && !json_is_true(removed)) st = error_set(&r->err, ST_NOT_FOUND, "%s does not exist", path);
+    if (st == ST_OK) CLI_RESULT_ITEM("paths", FIELD("path", path));
     json_decref(removed);
     return st;
 }
@@ -92,12 +101,15 @@ static enum status measure(struct remote *r, const char *path)
     char size[32], space[32], files[32];
     enum status st = remote_hdfs_json(r, "GET", path, "GETCONTENTSUMMARY", "ContentSummary", &summary);
     if (st != ST_OK) return st;
-    printf("%10s  %10s with redundancy  %9s %-5s  ", cli_bytes(remote_number(summary, "length"), size),
-           cli_bytes(remote_number(summary, "spaceConsumed"), space),
-           cli_thousands(remote_number(summary, "fileCount"), files),
-           remote_number(summary, "fileCount") == 1 ? "file" : "files");
-    remote_print(stdout, path);
-    putchar('\n');
+    CLI_RESULT_ITEM("paths", FIELD("path", path), FIELD("files", remote_number(summary, "fileCount")),
+                    FIELD("bytes", remote_number(summary, "length")),
+                    FIELD("stored_bytes", remote_number(summary, "spaceConsumed")));
+    cli_say("%10s  %10s with redundancy  %9s %-5s  ", cli_bytes(remote_number(summary, "length"), size),
+            cli_bytes(remote_number(summary, "spaceConsumed"), space),
+            cli_thousands(remote_number(summary, "fileCount"), files),
+            remote_number(summary, "fileCount") == 1 ? "file" : "files");
+    if (!cli_json) remote_print(stdout, path);
+    cli_say("\n");
     json_decref(summary);
     return ST_OK;
 }
@@ -105,6 +117,7 @@ static enum status measure(struct remote *r, const char *path)
 static enum status for_each_path(struct remote *r, void *ctx)
 {
     const struct arguments *a = ctx;
+    CLI_RESULT(FIELD("paths", json_array()));
     enum status st = a->count == 0 ? a->each(r, "/") : ST_OK;
     for (size_t i = 0; st == ST_OK && i < a->count; i++) st = a->each(r, remote_path(a->paths[i]));
     return st;
@@ -135,6 +148,9 @@ static enum status move(struct remote *r, void *ctx)
     if (into) http_escape(name, true, &op);
     buf_put_u8(&op, 0);
     st = remote_hdfs(r, &request, from, (const char *)op.p);
+    char *target = into ? remote_join(to, name) : mem_strdup(to);
+    if (st == ST_OK) CLI_RESULT(FIELD("from", from), FIELD("to", target));
+    mem_free(target);
     mem_free(name);
     buf_deinit(&op);
     buf_deinit(&request.answer);
@@ -163,6 +179,11 @@ int fs_main(int argc, char **argv)
     for (size_t i = 0; argc > 1 && i < ARRAY_COUNT(verbs); i++) {
         struct arguments a = {argv + 2, (size_t)argc - 2, verbs[i].each};
         if (strcmp(argv[1], verbs[i].name) != 0) continue;
+        bool prints_files = verbs[i].each == print_file || (verbs[i].run == copy && strcmp(argv[argc - 1], "-") == 0);
+        if (cli_json && prints_files) {
+            cli_error("the files go to standard output as they are, so there is no room for --json");
+            return EXIT_USAGE;
+        }
         if (a.count >= verbs[i].least && a.count <= verbs[i].most)
             return remote_command(options.address, verbs[i].run, &a);
         cli_error("usage: cairn fs %s %s", verbs[i].name, verbs[i].usage);

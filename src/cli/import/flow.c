@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "cli/import/adapter.h"
+#include "cli/result.h"
 
 enum { ATTEMPTS_MAX = 120 }; /* in a row, a second apart */
 
@@ -73,7 +74,10 @@ bool import_flow(const struct import_adapter *adapter, const struct import_optio
     for (int failures = 1;; failures++) {
         struct import_run run = {.options = options, .reported_ns = import_now_ns()};
         run.state = memset(arena_alloc(&run.arena, adapter->state_bytes), 0, adapter->state_bytes);
+        CLI_RESULT(FIELD("refused", json_array()), FIELD("equal", json_array()), FIELD("different", json_array()));
         bool ok = run_attempt(adapter, &run, &was_ending);
+        CLI_RESULT(FIELD("into", run.subject), FIELD("succeeded", ok),
+                   FIELD("cut_over", (bool)(run.stage == IMPORT_CUT_OVER)));
         adapter->close(&run);
         arena_deinit(&run.arena);
         if (ok) return true;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "cli/import/adapter.h"
+#include "cli/result.h"
 
 /* The first that claims a source gets it. */
 static const struct import_adapter *const adapters[] = {
@@ -12,7 +13,7 @@ static const struct import_adapter *const adapters[] = {
     &postgres_adapter,
 };
 
-static const char common_options[] = "--check --cutover --abandon --skip-refused --recopy --address";
+static const char common_options[] = "--check --cutover --abandon --skip-refused --recopy --address --json";
 
 static struct import_options options;
 static const struct cli_option option_table[] = {
@@ -34,6 +35,7 @@ static const struct cli_option option_table[] = {
     {"scan", CLI_FLAG, &options.scan, "", "Redis: copy by SCAN, and not as a replica; writers must stop", 0, 0},
     {"source-tls", CLI_TEXT, &options.source_tls, "DIR", "for rediss://: as --tls, but for the source [system]", 0, 0},
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of any node [" DEFAULT_ADDRESS "]", 0, 0},
+    CLI_JSON_OPTION,
 };
 
 void import_help(void)

@@ -6,17 +6,21 @@
 
 #include "cli/escape.h"
 #include "cli/import/adapter.h"
+#include "cli/result.h"
 
 #define REPORT_NS (2 * NS_PER_S)
 
-__attribute__((format(printf, 2, 0))) static void print_line(const char *label, const char *format, va_list arguments)
+/* With --json, the line also goes into the result's array `list`, unless that is NULL. */
+__attribute__((format(printf, 3, 0))) static void print_line(const char *list, const char *label, const char *format,
+                                                             va_list arguments)
 {
     struct buf escaped = {0};
     char *text;
     int length = vasprintf(&text, format, arguments);
     ASSERT(length >= 0);
     cli_escape(bytes_of(text, (size_t)length), &escaped);
-    printf("%s%.*s\n", label, (int)escaped.n, (const char *)escaped.p);
+    if (list != NULL) cli_result_append(list, cli_json_text(text));
+    fprintf(cli_remarks(), "%s%.*s\n", label, (int)escaped.n, (const char *)escaped.p);
     fflush(stdout);
     buf_deinit(&escaped);
     free(text);
@@ -26,7 +30,7 @@ void say(const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    print_line("", format, arguments);
+    print_line(NULL, "", format, arguments);
     va_end(arguments);
 }
 
@@ -34,7 +38,7 @@ void import_refuse(struct import_run *run, const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    print_line("refused: ", format, arguments);
+    print_line("refused", "refused: ", format, arguments);
     va_end(arguments);
     run->refused++;
 }
@@ -50,7 +54,7 @@ void import_compared(struct import_run *run, bool is_equal, const char *format, 
 {
     va_list arguments;
     va_start(arguments, format);
-    print_line(is_equal ? "equal: " : "DIFFERENT: ", format, arguments);
+    print_line(is_equal ? "equal" : "different", is_equal ? "equal: " : "DIFFERENT: ", format, arguments);
     va_end(arguments);
     run->different += !is_equal;
 }

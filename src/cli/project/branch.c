@@ -12,12 +12,13 @@
 #include "cli/connection.h"
 #include "cli/escape.h"
 #include "cli/project/branch_project.h"
+#include "cli/result.h"
 #include "scalar/value/value.h"
 #include "sql/branch/diff.h"
 
 static struct {
     const char *address, *project, *mask, *database, *at, *expires_in;
-    bool since_branching, if_exists, json;
+    bool since_branching, if_exists;
 } options;
 static const struct cli_option option_table[] = {
     {"project", CLI_TEXT, &options.project, "NAME", "the branch's parent [the project that this user logs in to]", 0,
@@ -33,16 +34,16 @@ static const struct cli_option option_table[] = {
     {"if-exists", CLI_FLAG, &options.if_exists, NULL, "drop: it is no error if there is no such branch", 0, 0},
     {"database", CLI_TEXT, &options.database, "NAME", "for a suffixed branch: a SQL database to log in to [cairn]", 0,
      0},
-    {"json", CLI_FLAG, &options.json, NULL, "create, list, reset, diff: prints JSON", 0, 0},
+    CLI_JSON_OPTION,
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of any node [" DEFAULT_ADDRESS "]", 0, 0},
 };
 
 void branch_help(void)
 {
     cli_options_help(option_table, ARRAY_COUNT(option_table));
-    printf("\nExample: cairn branch create rehearsal > rehearsal.env\n");
-    printf("Example: cairn branch create pr42 --project shop --expires-in 2d > pr42.env\n");
-    printf("Example: cairn branch draft-mask --project shop > shop.mask\n");
+    cli_help_text("\nExample: cairn branch create rehearsal > rehearsal.env\n"
+                  "         cairn branch create pr42 --project shop --expires-in 2d > pr42.env\n"
+                  "         cairn branch draft-mask --project shop > shop.mask\n");
 }
 
 /* ---- queries ---- */
@@ -172,7 +173,7 @@ static enum status list(struct command *c)
     json_t *of_projects = c->name == NULL
                               ? cli_find_project_branches(&(struct project_branch_command){options.address}, true)
                               : NULL;
-    (options.json ? print_json : print_text)(&parts, of_projects);
+    (cli_json ? print_json : print_text)(&parts, of_projects);
     json_decref(of_projects);
     return ST_OK;
 }
@@ -181,7 +182,8 @@ static enum status drop(struct command *c)
 {
     const char *sql = arena_printf(&c->arena, "SELECT cairn.drop_branch(%s)", literal_of(&c->arena, c->name));
     enum status st = text_rows_read(c->client, sql, &c->arena, &(struct text_rows){0}, &c->err);
-    if (st == ST_OK) printf("Branch %s is gone.\n", printable_of(&c->arena, c->name));
+    if (st == ST_OK) CLI_RESULT(FIELD("dropped", c->name));
+    if (st == ST_OK) cli_say("Branch %s is gone.\n", printable_of(&c->arena, c->name));
     return st;
 }
 
@@ -212,12 +214,12 @@ static const struct verb {
     bool (*run)(const struct project_branch_command *command);
     enum status (*run_for_suffixed)(struct command *c); /* may be NULL */
     int names_min, names_max;
-    const char *options; /* beside --address and --project, each between spaces */
-} verbs[] = {{"create", cli_create_project_branch, NULL, 1, 1, " mask at expires-in json "},
-             {"list", cli_list_project_branches, list, 0, 1, " database json "},
-             {"reset", cli_reset_project_branch, refuse_suffixed, 1, 1, " database mask at json "},
+    const char *options; /* beside --address, --json and --project, each between spaces */
+} verbs[] = {{"create", cli_create_project_branch, NULL, 1, 1, " mask at expires-in "},
+             {"list", cli_list_project_branches, list, 0, 1, " database "},
+             {"reset", cli_reset_project_branch, refuse_suffixed, 1, 1, " database mask at "},
              {"draft-mask", cli_draft_mask, NULL, 0, 0, ""},
-             {"diff", cli_diff_project_branch, refuse_suffixed, 1, 1, " database since-branching json "},
+             {"diff", cli_diff_project_branch, refuse_suffixed, 1, 1, " database since-branching "},
              {"drop", cli_drop_project_branch, drop, 1, 1, " database if-exists "}};
 
 /* These options chose the sources of a suffixed branch. */
@@ -244,7 +246,8 @@ static bool takes_its_options(const struct verb *verb)
         char word[32];
         bool is_given = option->type == CLI_FLAG ? *(bool *)option->out : *(const char **)option->out != NULL;
         snprintf(word, sizeof word, " %s ", option->name);
-        if (!is_given || strstr(" address project ", word) != NULL || strstr(verb->options, word) != NULL) continue;
+        if (!is_given || strstr(" address project json ", word) != NULL || strstr(verb->options, word) != NULL)
+            continue;
         cli_error("'cairn branch %s' takes no --%s", verb->name, option->name);
         return false;
     }
@@ -311,8 +314,8 @@ static enum status find_suffixed(struct command *c, const struct verb *verb, boo
 
 static bool run_verb(struct command *c, const struct verb *verb)
 {
-    struct project_branch_command command = {options.address, c->name,      options.project,   options.mask,
-                                             json_object(),   options.json, options.if_exists, options.since_branching};
+    struct project_branch_command command = {options.address, c->name,  options.project,   options.mask,
+                                             json_object(),   cli_json, options.if_exists, options.since_branching};
     bool has_times = options.at != NULL || options.expires_in != NULL, is_suffixed = false;
     bool may_be_suffixed = options.project == NULL && verb->run_for_suffixed != NULL;
     enum status st = may_be_suffixed || has_times ? connect_sql(c) : ST_OK;

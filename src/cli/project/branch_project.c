@@ -10,6 +10,7 @@
 #include "cli/cli.h"
 #include "cli/project/branch.h"
 #include "cli/project/project_environment.h"
+#include "cli/result.h"
 #include "cli/text_file.h"
 #include "sql/branch/project/mask_list.h"
 #include "sql/branch/project/origin.h"
@@ -172,7 +173,8 @@ bool cli_drop_project_branch(const struct project_branch_command *command)
 {
     struct arena arena = {0};
     bool ok = change(command, "/api/projects/drop-branch");
-    if (ok) printf("Branch %s is gone.\n", printable_of(&arena, command->name));
+    if (ok) CLI_RESULT(FIELD("dropped", command->name));
+    if (ok) cli_say("Branch %s is gone.\n", printable_of(&arena, command->name));
     arena_deinit(&arena);
     return ok;
 }
@@ -182,7 +184,8 @@ bool cli_draft_mask(const struct project_branch_command *command)
     json_t *body = json_pack("{ss*}", "project", command->project);
     json_t *answer = ask(command->address, "/api/projects/draft-mask", body, false);
     const char *mask = json_string_value(json_object_get(answer, "mask"));
-    if (mask != NULL) fputs(mask, stdout);
+    if (mask != NULL) CLI_RESULT(FIELD("mask", mask));
+    if (mask != NULL) cli_say("%s", mask);
     json_decref(answer);
     return mask != NULL;
 }

@@ -30,8 +30,8 @@ static const struct cli_option option_table[] = {
 void project_help(void)
 {
     cli_options_help(option_table, ARRAY_COUNT(option_table));
-    printf("\nExample: cairn project create shop > shop.env\n"
-           "         cairn project share shop --weight 3 --stored 100GiB\n");
+    cli_help_text("\nExample: cairn project create shop > shop.env\n"
+                  "         cairn project share shop --weight 3 --stored 100GiB\n");
 }
 
 /* ---- printing ---- */

@@ -18,6 +18,7 @@
 #include "cli/connection.h"
 #include "env/tls.h"
 #include "node/address_list.h"
+#include "wire/s3/s3_endpoint.h"
 
 #define ALPHANUMERIC "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 #define ASK_NS       (10 * NS_PER_S)
@@ -96,13 +97,17 @@ static void put_kafka(const struct environment *e)
 
 static void put_aws(const struct environment *e)
 {
-    static const char *const endpoints[] = {"AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL_DYNAMODB"};
+    const char *scheme = e->has_tls ? "https" : "http";
+    struct buf path = {0};
+    s3_endpoint_put_path(e->name, e->host, &path);
     put("AWS_ACCESS_KEY_ID", "%s", e->key);
     put("AWS_SECRET_ACCESS_KEY", "%s", e->secret);
     put("AWS_REGION", "us-east-1");
     put("AWS_DEFAULT_REGION", "us-east-1");
-    for (size_t i = 0; i < ARRAY_COUNT(endpoints); i++)
-        put(endpoints[i], "%s://%s", e->has_tls ? "https" : "http", e->address);
+    put("AWS_ENDPOINT_URL", "%s://%s%.*s", scheme, e->address, (int)path.n, (const char *)path.p);
+    put("AWS_ENDPOINT_URL_S3", "%s://%s%.*s", scheme, e->address, (int)path.n, (const char *)path.p);
+    put("AWS_ENDPOINT_URL_DYNAMODB", "%s://%s", scheme, e->address);
+    buf_deinit(&path);
 }
 
 /* The directory is never named: it may hold the key of a node or of an administrator, which `cairn` would log in with. */

@@ -41,11 +41,11 @@ static const struct cli_option option_table[] = {
 void user_help(void)
 {
     cli_options_help(option_table, ARRAY_COUNT(option_table));
-    printf("\nExample: cairn user create alice --role admin\n"
-           "         cairn user create shop --user alice\n"
-           "         cairn user grant shop write --table orders --user alice\n"
-           "         cairn user grant shop admin --topic 'shop-*' --user alice\n"
-           "         cairn user share shop --weight 3 --stored 100GiB --user alice\n");
+    cli_help_text("\nExample: cairn user create alice --role admin\n"
+                  "         cairn user create shop --user alice\n"
+                  "         cairn user grant shop write --table orders --user alice\n"
+                  "         cairn user grant shop admin --topic 'shop-*' --user alice\n"
+                  "         cairn user share shop --weight 3 --stored 100GiB --user alice\n");
 }
 
 /* ---- printing ---- */

@@ -32,9 +32,10 @@ struct keeper {
     int first, signals;
     pid_t commands[RUN_WORKERS_MAX]; /* 0: it has ended */
     size_t started, running;
-    int status;        /* of the first command that has failed */
-    int signal_number; /* the last that has asked the run to end; 0: none */
-    bool is_alone;     /* the first process is gone */
+    int status;         /* of the first command that has failed */
+    int signal_number;  /* the last that has asked the run to end; 0: none */
+    bool is_alone;      /* the first process is gone */
+    bool names_workers; /* the commands are several workers, so one that fails is named */
 };
 
 static uint64_t now_ns(const struct keeper *k) { return env_now_ns(k->cluster.env); }
@@ -44,6 +45,12 @@ static bool may_go_on(const struct keeper *k)
 }
 
 /* ---- events ---- */
+
+static void name_failed_worker(size_t worker, int status)
+{
+    if (WIFEXITED(status)) cli_error("worker %zu has failed with exit code %d", worker, WEXITSTATUS(status));
+    else cli_error("worker %zu was ended by signal %d (%s)", worker, WTERMSIG(status), strsignal(WTERMSIG(status)));
+}
 
 static void reap(struct keeper *k)
 {
@@ -55,6 +62,7 @@ static void reap(struct keeper *k)
             k->commands[i] = 0;
             k->running--;
             if (k->status == 0) k->status = status;
+            if (status != 0 && k->names_workers && k->signal_number == 0) name_failed_worker(i + 1, status);
         }
     }
 }
@@ -213,6 +221,7 @@ static bool run_workers(struct keeper *k)
         ok = export_login(k, json_array_get(logins, i)) && start_command(k, k->run->command, k->run->workers == 1);
     }
     json_decref(logins);
+    k->names_workers = k->run->workers > 1;
     if (ok && k->run->has_faults) run_faults_begin(&k->cluster);
     if (ok) await_commands(k);
     return ok;

@@ -30,7 +30,7 @@ static bool set_switch(struct shell *shell, const char *label, const char *value
     if (*value != 0 && strcasecmp(value, "on") != 0 && strcasecmp(value, "off") != 0)
         return shell_fail(shell, "'%s' is neither on nor off", value);
     *on = *value != 0 ? strcasecmp(value, "on") == 0 : !*on;
-    if (!shell->output.csv) printf("%s is %s.\n", label, *on ? "on" : "off");
+    if (!shell->output.is_for_scripts) printf("%s is %s.\n", label, *on ? "on" : "off");
     return true;
 }
 
@@ -60,7 +60,7 @@ static bool change_database(struct shell *shell, char *arguments)
     if (sql_client_state(shell->client) == SQL_CLIENT_IN_TRANSACTION)
         return shell_fail(shell, "a transaction is open: COMMIT or ROLLBACK before \\c");
     if (!shell_connect(shell, *name != 0 && strcmp(name, "-") != 0 ? name : shell->database)) return false;
-    if (!shell->output.csv) printf("You are now connected to database \"%s\".\n", shell->database);
+    if (!shell->output.is_for_scripts) printf("You are now connected to database \"%s\".\n", shell->database);
     return true;
 }
 

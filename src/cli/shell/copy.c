@@ -53,7 +53,7 @@ static bool copy_file(struct shell *shell, const struct copy_line *line, const c
     has_failed = fclose(written.file) != 0 || has_failed;
     if (!report(shell, st, &err, sql, shell->input->lines.number)) return false;
     if (has_failed) return shell_fail(shell, "'%s' could not be written whole", path);
-    if (!line->is_from && !shell->output.csv) puts(written.tag);
+    if (!line->is_from && !shell->output.is_for_scripts) puts(written.tag);
     return true;
 }
 

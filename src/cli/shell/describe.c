@@ -170,7 +170,7 @@ static void print_indented(const char *indent, struct bytes text)
 
 static bool describe_relation(struct shell *shell, struct bytes title, unsigned long long oid, bool with_comments)
 {
-    if (!shell->output.csv) print_indented("", title);
+    if (!shell->output.is_for_scripts) print_indented("", title);
     shell->output.omits_count = true;
     bool ok = ask(
         shell, NULL,
@@ -184,7 +184,7 @@ static bool describe_relation(struct shell *shell, struct bytes title, unsigned 
         "WHERE attrelid = '%llu' AND attnum > 0 AND NOT attisdropped ORDER BY attnum",
         with_comments ? ", col_description(attrelid, attnum) AS \"Comment\"" : "", oid);
     shell->output.omits_count = false;
-    for (size_t i = 0; ok && !shell->output.csv && i < ARRAY_COUNT(sections); i++) {
+    for (size_t i = 0; ok && !shell->output.is_for_scripts && i < ARRAY_COUNT(sections); i++) {
         struct buf values = {0};
         ok = ask(shell, &values, "%s '%llu' ORDER BY 1", sections[i].query, oid);
         if (values.n != 0) printf("%s:\n", sections[i].title);

@@ -1,4 +1,4 @@
-/* output.c - prints results as tables or as CSV.
+/* output.c - prints results as tables, as CSV or as JSON.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "cli/shell/output.h"
 
@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "cli/cli.h"
+#include "cli/result.h"
 #include "cli/shell/programs.h"
 
 static size_t character_count(struct bytes text)
@@ -42,7 +43,7 @@ static void print_csv_cell(struct bytes text, size_t column, size_t count)
 
 static void add_cell(struct output *output, size_t column, struct bytes text)
 {
-    if (output->csv) {
+    if (output->is_for_scripts) {
         print_csv_cell(text, column, output->column_count);
         return;
     }
@@ -65,11 +66,11 @@ static void on_columns(void *ctx, const struct sql_client_column *columns, size_
     output->open = true;
     output->column_count = count;
     output->row_count = 0;
-    buf_clear(&output->numeric);
+    buf_clear(&output->types);
     buf_clear(&output->widths);
     buf_clear(&output->cells);
     for (size_t i = 0; i < count; i++) {
-        buf_put_u8(&output->numeric, is_numeric(columns[i].type));
+        buf_put_u32(&output->types, columns[i].type);
         buf_put_u32(&output->widths, 0);
         add_cell(output, i, bytes_str(columns[i].name));
     }
@@ -88,7 +89,7 @@ static void print_line(const struct output *output, struct reader *cells, FILE *
     for (size_t i = 0; i < output->column_count; i++) {
         struct bytes text = reader_lp(cells);
         int padding = (int)(get_u32(output->widths.p + 4 * i) - character_count(text));
-        bool right = output->numeric.p[i] != 0, last = i + 1 == output->column_count;
+        bool right = is_numeric(get_u32(output->types.p + 4 * i)), last = i + 1 == output->column_count;
         fprintf(out, "%s%*s%.*s%*s", i == 0 ? " " : " | ", right ? padding : 0, "", (int)text.n, (const char *)text.p,
                 right || last ? 0 : padding, "");
     }
@@ -146,8 +147,8 @@ static void show_rows(const struct output *output)
 static void on_complete(void *ctx, const char *tag)
 {
     struct output *output = ctx;
-    if (!output->csv && output->open && output->column_count > 0) show_rows(output);
-    if (!output->csv && !output->open) puts(tag);
+    if (!output->is_for_scripts && output->open && output->column_count > 0) show_rows(output);
+    if (!output->is_for_scripts && !output->open) puts(tag);
     output->open = false;
 }
 
@@ -178,15 +179,90 @@ static void on_notice(void *ctx, const char *severity, const char *message)
     output_complain("%s: %s", severity, message);
 }
 
+/* ---- JSON: {"columns": [NAME, …], "rows": [[VALUE, …], …], "tag": TEXT} ---- */
+
+static void print_json(json_t *value)
+{
+    json_dumpf(value, stdout, JSON_ENCODE_ANY | JSON_ENSURE_ASCII);
+    json_decref(value);
+}
+
+static void on_json_columns(void *ctx, const struct sql_client_column *columns, size_t count)
+{
+    struct output *output = ctx;
+    json_t *names = json_array();
+    output->open = true;
+    output->column_count = count;
+    output->row_count = 0;
+    buf_clear(&output->types);
+    for (size_t i = 0; i < count; i++) {
+        buf_put_u32(&output->types, columns[i].type);
+        json_array_append_new(names, cli_json_text(columns[i].name));
+    }
+    fputs("{\"columns\":", stdout);
+    print_json(names);
+    fputs(",\"rows\":[", stdout);
+}
+
+/* Numbers and documents are copied as text, so that they keep all their digits. NaN and the infinities become strings. */
+static void print_json_value(struct bytes text, uint32_t type)
+{
+    enum { BOOL_OID = 16, JSON_OID = 114, JSONB_OID = 3802 };
+    bool is_finite = text.n != 0 && text.p[text.n - 1] >= '0' && text.p[text.n - 1] <= '9';
+    if (text.n != 0 && type == BOOL_OID) fputs(text.p[0] == 't' ? "true" : "false", stdout);
+    else if (text.n != 0 && (type == JSON_OID || type == JSONB_OID || (is_numeric(type) && is_finite)))
+        for (size_t i = 0; i < text.n; i++) putchar(text.p[i] == '\n' || text.p[i] == '\r' ? ' ' : text.p[i]);
+    else print_json(cli_json_bytes(text));
+}
+
+static void on_json_row(void *ctx, const struct bytes *values, size_t count)
+{
+    struct output *output = ctx;
+    if (count != output->column_count) return;
+    fputs(output->row_count++ == 0 ? "[" : ",[", stdout);
+    for (size_t i = 0; i < count; i++) {
+        if (i != 0) putchar(',');
+        print_json_value(values[i], get_u32(output->types.p + 4 * i));
+    }
+    putchar(']');
+}
+
+/* A NULL tag stands for a statement that has failed after its first rows. */
+static void on_json_complete(void *ctx, const char *tag)
+{
+    struct output *output = ctx;
+    fputs(output->open ? "],\"tag\":" : "{\"tag\":", stdout);
+    print_json(cli_json_text(tag));
+    puts("}");
+    output->open = false;
+}
+
+static void on_json_copy_data(void *ctx, struct bytes data)
+{
+    struct output *output = ctx;
+    if (!output->open) on_json_columns(output, &(struct sql_client_column){"line"}, 1);
+    on_json_row(output, &data, 1);
+}
+
+static void output_end(struct output *output)
+{
+    if (output->json && output->open) on_json_complete(output, NULL);
+}
+
 struct sql_client_handler output_begin(struct output *output)
 {
+    output_end(output);
     output->open = false;
+    if (output->json)
+        return (struct sql_client_handler){on_json_columns,  on_json_row, on_json_copy_data,
+                                           on_json_complete, on_notice,   output};
     return (struct sql_client_handler){on_columns, on_row, on_copy_data, on_complete, on_notice, output};
 }
 
 void output_deinit(struct output *output)
 {
-    buf_deinit(&output->numeric);
+    output_end(output);
+    buf_deinit(&output->types);
     buf_deinit(&output->widths);
     buf_deinit(&output->cells);
 }

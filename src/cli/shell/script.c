@@ -95,7 +95,7 @@ static void report_failure(struct shell *shell)
     } else if (state == SQL_CLIENT_LOST || strcmp(sql_client_sqlstate(shell->client), "40003") == 0) {
         output_complain("it is not known whether the transaction that began at line %llu was committed", line);
     } else {
-        if (!shell->output.csv && !shell->output.has_copied) puts("ROLLBACK");
+        if (!shell->output.is_for_scripts && !shell->output.has_copied) puts("ROLLBACK");
         output_complain("the transaction that began at line %llu was rolled back", line);
     }
 }

@@ -219,7 +219,7 @@ bool shell_run_statement(struct shell *shell)
     bool ok = shell_send(shell, sql, &err) == ST_OK;
     if (!ok && shell_check_input(shell)) shell_report(shell, &err, sql, statement->line, statement->line);
     if (shell->shows_time)
-        fprintf(shell->output.csv ? stderr : stdout, "Time: %.3f ms\n",
+        fprintf(shell->output.is_for_scripts ? stderr : stdout, "Time: %.3f ms\n",
                 (double)sql_client_elapsed_ns(shell->client) / 1e6);
     fflush(stdout);
     enum split_control control = splitter_control(statement);

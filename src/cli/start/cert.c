@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
+#include "cli/result.h"
 #include "data/access/project.h"
 #include "env/real.h"
 #include "env/tls.h"
@@ -22,6 +23,7 @@ static const struct cli_option option_table[] = {
     {"dir", CLI_TEXT, &directory, "DIR", "where the authority is, or is made [certs]"},
     {"user", CLI_TEXT, &user, "NAME", "makes this user's certificate, in DIR/users/NAME"},
     {"days", CLI_NUMBER, &days, "N", "how long the certificates are valid [825]", 1, AUTHORITY_DAYS},
+    CLI_JSON_OPTION,
 };
 
 void cert_help(void) { cli_options_help(option_table, ARRAY_COUNT(option_table)); }
@@ -77,9 +79,10 @@ static enum status find_or_make_authority(bool may_make, struct tls_identity *ou
     if (st == ST_OK) st = save(directory, AUTHORITY_KEY_FILE, &out->key, 0600, err);
     if (st == ST_OK) st = save(directory, TLS_AUTHORITY_FILE, &out->certificate, 0644, err);
     if (st == ST_OK)
-        printf("made the authority in %s: give " TLS_AUTHORITY_FILE " to clients, and keep " AUTHORITY_KEY_FILE
-               " secret\n",
-               directory);
+        cli_say("made the authority in %s: give " TLS_AUTHORITY_FILE " to clients, and keep " AUTHORITY_KEY_FILE
+                " secret\n",
+                directory);
+    if (st == ST_OK) CLI_RESULT(FIELD("new_authority", directory));
     return st;
 }
 
@@ -117,8 +120,9 @@ static enum status make_user(struct env *env, const struct tls_identity *authori
     buf_put_bytes(&identity.key, buf_view(&identity.certificate)); /* MongoDB's clients want both in one file */
     if (st == ST_OK) st = save(folder, "tls.pem", &identity.key, 0600, err);
     if (st == ST_OK)
-        printf("made the certificate of the user %s: --tls %s logs in at nodes that have --certificate-logins\n", user,
-               folder);
+        cli_say("made the certificate of the user %s: --tls %s logs in at nodes that have --certificate-logins\n", user,
+                folder);
+    if (st == ST_OK) CLI_RESULT_ITEM("certificates", FIELD("user", user), FIELD("directory", folder));
     buf_deinit(&identity.certificate);
     buf_deinit(&identity.key);
     return st;
@@ -140,7 +144,8 @@ static enum status make_node(struct env *env, const struct tls_identity *authori
     enum status st = tls_make_node(authority, hosts, count, (unsigned)days, &node, err);
     snprintf(folder, sizeof folder, "%s/%s", directory, hosts[0]);
     if (st == ST_OK) st = save_identity(env, folder, authority, &node, err);
-    if (st == ST_OK) printf("made the certificate of %s: start that node with --tls %s\n", hosts[0], folder);
+    if (st == ST_OK) cli_say("made the certificate of %s: start that node with --tls %s\n", hosts[0], folder);
+    if (st == ST_OK) CLI_RESULT_ITEM("certificates", FIELD("host", hosts[0]), FIELD("directory", folder));
     buf_deinit(&node.certificate);
     buf_deinit(&node.key);
     return st;

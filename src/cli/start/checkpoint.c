@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "cli/cli.h"
+#include "cli/result.h"
 #include "cli/start/key_file.h"
 #include "env/real.h"
 #include "node/recover/checkpoint.h"
@@ -20,6 +21,7 @@ static struct {
 static const struct cli_option checkpoint_options[] = {
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of the node to back up [" DEFAULT_ADDRESS "]", 0,
      0},
+    CLI_JSON_OPTION,
 };
 static const struct cli_option restore_options[] = {
     {"from", CLI_TEXT, &options.from, "DIR", "a checkpoint: DATA/checkpoints/NAME, or a copy of it", 0, 0},
@@ -27,17 +29,18 @@ static const struct cli_option restore_options[] = {
     {"encryption-key-file", CLI_TEXT, &options.key_file, "FILE", "the key of an encrypted checkpoint", 0, 0},
     {"without-large-files", CLI_FLAG, &options.without_large_files, NULL,
      "accepts that files above 64 KiB, whose content no checkpoint has, are unreadable", 0, 0},
+    CLI_JSON_OPTION,
 };
 void checkpoint_help(void)
 {
     cli_options_help(checkpoint_options, ARRAY_COUNT(checkpoint_options));
-    printf("\nExample: cairn checkpoint; cairn checkpoint list\n");
+    cli_help_text("\nExample: cairn checkpoint\n         cairn checkpoint list\n");
 }
 void restore_help(void)
 {
     cli_options_help(restore_options, ARRAY_COUNT(restore_options));
-    printf("\nExample: cairn restore --from cairn-data/checkpoints/1700000000000 --data restored\n"
-           "         cairn serve --data restored --listen 127.0.0.1:7000\n");
+    cli_help_text("\nExample: cairn restore --from cairn-data/checkpoints/1700000000000 --data restored\n"
+                  "         cairn serve --data restored --listen 127.0.0.1:7000\n");
 }
 
 static int ask(const char *method)
@@ -52,9 +55,10 @@ static int ask(const char *method)
     json_t *list = json_object_get(answer, "checkpoints");
     uint64_t half = (uint64_t)json_integer_value(json_object_get(answer, "half"));
     if (status != 200 || (dir == NULL && list == NULL)) cli_refusal(options.address, status, buf_view(&body), &err);
-    else if (dir != NULL) printf("%s\n", dir);
-    json_array_foreach(list, i, name) printf("%s\n", json_string_value(name));
-    if (half != 0) printf("%" PRIu64 " unfinished: remove what ends in .new\n", half);
+    else if (dir != NULL) cli_say("%s\n", dir);
+    json_array_foreach(list, i, name) cli_say("%s\n", json_string_value(name));
+    if (half != 0) cli_say("%" PRIu64 " unfinished: remove what ends in .new\n", half);
+    if (status == 200) cli_result_merge(json_incref(answer));
     json_decref(answer);
     buf_deinit(&body);
     return status == 200 ? EXIT_OK : EXIT_FAILED;
@@ -96,9 +100,11 @@ int restore_main(int argc, char **argv)
         return EXIT_FAILED;
     }
     if (report.large_files != 0) cli_error("large files that have lost their content: %" PRIu64, report.large_files);
-    printf("restored %s keys in %" PRIu64
-           " partitions, %s rows, all read and checked: a new cluster, of one node. Start it with cairn "
-           "serve --data %s\n",
-           cli_thousands(report.keys, keys), report.partitions, cli_thousands(report.rows, rows), options.data);
+    cli_say("restored %s keys in %" PRIu64
+            " partitions, %s rows, all read and checked: a new cluster, of one node. Start it with cairn "
+            "serve --data %s\n",
+            cli_thousands(report.keys, keys), report.partitions, cli_thousands(report.rows, rows), options.data);
+    CLI_RESULT(FIELD("data", options.data), FIELD("keys", report.keys), FIELD("partitions", report.partitions),
+               FIELD("rows", report.rows), FIELD("lost_large_files", report.large_files));
     return EXIT_OK;
 }

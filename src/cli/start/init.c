@@ -5,6 +5,7 @@
 
 #include "cli/cluster/readiness.h"
 #include "cli/escape.h"
+#include "cli/result.h"
 #include "env/real.h"
 #include "node/removed_settings.h"
 
@@ -24,6 +25,7 @@ static const struct cli_option option_table[] = {
     {"wait", CLI_DURATION, &options.wait_ns, "TIME", "how long to wait for nodes that do not answer yet [10s]"},
     {"if-needed", CLI_FLAG, &options.if_needed, NULL, "also succeeds if the node serves in a cluster that exists"},
     {"found-only", CLI_FLAG, &options.found_only, NULL, "does not wait until the other nodes vote"},
+    CLI_JSON_OPTION,
 };
 
 void init_help(void)
@@ -97,14 +99,15 @@ int init_main(int argc, char **argv)
     int status = ask(env, "POST", "/api/init", options.wait_ns, &nodes);
     bool awaits_voters = status == 200 && !options.found_only;
     if (status == 200)
-        printf("founded the cluster at %s: %s\n", options.address,
-               awaits_voters ? "waiting until the other nodes have joined, and vote"
-                             : "the other nodes join by themselves, and cairn status says when it is healthy");
+        cli_say("founded the cluster at %s: %s\n", options.address,
+                awaits_voters ? "waiting until the other nodes have joined, and vote"
+                              : "the other nodes join by themselves, and cairn status says when it is healthy");
     fflush(stdout);
     bool may_serve = status == 200 || (status == 409 && options.if_needed);
     bool done = may_serve && ask(env, "GET", "/health", READY_NS, NULL) == 200;
     if (done && awaits_voters) done = await_voters(env, nodes);
-    if (done && awaits_voters) printf("the cluster is ready: every partition has all its voters\n");
+    if (done && awaits_voters) cli_say("the cluster is ready: every partition has all its voters\n");
+    if (may_serve) CLI_RESULT(FIELD("founded", (bool)(status == 200)), FIELD("ready", done));
     env_real_free(env);
     return done ? EXIT_OK : EXIT_FAILED;
 }

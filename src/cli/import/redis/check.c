@@ -21,6 +21,7 @@ static const char *refusal_of(struct redis_import *im, const struct rdb_entry *e
     if (*entry->module != 0) return "it has a module's type, ";
     if (entry->outcome == RDB_UNSUPPORTED && entry->value.type == KV_TYPE_JSON)
         return "the JSON document is nested too deeply, or has too many values";
+    if (entry->outcome == RDB_UNSUPPORTED && entry->value.type == KV_TYPE_SET) return "members of the set expire";
     if (entry->outcome == RDB_UNSUPPORTED)
         return "the stream has idempotent producers, or entries that XNACK has returned";
     if (entry->outcome != RDB_OK)

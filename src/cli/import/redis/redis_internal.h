@@ -28,8 +28,9 @@ struct redis_record {
     uint64_t databases; /* a bit for each that may have a record */
     uint64_t holds;     /* the kinds of deadlines that may be held back */
     uint64_t offset,
-        database;     /* where to go on, in the replication stream or in the file, and the database selected there */
-    uint64_t applied; /* the record's own database has the stream up to here, which may be beyond `offset` */
+        database; /* where to go on, in the replication stream or in the file, and the database selected there */
+    uint64_t
+        applied; /* the record's own database has the stream up to here, which may be beyond `offset`. N bytes into a command stand for N of its pieces */
     char origin[ORIGIN_BYTES + 1]; /* the replication id, or a digest of the file or of the address */
 };
 
@@ -64,7 +65,8 @@ struct redis_import {
     struct redis_record committed;
     struct redis_batch batches[TABLE_DATABASES];
     size_t batched_words, batched_bytes;
-    uint64_t selected; /* in Cairn */
+    uint64_t queued_pieces; /* of the command at now.offset, if it is replayed in pieces */
+    uint64_t selected;      /* in Cairn */
     size_t passed_over;
     bool is_owner, is_superseded, has_gap;
     bool is_asked_for_offset; /* by the source, since the stream was last idle */

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The stream has only effects, and absolute times. A commit may fall between any two commands that are queued. So a command
- * becomes either one command, or several that can all be repeated. */
+ * becomes one command, or several that can all be repeated, or pieces that the record counts. */
 #include "base/mem.h"
 #include "cli/client/resp_client.h"
 #include "cli/import/redis/redis_internal.h"
@@ -48,15 +48,79 @@ static bool pass_over(struct replay *r, const char *why)
     return true;
 }
 
+static bool queue_words(struct replay *r, size_t head_count, const struct bytes *items, size_t item_count)
+{
+    command_begin(&r->im->command, head_count + item_count);
+    for (size_t i = 0; i < head_count; i++) command_word(&r->im->command, r->argv[i]);
+    for (size_t i = 0; i < item_count; i++) command_word(&r->im->command, items[i]);
+    return redis_queue_command(r->im, r->database);
+}
+
+/* ---- commands with more items than one transaction of Cairn takes ---- */
+
+enum { WHOLE_WORDS_MAX = 32768, PIECE_WORDS = 8000, PIECE_BYTES = 1 << 20 };
+
+static const struct divisible {
+    const char *name;
+    size_t head_words, item_words; /* a head of 0 ends with FIELDS and their count */
+} divisible_commands[] = {
+    {"sadd", 2, 1},   {"srem", 2, 1},     {"zadd", 2, 2},       {"zrem", 2, 1},      {"hset", 2, 2},   {"hmset", 2, 2},
+    {"hdel", 2, 1},   {"lpush", 2, 1},    {"rpush", 2, 1},      {"lpushx", 2, 1},    {"rpushx", 2, 1}, {"pfadd", 2, 1},
+    {"xdel", 2, 1},   {"xack", 3, 1},     {"del", 1, 1},        {"unlink", 1, 1},    {"mset", 1, 2},   {"msetnx", 1, 2},
+    {"hsetex", 0, 2}, {"hpersist", 0, 1}, {"hpexpireat", 0, 1}, {"json.mset", 1, 3},
+};
+
+static bool is_too_long(const struct replay *r) { return r->whole.n > MAX(64u << 20, r->im->value_max + (1u << 20)); }
+
+static const struct divisible *divisible_form(const struct replay *r)
+{
+    for (size_t i = 0; i < ARRAY_COUNT(divisible_commands); i++)
+        if (has_word(r, 0, divisible_commands[i].name)) return &divisible_commands[i];
+    return NULL;
+}
+
+static size_t count_head_words(const struct replay *r, const struct divisible *form)
+{
+    size_t count = form->head_words != 0 ? form->head_words : find_word(r, 2, "fields") + 2;
+    while (has_word(r, 0, "zadd") && (has_word(r, count, "nx") || has_word(r, count, "xx") ||
+                                      has_word(r, count, "gt") || has_word(r, count, "lt") || has_word(r, count, "ch")))
+        count++;
+    return MIN(count, r->argc);
+}
+
+/* The same command always has the same pieces, so a run that resumes leaves out those that are committed. */
+static bool queue_pieces(struct replay *r, const struct divisible *form)
+{
+    struct redis_import *im = r->im;
+    uint64_t applied = im->batches[r->database].stored.applied, committed = applied - MIN(applied, im->now.offset);
+    size_t head = count_head_words(r, form);
+    char count[24];
+    bool ok = true;
+    if (has_word(r, 0, "msetnx")) r->argv[0] = BYTES_LIT("MSET"); /* it may name a key twice */
+    for (size_t at = head, end; ok && at < r->argc; at = end, im->queued_pieces++) {
+        size_t bytes = 0;
+        for (end = at;
+             end < r->argc && ((end - at) % form->item_words != 0 || (end - at < PIECE_WORDS && bytes < PIECE_BYTES));
+             end++)
+            bytes += r->argv[end].n;
+        if (form->head_words == 0)
+            r->argv[head - 1] = bytes_of(count, u64_to_text((end - at) / form->item_words, count));
+        ok = im->queued_pieces < committed || queue_words(r, head, r->argv + at, end - at);
+    }
+    im->queued_pieces = 0;
+    return ok;
+}
+
+/* ---- any command ---- */
+
 static bool queue(struct replay *r)
 {
     for (size_t i = 0; i < r->argc; i++)
         if (r->argv[i].n > r->im->value_max) return pass_over(r, "an argument is larger than the setting value-max");
-    if (r->whole.n > MAX(64u << 20, r->im->value_max + (1u << 20))) return pass_over(r, "the command is too large");
     if (r->argc > 1 && bytes_equal(r->argv[1], BYTES_LIT(RECORD_KEY))) return pass_over(r, "the import uses that key");
-    command_begin(&r->im->command, r->argc);
-    for (size_t i = 0; i < r->argc; i++) command_word(&r->im->command, r->argv[i]);
-    return redis_queue_command(r->im, r->database);
+    const struct divisible *form = r->argc > WHOLE_WORDS_MAX || is_too_long(r) ? divisible_form(r) : NULL;
+    if (form != NULL) return queue_pieces(r, form);
+    return is_too_long(r) ? pass_over(r, "the command is too large") : queue_words(r, r->argc, NULL, 0);
 }
 
 /* ---- deadlines and conditions. The source has sent the command, so its condition was true ---- */
@@ -212,7 +276,7 @@ static bool apply(struct replay *r)
         return has_word(r, 0, "flushall") || replay == replay_function
                    ? replay(r)
                    : pass_over(r, "Cairn has the databases 0 to 15");
-    return im->now.offset < im->batches[r->database].stored.applied || replay(r);
+    return im->now.offset + r->whole.n <= im->batches[r->database].stored.applied || replay(r);
 }
 
 bool redis_replay(struct redis_import *im, struct bytes command)

@@ -177,7 +177,8 @@ static bool commit_batch(struct redis_import *im, uint64_t database, bool is_las
     struct redis_batch *batch = &im->batches[database];
     im->now.sequence++;
     struct redis_record record = im->now;
-    record.applied = record.phase == REDIS_FOLLOWING ? MAX(batch->stored.applied, record.offset) : 0;
+    record.applied = record.phase == REDIS_FOLLOWING ? MAX(batch->stored.applied, record.offset + im->queued_pieces)
+                                                     : 0;
     if (!is_last) {
         record.offset = im->committed.offset;
         record.database = im->committed.database;

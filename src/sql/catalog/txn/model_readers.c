@@ -33,6 +33,7 @@ static const struct reader_rule {
     {"documents", AT_SNAPSHOT, BRANCH_DOCUMENTS},
     {"get_key", AT_SNAPSHOT, BRANCH_TABLE},
     {"get_key_bytes", AT_SNAPSHOT, BRANCH_TABLE},
+    {"topics", AT_SNAPSHOT, BRANCH_TOPIC},
     {"delete_document", FINDS_TO_WRITE, BRANCH_DOCUMENTS},
     {"insert_document", FINDS_TO_WRITE, BRANCH_DOCUMENTS},
     {"update_document", FINDS_TO_WRITE, BRANCH_DOCUMENTS},

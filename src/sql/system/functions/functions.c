@@ -22,6 +22,7 @@
 #include "sql/system/cairn/grant_checks.h"
 #include "sql/system/cairn/key_descriptions.h"
 #include "sql/system/cairn/past_functions.h"
+#include "sql/system/cairn/topics.h"
 #include "sql/system/cairn/undo_functions.h"
 #include "sql/system/catalogs/built_in_catalogs.h"
 #include "sql/system/catalogs/column_statistics.h"
@@ -637,6 +638,8 @@ const struct function system_functions[] = {
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = key_description_columns),
     SQL_SET("cairn.collections", collections_next, TYPE_RECORD, (TYPE_NONE),
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = collection_columns),
+    SQL_SET("cairn.topics", topics_next, TYPE_RECORD, (TYPE_NONE), .flags = FUNCTION_VOLATILE | FUNCTION_SESSION,
+            .columns = topic_columns),
     SQL_SET("cairn.collection_size", collection_size_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT),
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = collection_size_columns),
     SQL_SET("cairn.check_grants", check_grants_next, TYPE_RECORD, (TYPE_NONE),

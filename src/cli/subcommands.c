@@ -1,0 +1,168 @@
+/* subcommands.c - the help of each subcommand: its usage, what it does, and which of its command's options it takes.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "cli/backup/backup_schedule.h"
+#include "cli/help.h"
+#include "cli/project/share_options.h"
+
+#define PLACE_OPTIONS    "s3-endpoint key-file rate parallel quiet"
+#define GRANT_OPTIONS    "role table database collections bucket channels topic group"
+#define GRANT_ARGUMENTS  "NAME --role ROLE | NAME read|write|admin --table NAME …"
+#define NOT_OF_ANY_TABLE "all but yes force on parts as"
+
+const struct cli_subcommand cli_subcommands[] = {
+    {"alerts history", "", "lists the latest alerts, also those that have resolved", ""},
+    {"alerts silence", "NAME [--for TIME] [--node ID]", "silences an alert for a while", "for node"},
+    {"alerts webhook", "URL|none", "sends each alert to this address, in Alertmanager's format", ""},
+    {"alerts long-transaction", "TIME", "sets the age at which a transaction raises an alert", ""},
+    {"alerts lag", "TIME", "sets the lag that raises an alert", ""},
+    {"alerts disk-free", "PERCENT", "sets the free space below which a disk raises an alert", ""},
+
+    {"backup create", "--to PLACE [--keep N] …", "makes one backup, which stores only what the place lacks",
+     "to keep full via " PLACE_OPTIONS},
+    {"backup schedule set", "--to PLACE --every TIME …", "has the cluster make, archive, verify and remove backups",
+     "all but", NULL, backup_schedule_help},
+    {"backup schedule show", "", "shows the cluster's schedule, and how its work goes", ""},
+    {"backup schedule remove", "", "removes the cluster's schedule, and keeps its backups", ""},
+    {"backup schedule", "--to PLACE --every TIME …", "stays in the foreground, and makes one backup after another",
+     "to every keep full via " PLACE_OPTIONS, "'cairn backup schedule set' leaves this work to the cluster."},
+    {"backup archive", "--to PLACE …", "stays in the foreground, and stores every change", "to via " PLACE_OPTIONS,
+     "With an archive, 'cairn backup restore --at' can give any second."},
+    {"backup end-archive", "", "stops the cluster from keeping changes for an archive", ""},
+    {"backup list", "--from PLACE", "lists the backups of a place, and the times that its archive covers",
+     "from s3-endpoint key-file"},
+    {"backup verify", "[NAME] --from PLACE …", "reads and checks one backup, or all and the archive",
+     "from " PLACE_OPTIONS},
+    {"backup restore", "[NAME] [--at TIME] --from PLACE …", "restores a cluster, or one part of it",
+     "all but to keep full every retain archive verify-every",
+     "Without NAME or --at, it takes the newest moment. The cluster can have any size."},
+    {"backup abandon", "", "gives up an unfinished restore", ""},
+    {"backup forget", "NAME --from PLACE", "gives up a backup that can't be restored", "from s3-endpoint key-file"},
+    {"backup dismiss", "", "ends the status's reminders of what a restore has not brought back", ""},
+    {"backup expect", "AGE", "raises an alert when the last good backup is older than AGE; 0s: never", ""},
+
+    {"branch create", "NAME …", "makes a branch, and prints its environment file", "project mask at expires-in"},
+    {"branch list", "[NAME]", "lists the branches of a project", "project database"},
+    {"branch reset", "NAME …", "gives a branch its parent's data again", "project database mask at"},
+    {"branch diff", "NAME …", "shows how a branch differs from its parent", "project database since-branching"},
+    {"branch drop", "NAME …", "drops a branch", "project database if-exists"},
+    {"branch draft-mask", "", "prints a mask for the project's data, to be edited", "project"},
+
+    {"bucket create", "NAME [--replicas N | --erasure K+M] …", "creates a bucket", "replicas erasure home survive"},
+    {"bucket alter", "NAME [--home REGION] [--survive GOAL]", "changes where a bucket's files live", "home survive"},
+    {"bucket list", "", "lists the buckets", ""},
+    {"bucket show", "NAME", "shows a bucket's redundancy and size", ""},
+    {"bucket drop", "NAME [--force]", "drops an empty bucket", "force"},
+
+    {"checkpoint list", "", "lists a node's checkpoints", ""},
+
+    {"debug bundle", "[--output FILE]", "writes an archive with each node's status, settings, metrics and events",
+     "output"},
+
+    {"demo cap", "", "shows which tables refuse requests, serve stale reads or take writes during a network cut", ""},
+    {"demo async", "", "shows the write that asynchronous replication loses in a failover", ""},
+    {"demo distance", "", "shows how long replicas that are 25 ms apart take to agree on a write", ""},
+    {"demo regions", "", "shows what reads and writes cost in three regions, and what survives the loss of one", ""},
+
+    {"fs ls", "[PATH …] [--recursive]", "lists files and directories; a path is /BUCKET/NAME", "recursive"},
+    {"fs cp", "SOURCE … TARGET …", "copies files into, out of or within the cluster", "recursive parallel quiet",
+     "A path in the cluster is cairn:/BUCKET/NAME, and any other is local. - is standard input."},
+    {"fs cat", "PATH …", "prints files as they are", "all but recursive parallel quiet json"},
+    {"fs rm", "PATH … [--recursive]", "removes files", "recursive"},
+    {"fs mv", "PATH TARGET", "moves a file or a directory", ""},
+    {"fs du", "[PATH …]", "counts the files and the bytes under each path", ""},
+
+    {"job mapreduce", "--input PATH --output PATH --mapper COMMAND …", "runs a MapReduce job",
+     "all but database format",
+     "The programs keep the contract of Hadoop Streaming. They run on the nodes that were started with --job-programs."},
+    {"job sql", "STATEMENTS | --file FILE …", "runs SQL as a job", "file output format database no-wait"},
+    {"job run", "FILE", "starts the topology that a JSON file describes", ""},
+    {"job replace", "ID FILE", "gives a topology a new description", ""},
+    {"job list", "", "lists the jobs", ""},
+    {"job show", "ID", "shows a job's state and progress", ""},
+    {"job logs", "ID", "shows what a job's programs have written to standard error", ""},
+    {"job cancel", "ID", "cancels a job", ""},
+    {"job pause", "ID", "pauses a job", ""},
+    {"job resume", "ID", "resumes a paused job", ""},
+    {"job forget", "ID", "removes the record of a job that has ended", ""},
+
+    {"moves pause", "[ID]", "pauses all moves, or those of one partition", ""},
+    {"moves resume", "[ID]", "resumes all moves, or those of one partition", ""},
+    {"moves cancel", "ID", "returns a partition to its previous replicas, and holds it there until it is resumed", ""},
+    {"moves rate", "BYTES", "limits the bytes copied per second in the whole cluster; 0 removes the limit", ""},
+    {"moves min-rate", "BYTES", "sets the rate that copying may take even if requests suffer", ""},
+
+    {"node list", "", "lists the nodes", ""},
+    {"node ready", "", "succeeds if the node at --address has caught up, so that another may restart", ""},
+    {"node drain", "ID [--force] [--no-wait]", "moves a node's leaders and replicas away; it stays a member",
+     "force no-wait"},
+    {"node undrain", "ID", "gives a drained node its share again", ""},
+    {"node decommission", "ID [--force] [--wait]", "drains a node, and ends it permanently", "force wait"},
+    {"node remove", "ID [--force] [--wait]", "is another name for decommission", "force wait"},
+
+    {"partition split", "ID [--at SLOT] | TABLE KEY", "splits a partition, which copies no data", "at"},
+    {"partition merge", "ID", "merges a partition with the next one", ""},
+    {"partition unsplit", "ID", "withdraws a split that has not happened yet", ""},
+    {"partition unmerge", "ID", "withdraws a merge that has not happened yet", ""},
+
+    {"project list", "", "lists the projects", ""},
+    {"project create", "NAME", "creates a project, and prints its environment file once", ""},
+    {"project credentials", "NAME", "replaces a project's password and keys, and prints its environment file", ""},
+    {"project enter", "NAME", "prints an environment file with a login of your own, for an hour", ""},
+    {"project leave", "NAME", "ends the login that 'enter' has made", ""},
+    {"project drop", "NAME [--purge] [--id N]", "drops a project", "purge id"},
+    {"project undo", "NAME [--as NAME] [--id N]", "brings a dropped project back", "as id"},
+    {"project share", "NAME …", "sets a project's weight and limits", PROJECT_SHARE_OPTION_NAMES},
+    {"project drop-share", "NAME", "removes a project's weight and limits", ""},
+
+    {"settings set", "NAME VALUE [--this-node]", "stores a value for the whole cluster", "this-node",
+     "'cairn help serve' explains the settings."},
+    {"settings reset", "NAME [--this-node]", "removes a stored value", "this-node"},
+
+    {"standby start", "--from PLACE …", "makes an empty cluster follow the primary's backups and archive",
+     "from key-file s3-endpoint"},
+    {"standby show", "", "shows the cluster's role, and how far a standby is behind", ""},
+    {"standby demote", "…", "makes the primary read-only and waits for its archive, for a switch that loses nothing",
+     "accept-unarchived"},
+    {"standby promote", "…", "opens a standby or a demoted cluster for writes, and says what may be lost",
+     "planned now drill force"},
+
+    {"table list", "", "lists the key-value tables", ""},
+    {"table create", "NAME [--OPTION VALUE …]", "creates a key-value table",
+     NOT_OF_ANY_TABLE " cancel no-wait if-epoch"},
+    {"table show", "NAME", "shows a table's options", ""},
+    {"table alter", "NAME --OPTION VALUE …", "changes a table's options", NOT_OF_ANY_TABLE " cancel split-at sample"},
+    {"table repartition", "NAME [--OPTION VALUE …]", "moves a table's keys into new partitions while it serves",
+     NOT_OF_ANY_TABLE},
+    {"table drop", "NAME [--yes] …", "deletes a table and all its keys", "yes force if-epoch"},
+    {"table tenants", "NAME", "lists the tenants that have dedicated partitions", ""},
+    {"table assign", "NAME TENANT … [--on PLACE] …", "gives tenants dedicated partitions", "on no-wait if-epoch"},
+    {"table unassign", "NAME TENANT …", "lets tenants share partitions again", "if-epoch"},
+    {"table salt", "NAME KEY [--parts N] [--as TYPE] …", "spreads one counter, set or stream over several partitions",
+     "if-epoch no-wait parts as",
+     "Clients keep using the same table and key. While the key is salted, INCR returns the value of one part, not\n"
+     "the sum, and SET, expiry, transactions and commands with several keys are refused."},
+    {"table unsalt", "NAME KEY …", "merges the parts of a salted key again", "if-epoch no-wait"},
+
+    {"topic create", "NAME [SETTING=VALUE …] [--partitions N] …", "creates a topic",
+     "partitions if-not-exists database"},
+    {"topic list", "", "lists the topics that the user may read, with their partitions and sizes", "database"},
+
+    {"upgrade hold", "", "holds the cluster's version, so that every node can go back to the older binary", ""},
+    {"upgrade finish", "", "lets the cluster's version rise, which can't be undone", ""},
+
+    {"user list", "", "lists the users and roles, with their grants", ""},
+    {"user whoami", "", "shows the user that this command logs in as", ""},
+    {"user create", "NAME [--role ROLE,…] …", "creates a user", "role password-stdin no-password",
+     "The first user locks the cluster, and must have --role admin."},
+    {"user create-role", "NAME [--role ROLE,…]", "creates a role, which can't log in", "role"},
+    {"user drop", "NAME [--unlock]", "drops a user or a role", "unlock"},
+    {"user password", "NAME [--password-stdin]", "changes a user's password", "password-stdin"},
+    {"user grant", GRANT_ARGUMENTS, "grants a role, or access to one thing", GRANT_OPTIONS},
+    {"user revoke", GRANT_ARGUMENTS, "takes a grant away", GRANT_OPTIONS},
+    {"user share", "NAME …", "sets a user's weight and limits", SHARE_OPTION_NAMES},
+    {"user drop-share", "NAME", "removes a user's weight and limits", ""},
+    {"user key", "NAME", "makes an access key for S3 and a bearer token for HTTP, and shows them once", ""},
+    {"user drop-key", "NAME KEY", "drops an access key", ""},
+    {"user cluster-key", "", "shows the key with which nodes join the cluster", ""},
+    {},
+};
