@@ -157,6 +157,7 @@ static void tell_failover(struct demo *d, unsigned table, const char *wanted)
         return;
     }
     world_run(d->w, NS_PER_S);
+    ask(d, (unsigned)leader, table, "GET balance", "100"); /* TABLE USE would fail after the cut */
     printf("The leader, node %u, is cut off. It does not know that yet:\n", (unsigned)leader);
     cut(d, (unsigned)leader);
     ask(d, (unsigned)leader, table, "SET balance 70", wanted);

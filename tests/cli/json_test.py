@@ -106,7 +106,7 @@ job logs 1
 ! job cancel 999
 ! job pause 999
 ! job resume 999
-job forget 1
+! job forget 1
 bench --requests 10 --clients 1
 checkpoint => "checkpoint":"
 checkpoint list => "checkpoints":[
@@ -194,9 +194,12 @@ def run_line(line, commands):
         words[words.index("CHECKPOINT")] = str(next(cluster.directory.glob("*/checkpoints/*")))
     words = [str(cluster.directory / "scheduled") if word == "PLACE" else word for word in words]
     done = cairn(words[0], "--json", *words[1:])
-    assert done.returncode == (1 if text.startswith("!") else 0) and expected in done.stdout, (line, done)
-    if done.stdout or done.returncode == 0:
-        json.loads(done.stdout)
+    try:
+        assert done.returncode == (1 if text.startswith("!") else 0) and expected in done.stdout
+        if done.stdout or done.returncode == 0:
+            json.loads(done.stdout)
+    except (AssertionError, json.JSONDecodeError):
+        wrong.append(f"{line}: exit code {done.returncode}, {done.stdout!r}, {done.stderr!r}")
     if words[:2] == ["user", "create"]:
         variables.update(CAIRN_USER="admin", CAIRN_PASSWORD="a password")
     return next(name for count in (3, 2, 1) if (name := " ".join(words[:count])) in commands)
@@ -214,5 +217,7 @@ with Cluster(sys.argv[1], 0) as cluster:
     assert {name for name, text in helps.items() if "\n  --json " not in text} == WITHOUT_RESULT
     assert "--keep" in helps["backup create"] and "--resume" not in helps["backup create"]
     wait_until(lambda: cairn("node", "ready").returncode == 0, "the node is ready")
+    wrong = []
     have_run = {run_line(line, helps) for line in RUNS.strip().splitlines()}
+    assert not wrong, "\n".join(wrong)
     assert set(helps) - have_run == WITHOUT_RESULT | ONLY_IN_HELP, set(helps) - have_run

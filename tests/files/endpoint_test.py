@@ -49,6 +49,7 @@ def strangers_read_what_is_opened():
         s3.put_object(Bucket="uploads", Key="public/a", Body=body)
         s3.copy_object(Bucket="uploads", Key="private", CopySource="uploads/public/a")
     assert get(f"{endpoint}/uploads/public/a") == 403
+    client_of(shop).delete_public_access_block(Bucket="uploads")
     client_of(shop).put_bucket_policy(Bucket="uploads", Policy=PUBLIC)
     assert get(f"{endpoint}/uploads/public/a") == b"of shop"
     assert get(f"{blog['AWS_ENDPOINT_URL_S3']}/uploads/public/a") == get(f"{endpoint}/uploads/private") == 403

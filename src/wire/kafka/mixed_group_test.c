@@ -117,7 +117,8 @@ static void join_mixed(struct client *client)
     assert_int_equal(mixed_group_names(w.group.consumers, &request).n, 1 + topic.name.n);
     if (!is_accepted(mixed_group_join(w.group.consumers, &request, &joiner, (struct found_topics){&topic, 1}, &member)))
         return;
-    snprintf(client->id, sizeof client->id, "%.*s", (int)member->id.n, (const char *)member->id.p);
+    if (client->id[0] == 0)
+        snprintf(client->id, sizeof client->id, "%.*s", (int)member->id.n, (const char *)member->id.p);
     client->epoch = member->epoch;
     client->next = SYNC;
 }

@@ -97,6 +97,7 @@ static struct bson insert_all(struct mongo_command *command, void *ctx)
     struct doc_context *context = &command->context;
     struct collection *collection = mongo_open_in(command, insertion->target.database, insertion->target.body, true);
     collection_create(collection);
+    if (command->collection_id == 0) command->collection_id = mongo_collection_id(collection); /* it is new */
     insertion->batch.errors = doc_begin(context, BSON_ARRAY);
     size_t count = 0;
     for (size_t i = 0; i < insertion->batch.statements.count && doc_poll(context); i++) {
@@ -167,6 +168,7 @@ static struct bson apply_change(struct mongo_command *command, void *ctx)
                                        change->many, change->upsert, change->returns_document, change->returns_new};
     parsed.marks_fields = true;
     struct effect effect = collection_change(collection, &parsed);
+    if (command->collection_id == 0) command->collection_id = mongo_collection_id(collection); /* an upsert made it */
     if (effect.returned.type != BSON_MISSING && doc_ok(context))
         effect.returned = projection_apply(context, projection, effect.returned);
     return effect_encode(context, effect);
