@@ -17,6 +17,7 @@ await s3.createBucket({ Bucket });
 await s3.putObject({ Bucket, Key: 'a b/ü', Body: 'hello' });
 assert.deepEqual((await s3.listObjectsV2({ Bucket })).Contents.map(({ Key }) => Key), ['a b/ü']);
 assert.ok((await s3.listBuckets({})).Buckets.some(({ Name }) => Name === Bucket));
+await s3.deletePublicAccessBlock({ Bucket });
 await s3.putBucketPolicy({ Bucket, Policy: JSON.stringify({ Statement: [
   { Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource: `arn:aws:s3:::${Bucket}/*` }] }) });
 assert.equal(await (await fetch(`${process.env.AWS_ENDPOINT_URL_S3}/${Bucket}/a b/ü`)).text(), 'hello');
