@@ -37,6 +37,7 @@ alerts lag 1h
 alerts disk-free 1
 node list => "answers":true
 node ready => "ready":true
+import empty.rdb --check --skip-refused => "refused":[]
 node undrain 1 => "change":"undrain"
 ! node drain 1
 ! node decommission 1
@@ -126,7 +127,6 @@ backup schedule show
 backup schedule remove => {"removed":true}
 standby show
 standby promote => "role":"primary"
-import empty.rdb --check --skip-refused => "refused":[]
 project create shop
 project list
 project credentials shop
