@@ -388,7 +388,7 @@ struct kafka_array consumer_group_describe(const struct consumer_group *group)
                                        .epoch = member->is_paused ? CONSUMER_PAUSES : member->epoch,
                                        .rack = null_if_empty(member->rack),
                                        .pattern = null_if_empty(member->subscription.pattern),
-                                       .type = !is_classic(member)};
+                                       .type = (int8_t)!is_classic(member)};
         for (struct reader in = reader_of(member->subscription.names); reader_left(&in) != 0;)
             KAFKA_ADD(kafka_name, group->arena, shown->names)->name = reader_lp(&in);
     }

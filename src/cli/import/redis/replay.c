@@ -94,6 +94,7 @@ static bool queue_pieces(struct replay *r, const struct divisible *form)
     struct redis_import *im = r->im;
     uint64_t applied = im->batches[r->database].stored.applied, committed = applied - MIN(applied, im->now.offset);
     size_t head = count_head_words(r, form);
+    struct bytes last_of_head = r->argv[head - 1];
     char count[24];
     bool ok = true;
     if (has_word(r, 0, "msetnx")) r->argv[0] = BYTES_LIT("MSET"); /* it may name a key twice */
@@ -107,6 +108,7 @@ static bool queue_pieces(struct replay *r, const struct divisible *form)
             r->argv[head - 1] = bytes_of(count, u64_to_text((end - at) / form->item_words, count));
         ok = im->queued_pieces < committed || queue_words(r, head, r->argv + at, end - at);
     }
+    r->argv[head - 1] = last_of_head;
     im->queued_pieces = 0;
     return ok;
 }
