@@ -903,7 +903,8 @@ static void end_drain_step(struct txn_leader *l, uint64_t now_ns)
 {
     uint64_t records = l->replica->counters.transactions + l->records_logging;
     l->drain_steps += 1u << l->drain_doublings;
-    if (records < l->drain_records && l->drain_steps + (1u << l->drain_doublings) <= DRAIN_STEPS_MAX) {
+    bool gets_on = records < l->drain_records || !list_empty(&l->promises.open); /* which end by themselves */
+    if (gets_on && l->drain_steps + (1u << l->drain_doublings) <= DRAIN_STEPS_MAX) {
         begin_drain_step(l, now_ns);
         return;
     }
@@ -1000,12 +1001,17 @@ bool txn_leader_may_block(const struct replica *r)
     return r->counters.transactions != 0 || (l != NULL && l->records_logging != 0);
 }
 
+/* Promises end in the same drain. One after the other they never would: a participant that gets no promise makes a record, and
+ * promises are given again while the records are waited for. */
 bool txn_leader_drained(struct replica *r)
 {
-    bool drained = !txn_leader_may_block(r);
-    struct txn_leader *l = drained ? leader_of(r) : leader_needed(r);
+    bool has_records = txn_leader_may_block(r);
+    struct txn_leader *l = has_records ? leader_needed(r) : leader_of(r);
+    if (l == NULL) return true;
     uint64_t now_ns = host_now(r->host);
-    if (drained && l != NULL) l->drain_until_ns = l->drain_doublings = 0;
+    bool ends_promises = (!has_records || l->drain_until_ns != 0) && !MUTATION("hand_over_passes_promises");
+    bool drained = (!ends_promises || promises_drain(l)) && !has_records;
+    if (drained) l->drain_until_ns = l->drain_doublings = 0;
     if (!drained && now_ns >= l->drain_again_ns) {
         l->drain_steps = 0;
         begin_drain_step(l, now_ns);
