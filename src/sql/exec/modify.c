@@ -430,9 +430,6 @@ static bool insert_next(struct exec_operator *op, size_t wanted, struct batch *o
         const struct value **computed = ARENA_ARRAY(&op->scratch, const struct value *, width);
         if (!expr_eval_all(exec_evaluator(op), plan->exprs.items, width, &in, &op->scratch, computed)) return false;
         struct conflict_probe probe = probe_of(plan);
-        if (plan->on_conflict != CONFLICT_ERROR &&
-            !table_prefetch_conflicts(state->writer, &probe, computed, in.count, exec_error(op)))
-            return false;
         struct value *row = ARENA_ARRAY(&op->scratch, struct value, width + 1);
         struct value *written = batch_allocate(&op->scratch, own_columns, width, in.count);
         struct value *xmax = plan->on_conflict == CONFLICT_UPDATE
@@ -440,6 +437,9 @@ static bool insert_next(struct exec_operator *op, size_t wanted, struct batch *o
                                  : NULL;
         for (size_t r = 0; r < in.count; r++) {
             bool was_written, updated;
+            if (plan->on_conflict != CONFLICT_ERROR &&
+                !table_batch_conflicts(state->writer, &probe, computed, r, in.count, exec_error(op)))
+                return false;
             batch_read_row(computed, width, r, row);
             if (!insert_row(state, row, &was_written, &updated) || !evaluator_work(exec_evaluator(op), 16))
                 return false;

@@ -2,8 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A probe waits for a transaction that is adding or giving up its key. A key that it finds absent stays locked, so the insert that
- * follows can't collide there. */
-#include "data/txn/prefetch.h"
+ * follows can't collide there. conflict_batch.c may have asked for the keys of many rows already. */
 #include "data/txn/writers.h"
 #include "sql/catalog/indexes/covering.h"
 #include "sql/catalog/indexes/exclusions.h"
@@ -14,12 +13,13 @@
 #include "sql/storage/write/writer_internal.h"
 
 struct search {
+    const struct table_writer *batcher; /* the statement's writer */
     struct row_change *change;
     bool for_update;
     bool found;
 };
 
-static bool check_in_snapshot(struct sql_txn *txn, const struct data_value *stored, struct sql_error *err)
+bool conflict_check_in_snapshot(struct sql_txn *txn, const struct data_value *stored, struct sql_error *err)
 {
     return !stored->found || stored->version == DATA_OWN_VERSION || stored->version <= txn_snapshot_time(txn->data) ||
            txn->settings->isolation == SQL_READ_COMMITTED || sql_txn_ok(txn, ST_CONFLICT, err);
@@ -30,7 +30,8 @@ static bool lock_key(struct sql_txn *txn, struct bytes key, unsigned flags, stru
                      struct sql_error *err)
 {
     if (!locking_may_take_freed_key(txn, key)) return storage_get(txn, &key, 1, DATA_UPDATE, flags, out, err);
-    return storage_get(txn, &key, 1, DATA_UPDATE, flags | DATA_LATEST, out, err) && check_in_snapshot(txn, out, err);
+    return storage_get(txn, &key, 1, DATA_UPDATE, flags | DATA_LATEST, out, err) &&
+           conflict_check_in_snapshot(txn, out, err);
 }
 
 /* The newest value of a key as this statement has left it, locked. p == NULL: it is absent. */
@@ -54,13 +55,18 @@ static bool locked_value(struct sql_txn *txn, struct bytes key, struct bytes *ou
 }
 
 /* DO NOTHING does not lock a row that is there, so that it holds up nobody. */
-static bool exists_unlocked(struct table_writer *writer, const struct index *index, struct bytes key, bool *out,
-                            struct sql_error *err)
+static bool exists_unlocked(const struct search *search, struct table_writer *writer, const struct index *index,
+                            struct bytes key, bool *out, struct sql_error *err)
 {
     struct sql_txn *txn = writer->txn;
     struct data_value stored = {0};
     bool written = pending_find(txn, key) != NULL;
     if (!written && !pending_was_passed_on(txn, key, &written, err)) return false;
+    const struct data_value *batched = !written ? conflict_batch_find(search->batcher, key) : NULL;
+    if (batched != NULL) {
+        *out = true;
+        return conflict_check_in_snapshot(txn, batched, err);
+    }
     if (!written && !locking_read_settled(txn, key, index->primary, &stored, err)) return false;
     if (stored.found && stored.version != DATA_OWN_VERSION && writer->awaited_index != index) {
         bool waited;
@@ -70,7 +76,7 @@ static bool exists_unlocked(struct table_writer *writer, const struct index *ind
             return false;
     }
     *out = stored.found;
-    return check_in_snapshot(txn, &stored, err);
+    return conflict_check_in_snapshot(txn, &stored, err);
 }
 
 /* Locks a key that was absent a moment ago, unless `*out_waited`. It waits for a transaction that is adding the key without asking for the
@@ -85,12 +91,12 @@ static bool lock_or_wait(struct sql_txn *txn, struct bytes key, bool *out_waited
 }
 
 /* For DO NOTHING: finds the key taken, or locks it while it is absent. */
-static bool find_or_lock(struct table_writer *writer, const struct index *index, struct bytes key, bool *out_found,
-                         struct sql_error *err)
+static bool find_or_lock(struct search *search, struct table_writer *writer, const struct index *index,
+                         struct bytes key, struct sql_error *err)
 {
     for (bool waited = true; waited;) {
-        if (!exists_unlocked(writer, index, key, out_found, err)) return false;
-        if (*out_found || pending_find(writer->txn, key) != NULL) return true;
+        if (!exists_unlocked(search, writer, index, key, &search->found, err)) return false;
+        if (search->found || pending_find(writer->txn, key) != NULL) return true;
         if (!lock_or_wait(writer->txn, key, &waited, err)) return false;
     }
     return true;
@@ -100,14 +106,16 @@ static bool find_or_lock(struct table_writer *writer, const struct index *index,
  *
  * Whoever changes an entry locks its row first. So the row's lock holds the entry too, once that has been read again. Locking both
  * would deadlock with an upsert that has locked the entry just as it appeared, and then needs the row. */
-static bool lock_row_of_entry(struct table_writer *writer, const struct index *index, struct bytes key,
-                              struct bytes *out, struct sql_error *err)
+static bool lock_row_of_entry(const struct search *search, struct table_writer *writer, const struct index *index,
+                              struct bytes key, struct bytes *out, struct sql_error *err)
 {
     struct sql_txn *txn = writer->txn;
     struct bytes locked = {0}, row;
     bool written = pending_find(txn, key) != NULL, own;
     if (!written && !pending_was_passed_on(txn, key, &written, err)) return false;
-    for (bool again = !written; again;) {
+    const struct data_value *batched = !written ? conflict_batch_find(search->batcher, key) : NULL;
+    if (batched != NULL) *out = batched->value;
+    for (bool again = !written && batched == NULL; again;) {
         struct data_value entry;
         if (!storage_get(txn, &key, 1, DATA_NO_LOCK, DATA_LATEST, &entry, err)) return false;
         if (!entry.found) {
@@ -133,9 +141,10 @@ static bool find_row_of_entry(struct search *search, struct table_writer *writer
     struct sql_txn *txn = writer->txn;
     struct bytes key = buf_view(&writer->scratch.key), stored = {0};
     bool own = false;
-    if (!search->for_update && !find_or_lock(writer, index, key, &search->found, err)) return false;
+    if (!search->for_update && !find_or_lock(search, writer, index, key, err)) return false;
     if (search->found) return true;
-    if (search->for_update && !index->primary && !lock_row_of_entry(writer, index, key, &stored, err)) return false;
+    if (search->for_update && !index->primary && !lock_row_of_entry(search, writer, index, key, &stored, err))
+        return false;
     if (stored.p == NULL && !locked_value(txn, key, &stored, &own, err)) return false;
     search->found = stored.p != NULL;
     if (!search->found || !search->for_update) return true;
@@ -156,14 +165,13 @@ static bool find_row_of_entry(struct search *search, struct table_writer *writer
                       &change->conflicting.values, err);
 }
 
-/* Puts the new row's entry into writer->scratch.key. */
-static bool make_entry(struct search *search, struct table_writer *writer, const struct index *index, bool *out_unique,
-                       struct sql_error *err)
+bool conflict_make_entry(struct table_writer *writer, const struct index *index, const struct value *row,
+                         bool *out_unique, struct sql_error *err)
 {
     static const uint8_t no_row[PREFIX_BYTES];
     enum entry_kind kind;
-    if (!index_entry(writer->txn, writer->table, index, search->change->values, bytes_of(no_row, sizeof no_row),
-                     &writer->scratch.arena, &writer->scratch.key, &kind, err))
+    if (!index_entry(writer->txn, writer->table, index, row, bytes_of(no_row, sizeof no_row), &writer->scratch.arena,
+                     &writer->scratch.key, &kind, err))
         return false;
     *out_unique = kind == ENTRY_UNIQUE;
     return true;
@@ -173,7 +181,7 @@ static bool search_index(struct search *search, struct table_writer *writer, con
                          struct sql_error *err)
 {
     bool unique;
-    if (!make_entry(search, writer, index, &unique, err)) return false;
+    if (!conflict_make_entry(writer, index, search->change->values, &unique, err)) return false;
     if (!unique) return true;
     if (!find_row_of_entry(search, writer, index, err)) return false;
     usage_add_reading(&writer->txn->runtime, writer->table, index,
@@ -213,7 +221,7 @@ static bool search_regions(struct search *search, struct table_writer *parent, s
     const struct index *own = partition_index(holder->table, index);
     const struct relation *likely;
     bool unique = false;
-    if (own != NULL && !make_entry(search, holder, own, &unique, err)) return false;
+    if (own != NULL && !conflict_make_entry(holder, own, search->change->values, &unique, err)) return false;
     if (!unique) return true;
     struct bytes key = buf_view(&holder->scratch.key);
     if (!across_find(parent->txn, parent->table, index, &key, 1, DATA_LATEST, &likely, err) ||
@@ -256,7 +264,7 @@ bool conflict_find(struct table_writer *writer, struct table_writer *holder, str
 {
     const struct conflict_probe *probe = change->probe;
     const struct relation *table = holder->table;
-    struct search search = {change, probe->for_update};
+    struct search search = {writer, change, probe->for_update};
     writer->txn->storage->streaming = false; /* the probes read what the statement writes */
     if (probe->arbiter_count == 0 && !refuse_deferrable_keys(holder, err)) return false;
     if (table_is_by_region(writer->table) && !search_across(&search, writer, holder, err)) return false;
@@ -270,65 +278,5 @@ bool conflict_find(struct table_writer *writer, struct table_writer *holder, str
             return false;
     }
     *out_found = search.found;
-    return true;
-}
-
-/* ---- prefetching ----
- *
- * Probes run one after the other, as each depends on the rows before it. So that their disk reads overlap, a batch's keys are read first,
- * without locks. Triggers have not run yet, so a key is only a guess. No expression is computed for it, since that could fail or have effects. */
-
-enum { PREFETCH_ROWS_MIN = 4 }; /* for fewer, another request costs cached rows too much */
-
-static bool guess_entry(struct table_writer *writer, const struct index *index, const struct value *const *columns,
-                        size_t row)
-{
-    struct value keys[INDEX_KEYS_MAX];
-    for (size_t i = 0; i < index->key_count; i++) {
-        if (index->keys[i].column < 0) return false;
-        keys[i] = columns[index->keys[i].column][row];
-        if (keys[i].null) return false;
-    }
-    buf_clear(&writer->scratch.key);
-    index_put_keys(writer->table, index, keys, index->key_count, &writer->scratch.key);
-    return writer->scratch.key.n <= INDEX_ENTRY_BYTES_MAX;
-}
-
-static bool prefetch_keys(struct sql_txn *txn, const struct bytes *keys, size_t count, unsigned flags,
-                          struct data_value *out, struct sql_error *err)
-{
-    return count == 0 || storage_get_through(txn, txn->data, keys, count, DATA_NO_LOCK,
-                                             DATA_PREFETCH | DATA_LATEST | flags, out, err);
-}
-
-static bool prefetch_index(struct table_writer *writer, const struct index *index, bool with_rows,
-                           const struct value *const *columns, size_t count, struct sql_error *err)
-{
-    struct arena *arena = &writer->scratch.arena;
-    arena_reset(arena);
-    struct bytes *keys = ARENA_ARRAY(arena, struct bytes, count);
-    struct data_value *found = ARENA_ARRAY(arena, struct data_value, count);
-    size_t entries = 0, rows = 0;
-    for (size_t r = 0; r < count; r++)
-        if (guess_entry(writer, index, columns, r))
-            keys[entries++] = arena_bytes(arena, buf_view(&writer->scratch.key));
-    if (!prefetch_keys(writer->txn, keys, entries, with_rows ? 0 : DATA_KEYS_ONLY, found, err)) return false;
-    for (size_t i = 0; with_rows && i < entries; i++)
-        if (found[i].found)
-            keys[rows++] = storage_row_key(arena, writer->table, entry_value_owner(index, found[i].value));
-    return prefetch_keys(writer->txn, keys, rows, DATA_KEYS_ONLY, found, err);
-}
-
-bool table_prefetch_conflicts(struct table_writer *writer, const struct conflict_probe *probe,
-                              const struct value *const *columns, size_t count, struct sql_error *err)
-{
-    const struct relation *table = writer->table;
-    if (count < PREFETCH_ROWS_MIN || relation_is_partitioned(table)) return true;
-    size_t arbiters = probe->arbiter_count > 0 ? probe->arbiter_count : table->index_count;
-    for (size_t i = 0; i < arbiters; i++) {
-        const struct index *index = probe->arbiter_count > 0 ? probe->arbiters[i] : &table->indexes[i];
-        if (index->unique && !prefetch_index(writer, index, probe->for_update && !index->primary, columns, count, err))
-            return false;
-    }
     return true;
 }

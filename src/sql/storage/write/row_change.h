@@ -69,9 +69,10 @@ void table_writer_skip(struct table_writer *writer, unsigned steps); /* enum row
 /* Fires the BEFORE STATEMENT triggers of TRIGGER_INSERT, TRIGGER_UPDATE, TRIGGER_DELETE or several. Without this call they fire at the
  * first such row, and so not at all if there is none. */
 bool table_writer_begin(struct table_writer *writer, unsigned events, const bool *assigned, struct sql_error *err);
-/* Has the leaders read, all at once, what the probes of `count` new rows will ask for. `columns` are the table's. It changes no outcome. */
-bool table_prefetch_conflicts(struct table_writer *writer, const struct conflict_probe *probe,
-                              const struct value *const *columns, size_t count, struct sql_error *err);
+/* Call it before each of `row_count` new rows with a probe, in their order. It makes the probes of many of them at once, and changes no
+ * outcome. `columns` are the table's. */
+bool table_batch_conflicts(struct table_writer *writer, const struct conflict_probe *probe,
+                           const struct value *const *columns, size_t row, size_t row_count, struct sql_error *err);
 /* Writes are batched, so a duplicate key may be reported by a later call. */
 bool table_change_row(struct table_writer *writer, struct row_change *change, struct sql_error *err);
 

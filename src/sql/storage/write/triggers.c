@@ -117,7 +117,7 @@ bool triggers_watch_inserts(const struct sql_txn *txn, const struct relation *ta
     return false;
 }
 
-static bool has_before_row_trigger(const struct relation *table, unsigned event)
+bool triggers_fire_before_row(const struct relation *table, unsigned event)
 {
     unsigned wanted = TRIGGER_ROW | TRIGGER_BEFORE | event;
     for (size_t i = 0; i < table->trigger_count; i++)
@@ -146,7 +146,7 @@ static bool is_assigned(const struct trigger_call *call, int column)
     const bool *read = row_expression_describe(expressions->generated[column])->used_columns;
     for (size_t i = 0; i < table->column_count; i++)
         if (read[i] && call->assigned[i]) return true;
-    return has_before_row_trigger(table, TRIGGER_UPDATE);
+    return triggers_fire_before_row(table, TRIGGER_UPDATE);
 }
 
 static bool names_column(const struct trigger_call *call)

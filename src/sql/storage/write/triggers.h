@@ -21,6 +21,7 @@ bool storage_suspend(struct sql_txn *txn, bool may_write, struct suspended_state
 void storage_resume(struct sql_txn *txn, const struct suspended_statement *suspended);
 
 bool triggers_watch_inserts(const struct sql_txn *txn, const struct relation *table); /* one may fire for an INSERT */
+bool triggers_fire_before_row(const struct relation *table, unsigned event); /* it has such a one, perhaps disabled */
 /* The statement will do these to the table, if only to no row: its statement triggers fire, once. `assigned` marks the
  * columns that an UPDATE names; if it is NULL, UPDATE OF goes by the values that change. */
 bool triggers_begin(struct sql_txn *txn, const struct relation *table, unsigned events, const bool *assigned,

@@ -168,6 +168,7 @@ void table_writer_close(struct table_writer *writer)
     void *partition;
     for (size_t at = 0; map_each(&writer->partitions, &at, &oid, &partition);) table_writer_close(partition);
     map_deinit(&writer->partitions);
+    conflict_batch_free(writer->conflicts);
     entry_scratch_deinit(&writer->scratch);
     arena_deinit(&writer->values);
     buf_deinit(&writer->row_key);

@@ -1,4 +1,4 @@
-/* writer_internal.h - what row_change.c, writer.c and conflicts.c share.
+/* writer_internal.h - what row_change.c, writer.c and the files of ON CONFLICT share.
  * SPDX-License-Identifier: Apache-2.0 */
 #ifndef CAIRN_SQL_STORAGE_WRITE_WRITER_INTERNAL_H
 #define CAIRN_SQL_STORAGE_WRITE_WRITER_INTERNAL_H
@@ -23,6 +23,7 @@ struct table_writer {
     unsigned checked_actions;                    /* enum published_action: those that publications allow */
     uint64_t key_change_group;                   /* see following_note */
     const struct index *awaited_index;           /* the last for which a probe has called locking_await_many_freed */
+    struct conflict_batch *conflicts;            /* or NULL */
     struct arena values;                         /* of the last table_insert or table_update */
     struct entry_scratch scratch;                /* for one step */
     struct buf row_key, row;
@@ -52,5 +53,17 @@ bool writer_store(struct table_writer *writer, const struct row_change *change, 
  * the row's keys are locked, so that it will not collide there. */
 bool conflict_find(struct table_writer *writer, struct table_writer *holder, struct row_change *change, bool *out_found,
                    struct sql_error *err);
+/* Puts a new row's entry into writer->scratch.key. */
+bool conflict_make_entry(struct table_writer *writer, const struct index *index, const struct value *row,
+                         bool *out_unique, struct sql_error *err);
+/* Fails if the key is newer than a snapshot that the transaction must keep. */
+bool conflict_check_in_snapshot(struct sql_txn *txn, const struct data_value *stored, struct sql_error *err);
+
+/* ---- conflict_batch.c ---- */
+
+/* A key that the current batch has found to exist, or NULL. For DO UPDATE it is an index entry, whose row the batch has locked. The
+ * answer is void if the statement has written the key since. */
+const struct data_value *conflict_batch_find(const struct table_writer *writer, struct bytes key);
+void conflict_batch_free(struct conflict_batch *batch);
 
 #endif
