@@ -58,14 +58,16 @@ void row_end(struct system_scan *scan)
     if (!scan->failed) virtual_rows_add(scan->rows, scan->row);
 }
 
-/* Columns are mostly set in order, so the search starts at the last one. */
+/* Each row names its columns in about the same order, so the search starts at the one that came next in the last row. */
 static size_t find_column(struct system_scan *scan, const char *name)
 {
-    for (size_t tried = 0; strcmp(scan->columns[scan->last_set].name, name) != 0; tried++) {
+    size_t last = scan->last_set, at = scan->set_after[last];
+    for (size_t tried = 0; strcmp(scan->columns[at].name, name) != 0; tried++) {
         ASSERT(tried < scan->column_count);
-        scan->last_set = (scan->last_set + 1) % scan->column_count;
+        at = (last + tried) % scan->column_count;
     }
-    return scan->last_set;
+    if (at != last) scan->set_after[last] = (uint8_t)at;
+    return scan->last_set = at;
 }
 
 bool row_wants(struct system_scan *scan, const char *column)

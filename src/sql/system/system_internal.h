@@ -56,8 +56,9 @@ struct system_scan {
     const struct column *columns;
     size_t column_count;
     struct value row[SYSTEM_COLUMNS_MAX];
-    size_t last_set; /* a column */
-    bool failed;     /* the context has the error */
+    size_t last_set;                       /* a column */
+    uint8_t set_after[SYSTEM_COLUMNS_MAX]; /* for each column, the next other one that was named the last time */
+    bool failed;                           /* the context has the error */
 };
 
 void system_scan_init(struct system_scan *scan, struct sql_txn *txn, struct arena *arena, struct virtual_rows *rows,

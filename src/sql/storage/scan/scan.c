@@ -36,7 +36,8 @@ enum {
 void virtual_rows_add(struct virtual_rows *rows, const struct value *values)
 {
     struct table_row row = {.values = arena_alloc(rows->arena, rows->column_count * sizeof *values)};
-    for (size_t i = 0; i < rows->column_count; i++) row.values[i] = value_copy(rows->arena, values[i]);
+    for (size_t i = 0; i < rows->column_count; i++)
+        row.values[i] = virtual_rows_want(rows, i) ? value_copy(rows->arena, values[i]) : value_null();
     buf_put(&rows->rows, &row, sizeof row);
 }
 

@@ -232,7 +232,8 @@ bool pg_class_rows(struct system_scan *scan)
         row_int(scan, "relhasrules", has_rule(object));
         row_estimate(scan, object);
         row_int(scan, "relchecks", (int64_t)count_constraints(object, CONSTRAINT_CHECK));
-        row_int(scan, "relhastriggers", object->trigger_count > 0 || is_in_foreign_key(scan, object));
+        if (row_wants(scan, "relhastriggers"))
+            row_int(scan, "relhastriggers", object->trigger_count > 0 || is_in_foreign_key(scan, object));
         row_char(scan, "relreplident", kind == 'r' || kind == 'm' ? table_identity_letter(object) : 'n');
         row_relation_grants(scan, &grants, object);
         row_placement_options(scan, object);
@@ -243,10 +244,12 @@ bool pg_class_rows(struct system_scan *scan)
             begin_class(scan, object, index->oid, index->name);
             row_int(scan, "relam", index_methods[index->method].oid);
             row_char(scan, "relkind", relation_is_partitioned(object) ? 'I' : 'i');
-            row_int(scan, "relispartition", partition_parent_index(&scan->txn->names, object, index) != NULL);
+            if (row_wants(scan, "relispartition"))
+                row_int(scan, "relispartition", partition_parent_index(&scan->txn->names, object, index) != NULL);
             if (!relation_is_partitioned(object))
                 row_int(scan, "relfilenode", index->storage_id != 0 ? index->storage_id : index->oid);
-            row_int(scan, "relhassubclass", count_partition_indexes(scan, object, index, false) > 0);
+            if (row_wants(scan, "relhassubclass"))
+                row_int(scan, "relhassubclass", count_partition_indexes(scan, object, index, false) > 0);
             row_int(scan, "relnatts", (int64_t)(index->key_count + index->included_count));
             struct value *options;
             size_t option_count = option_list(scan->context.arena, index->options, &options);
