@@ -42,6 +42,9 @@ SCHEMA = """
         SELECT * INTO t FROM task WHERE shown ORDER BY due, id; RETURN t.name; END$$;
     PREPARE sorted (text) AS SELECT id FROM task
         ORDER BY CASE WHEN $1 = 'name' THEN name END, CASE $1 WHEN 'due' THEN due END DESC, id DESC LIMIT 5;
+    PREPARE labelled (int[]) AS SELECT id FROM task WHERE labels @> $1 ORDER BY id DESC LIMIT 3;
+    PREPARE due_for (int, int[]) AS SELECT t.id FROM seat s JOIN task t ON t.team = s.since
+        WHERE person = $1 AND due = ANY ($2);
     GRANT ALL ON task, note, seat, busy TO member;
     ALTER TABLE task ENABLE ROW LEVEL SECURITY; ALTER TABLE note ENABLE ROW LEVEL SECURITY;
     CREATE POLICY own ON task USING (false);
@@ -99,8 +102,27 @@ COUNTED = [
     ("""SELECT t.id FROM (VALUES (0), (1)) v (n), LATERAL (SELECT id FROM task WHERE team = n
         ORDER BY due DESC, name LIMIT 3) t""", 6, 80),
     ("SELECT * FROM task WHERE labels @> '{7}' ORDER BY id DESC LIMIT 3", 3, 10),
-    ("SELECT * FROM task WHERE labels @> '{-1}' ORDER BY id DESC LIMIT 3", 3, 600),
-    ("SELECT * FROM task WHERE labels && '{-2}' AND shown ORDER BY due DESC, name LIMIT 3", 3, 1100),
+    ("SELECT * FROM task WHERE labels @> '{-1}' ORDER BY id DESC LIMIT 3", 3, 40),
+    ("SELECT * FROM task WHERE labels && '{-2}' AND shown ORDER BY due DESC, name LIMIT 3", 3, 80),
+    ("SELECT * FROM task WHERE labels @> '{-1, -2}' ORDER BY id DESC LIMIT 3", 0, 80),
+    ("EXECUTE labelled ('{-1}')", 3, 40),
+    ("EXECUTE labelled ('{7}')", 3, 10),
+    ("SELECT * FROM crew c JOIN tagged g ON g.tag = c.id WHERE c.id IN (7, 8) AND task IN (7, 57, 58, 9)", 3, 10),
+    ("SELECT t.id FROM seat s JOIN task t ON t.team = s.since WHERE person = 7 AND due IN (2600, 2605)", 4, 10),
+    ("EXECUTE due_for (7, '{2600, 2605, NULL}')", 4, 10),
+    ("SELECT * FROM task WHERE due < ANY (ARRAY[2, NULL, 4])", 7, 10),
+    ("SELECT * FROM task WHERE due <= ALL ('{9, 2, 4}')", 5, 10),
+    ("SELECT * FROM task WHERE due < ALL ('{9, NULL}')", 0, 20),
+    ("SELECT * FROM task WHERE id < 9 AND due >= ANY (ARRAY[me(), me() - 4])", 3, 10),
+    ("SELECT * FROM task WHERE id < 9 AND due > ALL ('{}')", 8, 10),
+    ("SELECT * FROM task WHERE due < ANY (ARRAY[me() - 5, me() - 4]) ORDER BY due, id LIMIT 9", 5, 10),
+    ("SELECT * FROM task WHERE id > (SELECT max(id) - 5 FROM task)", 5, 10),
+    ("SELECT * FROM task t JOIN note n ON n.task = t.id WHERE (SELECT max(due) - 2 FROM task) < due", 3, 10),
+    ("SELECT EXISTS (SELECT name, count(*) FROM task GROUP BY name)", 1, 40),
+    ("SELECT WHERE EXISTS (SELECT FROM task WHERE id < 0 GROUP BY ROLLUP (name))", 1, 10),
+    ("SELECT FROM crew c WHERE id < 4 AND EXISTS (SELECT FROM task WHERE team = c.id GROUP BY name)", 4, 40),
+    ("SELECT * FROM crew c WHERE id IN (1, 2) AND EXISTS (SELECT FROM task WHERE team = c.id GROUP BY team "
+     "HAVING count(*) > 4)", 1, 20),
     ("SELECT * FROM task WHERE stage = 'open'::text::stage ORDER BY id DESC LIMIT 3", 3, 40),
     ("""SELECT id FROM task t WHERE NOT EXISTS (SELECT FROM task r WHERE r.author = t.id)
         ORDER BY id DESC LIMIT 150""", 150, 500),

@@ -36,6 +36,29 @@ def check_estimates(sql):
         assert actual / 1.6 <= estimate <= actual * 1.6, f"{column}: estimated {estimate} values of {actual}"
 
 
+def check_terms(sql):
+    """Searches inside values, with an index and without, in a table that is read whole and in one that is sampled."""
+    sql("""CREATE EXTENSION hstore;
+           CREATE TABLE posts (id int PRIMARY KEY, tags text[], data jsonb, words tsvector, pairs hstore);
+           CREATE INDEX ON posts USING gin (tags); CREATE INDEX ON posts USING gin (words)""")
+    long = "a long tag, whose start is that of others "
+    for first, last in (1, 1000), (1001, 10000):
+        sql(f"""INSERT INTO posts SELECT g, CASE WHEN g % 5 > 0 THEN ARRAY['all', 't' || g % 4, '{long}' || g % 3] END,
+                jsonb_build_object('kind', 'k' || g % 3, 'n', g, 'k' || g % 7, true),
+                to_tsvector('simple', 'every w' || g % 10 || ' x' || g), hstore('colour', 'c' || g % 2)
+                FROM generate_series({first}, {last}) g; ANALYZE posts""")
+        for condition in ("tags @> '{all}'", "'{t1}' <@ tags", "tags && '{t1, t2}'", "'t3' = ANY (tags)",
+                          f"tags @> ARRAY['{long}1']", "tags @> '{all, t1}'", "NOT tags @> '{t1}' OR tags IS NULL",
+                          """data @> '{"kind": "k1"}'""", "data ? 'n'", "data ?| '{k1, k2}'",
+                          """data @@ '$.kind == "k2"'""", "pairs @> 'colour => c1'", "words @@ 'every'",
+                          "words @@ plainto_tsquery('simple', 'every w3')", "words @@ 'w1 | w2'", "words @@ 'ev:*'"):
+            query = f"SELECT id FROM posts WHERE {condition}"
+            estimate, actual = sql.estimate(query), len(sql(query))
+            assert actual / 1.4 <= estimate <= actual * 1.4, f"{condition}: estimated {estimate} rows of {actual}"
+        for condition in "tags @> '{none}'", """data @> '{"n": 77}'""", "words @@ 'x77 & every'":
+            assert sql.estimate(f"SELECT id FROM posts WHERE {condition}") <= 5, condition
+
+
 def check_plans(sql):
     def plan(state):
         return "\n".join(sql(f"EXPLAIN SELECT * FROM orders WHERE state = '{state}'"))
@@ -79,5 +102,6 @@ with Cluster(sys.argv[1], 3, ("--split-keys", "30000")) as cluster:
     for session in sessions[:2]:
         check_estimates(session)
     check_plans(sql)
+    check_terms(sql)
     check_spread_changes(sessions)
     check_own_partitions(sql)

@@ -10,6 +10,7 @@ from oracle import ask, connect
 from reads import count_table_reads, run
 
 PURGED, APPENDS, DUPLICATES, CHECKS = 15000, 20000, 1000, 300
+UPSERTS, PARTITIONS = 2000, 600
 SIZES = (20000, 40000)
 ROWS_PER_REQUEST = 40  # at least, on average: a request for each topic would give 12
 SCHEMA = """
@@ -55,6 +56,79 @@ def check_changes(node, cairn):
         assert changed <= read <= 1.4 * changed, (sql, read)
         # The metric also counts the reads of background work, such as sampling statistics. That only adds, and ends.
         wait_until(lambda: requests(sql) <= changed / ROWS_PER_REQUEST, "the statement takes few requests")
+
+
+def check_upserts(node, cairn):
+    """Half of the rows exist. A request for each would be a round trip for each."""
+    columns = "(id int PRIMARY KEY, code text, n int)"
+    run(cairn, f"""CREATE TABLE seen {columns}; CREATE UNIQUE INDEX ON seen (lower(code));
+                   CREATE TABLE parts {columns} PARTITION BY HASH (id);
+                   CREATE TABLE parts_0 PARTITION OF parts FOR VALUES WITH (MODULUS 2, REMAINDER 0);
+                   CREATE TABLE parts_1 PARTITION OF parts FOR VALUES WITH (MODULUS 2, REMAINDER 1);
+                   INSERT INTO seen SELECT g, 'c' || g, 1 FROM generate_series(2, {UPSERTS}, 2) g;
+                   INSERT INTO parts TABLE seen""")
+
+    def requests(table, action, total):
+        before = node.metric("cairn_transaction_reads_total")
+        run(cairn, f"BEGIN; INSERT INTO {table} AS t SELECT g, 'c' || g, 1 FROM generate_series(1, {UPSERTS}) g "
+                   f"ON CONFLICT {action}")
+        asked = node.metric("cairn_transaction_reads_total") - before
+        print(f"{table} ON CONFLICT {action}: {asked} requests")
+        assert run(cairn, f"SELECT count(*), sum(n) FROM {table}") == [(str(UPSERTS), str(total))], action
+        run(cairn, "ROLLBACK")
+        return asked
+
+    update = "DO UPDATE SET n = t.n + excluded.n"
+    for case in (("seen", "DO NOTHING", UPSERTS), ("seen", f"(id) {update}", UPSERTS * 3 // 2),
+                 ("seen", f"(lower(code)) {update}", UPSERTS * 3 // 2), ("parts", "DO NOTHING", UPSERTS),
+                 ("parts", f"(id) {update}", UPSERTS * 3 // 2)):
+        wait_until(lambda: requests(*case) <= UPSERTS / ROWS_PER_REQUEST, "the upsert takes few requests")
+
+
+def check_sizes(node, cairn):
+    """A large table is measured again only once it has changed."""
+    def measure():
+        before = node.metric("cairn_transaction_reads_total")
+        return int(run(cairn, "SELECT pg_total_relation_size('post')")[0][0]), \
+            node.metric("cairn_transaction_reads_total") - before
+
+    size, requests = measure()
+    wait_until(lambda: measure()[1] <= requests / 4, "the size is remembered")
+    assert measure()[0] == size
+    run(cairn, "DELETE FROM post WHERE id % 10 = 1")
+    assert 0.85 * size < measure()[0] < 0.95 * size
+
+
+def check_partitions(node, cairn):
+    """A statement does not look at the partitions that it prunes, also while it is planned."""
+    def looks_at_all(sql, rows):
+        logged = len(node.log.read_text())
+        assert run(cairn, sql) == rows, sql
+        return "sql.many_lookups" in node.log.read_text()[logged:]
+
+    for key, bound in (("RANGE", "FROM (%1$s) TO (%1$s + 1)"), ("LIST", "IN (%s, -1 - %1$s)"),
+                       ("HASH", f"WITH (MODULUS {PARTITIONS}, REMAINDER %s)")):
+        run(cairn, f"""BEGIN; CREATE TABLE days (day int, id int, n int, PRIMARY KEY (day, id)) PARTITION BY {key} (day);
+            DO $$BEGIN FOR i IN 0..{PARTITIONS - 1} LOOP
+            EXECUTE format('CREATE TABLE days_%s PARTITION OF days FOR VALUES {bound}', i); END LOOP; END$$;
+            INSERT INTO days SELECT 100, g, g FROM generate_series(1, 50) g;
+            PREPARE of_{key} AS SELECT id FROM days WHERE day = $1 ORDER BY id DESC LIMIT 1;
+            EXECUTE of_{key} (100); SELECT FROM days ORDER BY day LIMIT 1""")
+        statements = [("INSERT INTO days VALUES (7, 1, 1), (100, 51, 0) RETURNING day", [("7",), ("100",)]),
+                      ("UPDATE days SET n = n + 1 WHERE day = 7 RETURNING n", [("2",)]),
+                      ("SELECT sum(n) FROM days WHERE day IN (7, 8, 100)", [("1277",)]),
+                      ("DELETE FROM days WHERE day = 7 AND id = 1 RETURNING n", [("2",)]),
+                      ("SELECT id FROM days WHERE day = 100 ORDER BY id LIMIT 1", [("1",)]),
+                      (f"EXECUTE of_{key} (100)", [("51",)])]
+        if key != "HASH":
+            statements.append(("SELECT count(*) FROM days WHERE day >= 100 AND day < 102", [("51",)]))
+        for sql, rows in statements:
+            assert not looks_at_all(sql, rows), (key, sql)
+        read, _ = count_table_reads(cairn, f"EXECUTE of_{key} (100)")
+        assert read < 10, (key, read)
+        assert looks_at_all("CREATE TABLE other (day int) PARTITION BY LIST (day); SELECT count(*) FROM days",
+                            [("51",)])
+        run(cairn, "ROLLBACK")
 
 
 def check_caught_duplicates(node, cairn):
@@ -118,6 +192,9 @@ def main():
             for sql in ROWS.format(first, last).split(";\n"):
                 run(cairn, sql)
             check_changes(node, cairn)
+        check_upserts(node, cairn)
+        check_partitions(node, cairn)
+        check_sizes(node, cairn)
         check_caught_duplicates(node, cairn)
         check_deferred_constraints(cairn)
         check_loops(node, cairn)

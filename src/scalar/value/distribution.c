@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * | size    | a summary                                                                                |
+ * | 1 + lp  | perhaps, from cluster version 7: WITH_TERMS, and the counts of terms                     |
  * | 1       | the values' enum representation                                                          |
  * | 1       | the number of common values; for each, its hash (8) and its part in millionths (varint)  |
  * | the rest | the bounds of the histogram, rising: the start of each one's key encoding, lp           |
@@ -16,6 +17,7 @@
 #include "base/status.h"
 
 enum { COMMON_MAX = 32, BUCKETS = 50, COMMON_BLOCKS_MIN = 3 };
+enum { WITH_TERMS = 0xff }; /* no representation has this number */
 #define MILLION 1e6
 
 struct sampled_value sampled_value_of(uint32_t type, struct value value, float rows, uint16_t block)
@@ -135,6 +137,35 @@ double distribution_build(uint32_t type, struct sampled_value *values, size_t co
     return distinct;
 }
 
+/* ---- terms ---- */
+
+void distribution_put_terms(struct bytes counts, struct buf *out)
+{
+    buf_put_u8(out, WITH_TERMS);
+    buf_put_lp(out, counts);
+}
+
+static struct bytes read_terms(struct reader *in)
+{
+    struct reader ahead = *in;
+    if (reader_u8(&ahead) != WITH_TERMS) return (struct bytes){0};
+    struct bytes counts = reader_lp(&ahead);
+    *in = ahead;
+    return !in->failed ? counts : (struct bytes){0};
+}
+
+struct bytes distribution_terms(struct bytes summary)
+{
+    struct reader in = reader_of(summary);
+    return read_terms(&in);
+}
+
+struct bytes distribution_only_terms(struct bytes summary)
+{
+    struct reader in = reader_of(summary);
+    return read_terms(&in).n != 0 ? bytes_of(summary.p, summary.n - reader_left(&in)) : (struct bytes){0};
+}
+
 /* ---- estimating ---- */
 
 struct common_values {
@@ -146,6 +177,7 @@ struct common_values {
 /* Leaves the reader at the histogram. */
 static bool read_common_values(struct reader *in, uint32_t type, uint64_t wanted_hash, struct common_values *out)
 {
+    read_terms(in);
     if (reader_u8(in) != type_representation(type)) return false;
     *out = (struct common_values){.count = reader_u8(in), .least = 1, .wanted = -1};
     for (size_t i = 0; i < out->count; i++) {

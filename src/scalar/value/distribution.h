@@ -25,6 +25,11 @@ struct sampled_value sampled_value_of(uint32_t type, struct value value, float r
  * different values in the table. */
 double distribution_build(uint32_t type, struct sampled_value *values, size_t count, struct buf *out);
 
+/* A summary may also have the counts of the terms inside the values (search/term_counts.h). Put them before the rest. */
+void distribution_put_terms(struct bytes counts, struct buf *out);
+struct bytes distribution_terms(struct bytes summary);      /* those counts; empty if it has none */
+struct bytes distribution_only_terms(struct bytes summary); /* a summary that tells nothing else */
+
 /* Both give a fraction of the values that are not NULL, or -1 if the summary does not tell. `value` is not NULL. */
 double distribution_equal(struct bytes summary, double distinct, uint32_t type, struct value value);
 double distribution_below(struct bytes summary, uint32_t type, struct value value, bool or_equal);

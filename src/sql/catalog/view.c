@@ -2,9 +2,11 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/hash.h"
 #include "base/mem.h"
+#include "sql/catalog/lookup_count.h"
 #include "sql/catalog/names/search_path.h"
 #include "sql/catalog/names/user_operators.h"
 #include "sql/catalog/objects/routine.h"
+#include "sql/catalog/partitions/partition_directory.h"
 #include "sql/catalog/settings/announced_version.h"
 #include "sql/catalog/shared_tree.h"
 #include "sql/catalog/txn/txn.h"
@@ -36,6 +38,7 @@ struct schema_view {
     struct shared_tree objects; /* by oid */
     struct shared_tree links;   /* keys alone: a link, then the oid of an object that has it */
     object_pointer *list;       /* of all objects; NULL until it is asked for */
+    struct partition_directories *directories;
 };
 
 static uint64_t link_key(uint32_t link, uint32_t oid) { return (uint64_t)link << 32 | oid; }
@@ -79,11 +82,14 @@ struct schema_view *schema_view_copy(const struct schema_view *view)
 {
     struct schema_view *copy = mem_zalloc(sizeof *copy);
     copy->references = 1;
+    copy->directories = view != NULL ? partition_directories_ref(view->directories) : partition_directories_new();
     if (view == NULL) return copy;
     copy->objects = shared_tree_copy(&view->objects);
     copy->links = shared_tree_copy(&view->links);
     return copy;
 }
+
+struct partition_directories *schema_view_directories(const struct schema_view *view) { return view->directories; }
 
 bool schema_view_is_private(const struct schema_view *view) { return view->references == 1 && view->list == NULL; }
 
@@ -92,6 +98,10 @@ void schema_view_set(struct schema_view *view, uint32_t oid, const struct relati
     ASSERT(view->references == 1);
     ASSERT(object == NULL || object->oid == oid);
     const struct relation *old = schema_view_object(view, oid);
+    if ((old != NULL && old->partitioning != NULL) || (object != NULL && object->partitioning != NULL)) {
+        partition_directories_unref(view->directories);
+        view->directories = partition_directories_new();
+    }
     struct buf before = {0}, after = {0};
     if (old != NULL) links_of_object(old, &before);
     if (object != NULL) links_of_object(object, &after);
@@ -119,6 +129,7 @@ struct schema_view *schema_view_ref(struct schema_view *view)
 void schema_view_unref(struct schema_view *view)
 {
     if (view == NULL || --view->references > 0) return;
+    partition_directories_unref(view->directories);
     shared_tree_deinit(&view->objects);
     shared_tree_deinit(&view->links);
     mem_free(view->list);
@@ -172,8 +183,13 @@ static void note_lookup(struct schema_lookups *lookups, struct lookup lookup, co
     else buf_put(&lookups->items, &lookup, sizeof lookup);
 }
 
+static thread_local uint64_t lookups_made;
+
+uint64_t schema_lookups_made(void) { return lookups_made; }
+
 static const struct relation *look_up(struct sql_names *names, uint32_t oid, const char *name)
 {
+    lookups_made++;
     const struct relation *found = find_in_view(names->view, oid, name);
     struct schema_lookups *lookups = names->lookups;
     if (lookups == NULL || lookups->incomplete) return found;

@@ -20,6 +20,7 @@
 #include "sql/plan/inverted.h"
 #include "sql/plan/nearest.h"
 #include "sql/plan/planner_internal.h"
+#include "sql/plan/term_estimate.h"
 
 #define COST_INDEXED_ROW       3.0    /* an entry of a secondary index, and then its row */
 #define COST_COVERED_ROW       1.2    /* such an entry alone */
@@ -34,7 +35,7 @@
 #define ROWS_SORTED_HERE       1000.0 /* so few are not worth sorting on other nodes */
 #define SHARE_OF_UNKNOWN_LIMIT 0.2    /* of the rows that costs assume for it, the first page has these */
 #define ROWS_WORTH_VALUES      200.0  /* reading fewer costs less than planning again */
-/* Statistics know nothing of terms, and an index is made for searches that find little. */
+/* If statistics know nothing of the terms: an index is made for searches that find little. */
 #define TERMS_SELECTIVITY_MAX  0.01
 #define TERMS_RISK             0.1 /* the chance that an ordered scan finds too few rows with a term */
 
@@ -46,6 +47,7 @@ struct request {
     struct expr_list filter;
     struct expr_list testable; /* the conditions that cost nothing unless an index uses them */
     bool has_terms;            /* an inverted index can answer some of them */
+    bool guesses_terms;        /* and the plan can't rely on an estimate of those */
 };
 
 struct path {
@@ -133,19 +135,40 @@ static bool are_paired(const struct request *request, const struct expr *first, 
     return false;
 }
 
+/* Of starting a range that has so many keys. Whole unique keys are fetched together. */
+static double cost_of_range(const struct path *path, size_t key_count)
+{
+    const struct index *index = path->scan.index;
+    return index != NULL && index->unique && key_count == index->key_count ? COST_KEY_FETCH : COST_RANGE_LOOKUP;
+}
+
+/* The rows that the path's keys and bounds leave; in a lookup join, for one left row. */
+static double rows_of_keys(const struct request *request, const struct path *path)
+{
+    struct planner *planner = request->planner;
+    double table_rows = estimate_table_rows(planner, path->scan.relation);
+    double rows = table_rows * estimate_selectivity(planner, path->used, request->logical->outputs);
+    for (size_t k = 0; k < path->scan.key_count; k++)
+        if (path->keys[k].kind == SCAN_KEY_JOIN)
+            rows /= estimate_key_distinct(planner, request->join_keys.items[path->keys[k].join_key], table_rows);
+    return rows;
+}
+
 /* A further list multiplies the ranges. That pays while they cost less than the rows that the scan would read without it. */
 static bool is_worth_ranges(const struct request *request, const struct path *path, const struct expr *list)
 {
     struct planner *planner = request->planner;
     double ranges = range_count(path) * list_size(list);
-    if (request->join_keys.count != 0) return !path->uses_join && ranges <= JOINED_RANGES_MAX;
-    if (path->last_list == NULL || ranges <= FEW_RANGES) return true;
-    const struct index *index = path->scan.index;
-    bool is_whole_key = index != NULL && index->unique && path->scan.key_count + 1 == index->key_count;
-    double rows = estimate_table_rows(planner, path->scan.relation) *
-                  estimate_selectivity(planner, path->used, request->logical->outputs);
-    planner->wants_values |= isinf(ranges) && rows >= ROWS_WORTH_VALUES; /* they tell the lengths of the lists */
-    return ranges * (is_whole_key ? COST_KEY_FETCH : COST_RANGE_LOOKUP) < rows && fits_in_memory(planner, ranges);
+    if (request->join_keys.count != 0 && !path->uses_join) return ranges <= JOINED_RANGES_MAX;
+    if (!path->uses_join && (path->last_list == NULL || ranges <= FEW_RANGES)) return true;
+    double rows = rows_of_keys(request, path), range_cost = cost_of_range(path, path->scan.key_count + 1);
+    if (!path->uses_join) {
+        planner->wants_values |= isinf(ranges) && rows >= ROWS_WORTH_VALUES; /* they tell the lengths of the lists */
+        return ranges * range_cost < rows && fits_in_memory(planner, ranges);
+    }
+    double cost_without = range_count(path) * COST_RANGE_LOOKUP + rows;
+    planner->wants_values |= isinf(ranges) && rows >= 2 * COST_RANGE_LOOKUP;
+    return ranges * range_cost < cost_without && ranges <= FEW_RANGES;
 }
 
 /* The ranges that a key makes of each earlier one. */
@@ -343,6 +366,29 @@ static size_t count_ordered_keys(const struct request *request, struct path *pat
     return count;
 }
 
+/* About which fraction of the partitions the conditions on their key leave. */
+static double fraction_of_partitions(const struct request *request)
+{
+    struct builder *builder = request->planner->builder;
+    const struct relation *parent = request->logical->scan->relation;
+    int column = partition_key_column(parent, 0);
+    if ((size_t)column >= parent->column_count) return 1;
+    struct expr *key = expr_column(builder, request->logical->produces.ids[column]), *value;
+    struct expr_list pruning = {0};
+    for (size_t i = 0; i < request->testable.count; i++) {
+        struct expr *condition = request->testable.items[i];
+        struct scan_key given;
+        bool is_equal = gives_key_value(request, condition, key, &given) && given.kind != SCAN_KEY_NULL;
+        if (is_equal && parent->partitioning->key_count == 1 &&
+            (given.kind == SCAN_KEY_EQUAL || !isinf(list_size(given.value))))
+            return (given.kind == SCAN_KEY_ANY ? list_size(given.value) : 1) / fmax((double)partition_count(parent), 1);
+        enum comparison comparison = compares_key(request, condition, key, &value);
+        if (parent->partitioning->strategy != BY_HASH && comparison != COMPARE_NONE && comparison != COMPARE_NE)
+            expr_list_add(builder, &pruning, condition);
+    }
+    return estimate_selectivity(request->planner, pruning, request->logical->outputs);
+}
+
 /* Partitions are merged only for their first rows: reading them in turn and sorting needs less memory. */
 static void merge_partitions(const struct request *request, struct path *path)
 {
@@ -350,7 +396,8 @@ static void merge_partitions(const struct request *request, struct path *path)
     while (is_constant_key(path, scan->constant_keys)) scan->constant_keys++;
     scan->merges = request->goal.rows != 0 &&
                    partitions_can_merge(&request->planner->builder->txn->names,
-                                        (struct partitioned_index){scan->relation, scan->index, scan->constant_keys});
+                                        (struct partitioned_index){scan->relation, scan->index, scan->constant_keys},
+                                        fraction_of_partitions(request));
     if (!scan->merges) path->ordered = 0;
 }
 
@@ -509,6 +556,16 @@ static bool match_terms(const struct request *request, struct path *path)
     return match_inverted(builder, request->logical, request->conditions, usable, &path->scan, &path->used);
 }
 
+bool scan_can_search_terms(struct planner *planner, const struct plan *logical, struct expr *condition)
+{
+    struct expr_list one = {&condition, 1};
+    struct path path;
+    return match_terms(&(struct request){planner, logical,
+                                         conditions_for_indexes(planner->builder, one, logical->outputs),
+                                         .filter = one},
+                       &path);
+}
+
 static bool reads_one_row(const struct path *path)
 {
     return path->scan.index != NULL && path->scan.index->unique &&
@@ -540,11 +597,11 @@ static double rows_for_goal(const struct request *request, const struct path *pa
 }
 
 /* What a search for the first rows in an order may read beyond the expected rows. Those that pass may all lie at the far end, or be
- * fewer than the LIMIT. That is likely for a term of an inverted index, of which the statistics know nothing. */
+ * fewer than the LIMIT. That is likely for a term of an inverted index, if the statistics know nothing of it. */
 static double rows_risked(const struct request *request, const struct path *path, double taken, double read)
 {
     if (request->goal.order.count == 0 || taken * SEARCH_RISK >= read) return 0;
-    double risked = fmax(read * (SEARCH_RISK - 1), request->has_terms ? path->rows_read * TERMS_RISK : 0);
+    double risked = fmax(read * (SEARCH_RISK - 1), request->guesses_terms ? path->rows_read * TERMS_RISK : 0);
     return fmin(risked, path->rows_read - read);
 }
 
@@ -587,14 +644,12 @@ static double rows_of_ranges(const struct request *request, const struct path *p
 /* Of computing the lists among the keys that come from subqueries, and of starting a range for each of their values. */
 static double cost_of_subquery_lists(const struct request *request, const struct path *path)
 {
-    const struct index *index = path->scan.index;
     double total = 0, rows, cost;
     for (size_t k = 0; k < path->scan.key_count; k++) {
         if (path->keys[k].kind != SCAN_KEY_ANY ||
             !subquery_list_estimate(request->planner, path->keys[k].value, &rows, &cost))
             continue;
-        bool is_whole_key = index != NULL && index->unique && path->scan.key_count == index->key_count;
-        total += cost + rows * (is_whole_key ? COST_KEY_FETCH : COST_RANGE_LOOKUP);
+        total += cost + rows * cost_of_range(path, path->scan.key_count);
         if (!fits_in_memory(request->planner, rows)) return INFINITY;
     }
     return total;
@@ -604,11 +659,7 @@ static void estimate_path(const struct request *request, struct path *path, doub
 {
     struct planner *planner = request->planner;
     const struct index *index = path->scan.index;
-    double table_rows = estimate_table_rows(planner, path->scan.relation);
-    double rows = table_rows * estimate_selectivity(planner, path->used, request->logical->outputs);
-    for (size_t k = 0; k < path->scan.key_count; k++)
-        if (path->keys[k].kind == SCAN_KEY_JOIN)
-            rows /= estimate_key_distinct(planner, request->join_keys.items[path->keys[k].join_key], table_rows);
+    double table_rows = estimate_table_rows(planner, path->scan.relation), rows = rows_of_keys(request, path);
     for (size_t k = 0; k < path->scan.key_count; k++) /* its list has counted as if each value met each other one */
         if (path->keys[k].kind == SCAN_KEY_PAIRED) rows = fmin(rows, rows_of_ranges(request, path));
     bool inverted = path->scan.term_count != 0 && index == NULL;
@@ -618,7 +669,7 @@ static void estimate_path(const struct request *request, struct path *path, doub
         rows = search.rows;
         result_rows = fmin(result_rows, estimate_clamp(rows));
     }
-    if (inverted) rows = fmin(rows, table_rows * TERMS_SELECTIVITY_MAX);
+    if (inverted && request->guesses_terms) rows = fmin(rows, table_rows * TERMS_SELECTIVITY_MAX);
     path->rows_read = reads_one_row(path) ? 1 : estimate_clamp(rows);
     double row_cost = !inverted && (index == NULL || index->primary) ? 1 : COST_INDEXED_ROW;
     if (row_cost == COST_INDEXED_ROW && !inverted && path->rows_read > 1 &&
@@ -626,7 +677,8 @@ static void estimate_path(const struct request *request, struct path *path, doub
         row_cost = COST_COVERED_ROW;
     path->cost = path->rows_read * row_cost + search.cost + cost_of_subquery_lists(request, path);
     if (path->uses_join && reads_one_row(path)) path->cost = COST_KEY_FETCH + row_cost - 1;
-    else path->cost += path->uses_join ? range_count(path) * COST_RANGE_LOOKUP : COST_ROUND_TRIP;
+    else if (path->uses_join) path->cost += range_count(path) * cost_of_range(path, path->scan.key_count);
+    else path->cost += COST_ROUND_TRIP;
     if (index != NULL) /* each bucket is asked in turn */
         path->cost += (placement_buckets_read(path->scan.relation, index, path->scan.key_count) - 1) * COST_ROUND_TRIP;
     /* A table that is small now may not stay so while the plan is cached, and a small index scan costs little. */
@@ -760,7 +812,13 @@ struct plan *plan_scan(struct planner *planner, const struct plan *logical, stru
     double rows = estimate_clamp(estimate_table_rows(planner, relation) * selectivity);
     struct path by_terms;
     request.has_terms = match_terms(&request, &by_terms);
-    if (request.has_terms)
+    if (request.has_terms) {
+        enum term_knowledge known = term_knowledge_of(planner, by_terms.used, logical->outputs);
+        bool stops_early = goal.rows != 0 && goal.order.count != 0;
+        request.guesses_terms = known < (stops_early ? TERMS_COUNTED : TERMS_COMBINED);
+        planner->wants_values |= known == TERMS_IN_PARAMETERS && stops_early;
+    }
+    if (request.guesses_terms)
         rows = fmin(rows, estimate_clamp(estimate_table_rows(planner, relation) * TERMS_SELECTIVITY_MAX));
     add_implied_conditions(&request);
     estimate_path(&request, &best, rows);

@@ -8,6 +8,7 @@
 
 #include "scalar/value/row_types.h"
 #include "sql/plan/planner_internal.h"
+#include "sql/plan/term_estimate.h"
 
 #define LEADING_KEYS_TRIED  3  /* of a grouping whose order is free */
 #define EXTREMES_MAX        16 /* calls of min and max that get a scan each */
@@ -408,21 +409,30 @@ static struct expr *has_more_rows_than(struct planner *planner, struct plan *log
     return expr_make(builder, &model, NULL, 0);
 }
 
-/* The scan for the conditions that no inverted index serves, with the others as a filter. */
-static struct plan *scan_without_terms(struct planner *planner, const struct plan *logical, struct expr_list conditions,
-                                       struct goal goal)
+/* Those that an inverted index serves. */
+static struct expr_list conditions_of_terms(struct planner *planner, const struct plan *logical,
+                                            struct expr_list conditions)
 {
-    struct expr_list plain = {0}, of_terms = {0};
-    for (size_t i = 0; i < conditions.count; i++) {
-        struct expr_list one = {&conditions.items[i], 1};
-        bool is_of_terms = uses_terms(plan_scan(planner, logical, one, no_conditions, (struct goal){0}));
-        expr_list_add(planner->builder, is_of_terms ? &of_terms : &plain, conditions.items[i]);
-    }
+    struct expr_list of_terms = {0};
+    for (size_t i = 0; i < conditions.count; i++)
+        if (scan_can_search_terms(planner, logical, conditions.items[i]))
+            expr_list_add(planner->builder, &of_terms, conditions.items[i]);
+    return of_terms;
+}
+
+/* The scan for the other conditions, with those as a filter. */
+static struct plan *scan_without_terms(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                                       struct expr_list of_terms, struct goal goal)
+{
+    struct expr_list plain = {0};
+    for (size_t i = 0; i < conditions.count; i++)
+        if (!expr_list_has(planner->builder, of_terms, conditions.items[i]))
+            expr_list_add(planner->builder, &plain, conditions.items[i]);
     struct plan *scan = plan_scan(planner, logical, plain, no_conditions, goal);
     return scan->ordered != 0 && scan->skipped != 0 ? apply_conditions(planner, scan, of_terms) : NULL;
 }
 
-/* Statistics know nothing of terms, so the statement finds out as it runs. If m of n rows match, the inverted index reads m rows and
+/* Unless statistics have counted the terms among the common ones, the statement finds out as it runs. If m of n rows match, the inverted index reads m rows and
  * the ordered one about limit * n / m, which is less from m = sqrt(limit * n) on. */
 struct plan *plan_for_common_terms(struct planner *planner, const struct plan *logical, struct expr_list conditions,
                                    struct goal goal, struct plan *by_terms)
@@ -438,7 +448,11 @@ struct plan *plan_for_common_terms(struct planner *planner, const struct plan *l
     }
     double table_rows = estimate_table_rows(planner, logical->scan->relation), many = sqrt(goal.rows * table_rows);
     if (table_rows < ROWS_WORTH_PROBING || 4 * many > table_rows || !plan_may_rewrite(builder)) return NULL;
-    struct plan *in_order = scan_without_terms(planner, logical, conditions, (struct goal){goal.order, 2 * goal.rows});
+    struct expr_list of_terms = conditions_of_terms(planner, logical, conditions);
+    if (4 * by_terms->rows > many && term_knowledge_of(planner, of_terms, logical->outputs) == TERMS_COUNTED)
+        return NULL;
+    struct plan *in_order = scan_without_terms(planner, logical, conditions, of_terms,
+                                               (struct goal){goal.order, 2 * goal.rows});
     if (in_order == NULL) return NULL;
     struct expr *is_common = has_more_rows_than(
         planner, plan_filter(builder, (struct plan *)logical, join_conditions(builder, conditions)), (int64_t)many);

@@ -6,9 +6,10 @@
 #include "scalar/expr/eval.h"
 #include "scalar/value/array.h"
 #include "scalar/value/distribution.h"
-#include "sql/catalog/partitions/partitions.h"
+#include "sql/catalog/partitions/partition_directory.h"
 #include "sql/catalog/txn/txn.h"
 #include "sql/plan/planner_internal.h"
+#include "sql/plan/term_estimate.h"
 
 #define TABLE_ROWS_MIN        10.0 /* a table that is empty now will not stay so while its plans are cached */
 #define DEFAULT_DISTINCT      200.0
@@ -16,6 +17,7 @@
 #define DEFAULT_LIST          10.0
 #define RANGE_FRACTION        0.3
 #define BETWEEN_FRACTION      0.005 /* lie between two bounds that are not known */
+#define NEWER_FRACTION        0.005 /* lie above a mark that a subquery gives */
 #define PAIRED_CONDITIONS_MAX 32
 #define LETTER_FRACTION       0.55
 #define PATTERN_FRACTION_MIN  0.02
@@ -193,8 +195,7 @@ static bool is_range_key(const struct column_info *column)
            partitioning->expressions == NULL && partition_key_column(column->relation, 0) == column->position;
 }
 
-/* NULL unless the expression is one of the own columns, and the spread of its values is known. */
-static const struct column_statistics *sampled_column(struct planner *planner, struct expr *expr, struct column_set own)
+const struct column_statistics *sampled_column(struct planner *planner, struct expr *expr, struct column_set own)
 {
     expr = expr_strip_casts(expr);
     if (expr->kind != EXPR_COLUMN || !column_set_overlaps(expr->columns, own)) return NULL;
@@ -214,8 +215,7 @@ bool estimate_is_skewed(struct planner *planner, struct expr *expr, struct colum
            greatest > 0.01 && greatest > 20 * least;
 }
 
-/* A constant, or the present value of something like `now() - interval '1 day'`; else NULL. */
-static const struct expr *value_for_estimate(struct builder *builder, const struct expr *expr)
+const struct expr *value_for_estimate(struct builder *builder, const struct expr *expr)
 {
     if (expr->kind == EXPR_CONSTANT) return expr;
     bool is_label = expr->kind == EXPR_CAST && type_is_enum(expr->type) && expr->typmod == -1 &&
@@ -295,48 +295,33 @@ static double fraction_below(const struct column_statistics *column, struct rest
                               bound.comparison == COMPARE_LE || bound.comparison == COMPARE_GT);
 }
 
-static const struct relation *attached_partition(struct planner *planner, const struct relation *parent, size_t index)
-{
-    const struct relation *partition = partition_at(&planner->builder->txn->names, parent, index);
-    return partition != NULL && partition_parent_oid(partition) == parent->oid ? partition : NULL;
-}
-
-enum side { SIDE_BELOW, SIDE_AT, SIDE_ABOVE, SIDE_COUNT };
-
-/* A default partition mostly takes the rows for which no later one has been made yet. */
-static enum side side_of_partition(const struct relation *partition, struct bytes key)
-{
-    const struct partition_bound *bound = &partition->partitioning->bound;
-    if (bound->is_default || bytes_compare(key, bound->keys[0]) < 0) return SIDE_ABOVE;
-    return bytes_compare(key, bound->keys[1]) < 0 ? SIDE_AT : SIDE_BELOW;
-}
-
-static double rows_of_side(struct planner *planner, const struct relation *parent, struct bytes key, enum side side)
+/* Of the ranges from `first` up to `end`. Statistics may have to be fetched, so each step asks for the directory again. */
+static double rows_of_ranges(struct planner *planner, const struct relation *parent, size_t first, size_t end)
 {
     double rows = 0;
-    for (size_t i = 0; i < partition_count(parent); i++) {
-        const struct relation *partition = attached_partition(planner, parent, i);
-        if (partition != NULL && side_of_partition(partition, key) == side)
-            rows += estimate_table_rows(planner, partition);
+    for (size_t i = first; i < end; i++) {
+        const struct partition_directory *directory = partition_directory_of(&planner->builder->txn->names, parent);
+        if (i < directory->count) rows += estimate_table_rows(planner, directory->partitions[i]);
     }
     return rows;
 }
 
+/* A default partition mostly takes the rows for which no later one has been made yet, so it counts as lying above the bound. */
 static double fraction_below_in_partitions(struct planner *planner, const struct column_info *column,
                                            struct restriction bound)
 {
     const struct relation *parent = column->relation;
-    struct buf encoded = {0};
-    value_encode_key(bound.constant->type, bound.constant->value, 0, &encoded);
-    struct bytes key = bytes_of(arena_copy(planner->builder->arena, encoded.p, encoded.n), encoded.n);
-    buf_deinit(&encoded);
-    double counts[SIDE_COUNT] = {0}, own_rows = 0, own_part = 0;
-    for (size_t i = 0; i < partition_count(parent); i++) {
-        const struct relation *partition = attached_partition(planner, parent, i);
-        if (partition == NULL) continue;
-        enum side side = side_of_partition(partition, key);
-        counts[side]++;
-        if (side != SIDE_AT) continue;
+    const struct partition_directory *directory = partition_directory_of(&planner->builder->txn->names, parent);
+    const struct relation *fallback = directory->fallback;
+    struct buf key = {0};
+    value_encode_key(bound.constant->type, bound.constant->value, 0, &key);
+    buf_put_u8(&key, 0xff);
+    struct partition_span at = partition_directory_span(directory, bytes_of(key.p, key.n - 1), buf_view(&key));
+    buf_deinit(&key);
+    size_t count = directory->count;
+    double own_rows = 0, own_part = 0;
+    if (at.first != at.end) {
+        const struct relation *partition = directory->partitions[at.first];
         struct table_statistics own = statistics_of(planner, partition);
         int position = relation_find_column(partition, parent->columns[column->position].name);
         own_part = own.columns != NULL && position >= 0 ? fraction_below(&own.columns[position], bound) : -1;
@@ -344,11 +329,14 @@ static double fraction_below_in_partitions(struct planner *planner, const struct
     }
     if (own_part < 0) return -1;
     double rows = estimate_table_rows(planner, parent);
-    if (counts[SIDE_ABOVE] <= PARTITIONS_ADDED_MAX)
-        return fmax(0, 1 - (rows_of_side(planner, parent, key, SIDE_ABOVE) + own_rows * (1 - own_part)) / rows);
-    if (counts[SIDE_BELOW] <= PARTITIONS_ADDED_MAX)
-        return fmin(1, (rows_of_side(planner, parent, key, SIDE_BELOW) + own_rows * own_part) / rows);
-    return (counts[SIDE_BELOW] + own_part) / (double)partition_count(parent);
+    if (count - at.end + (fallback != NULL) <= PARTITIONS_ADDED_MAX) {
+        double above = rows_of_ranges(planner, parent, at.end, count) +
+                       (fallback != NULL ? estimate_table_rows(planner, fallback) : 0);
+        return fmax(0, 1 - (above + own_rows * (1 - own_part)) / rows);
+    }
+    if (at.first <= PARTITIONS_ADDED_MAX)
+        return fmin(1, (rows_of_ranges(planner, parent, 0, at.first) + own_rows * own_part) / rows);
+    return ((double)at.first + own_part) / (double)partition_count(parent);
 }
 
 /* False if the condition is no bound that the column's histogram can place. */
@@ -565,6 +553,22 @@ static double subquery_fraction(struct planner *planner, const struct expr *subq
     return least;
 }
 
+/* Of a bound that the statistics can't place. A lower one that a subquery gives for an indexed column, such as a checkpoint or the
+ * greatest value less some, mostly asks for the newest rows. If it does not, the index costs a small factor, where a scan of the table
+ * for a few rows has no such limit. */
+static double open_range_fraction(struct planner *planner, const struct expr *bound, struct column_set own)
+{
+    enum comparison comparison = expr_comparison(bound);
+    if (comparison == COMPARE_NONE) return RANGE_FRACTION;
+    size_t greater = comparison == COMPARE_GT || comparison == COMPARE_GE ? 0 : 1;
+    const struct expr *mark = bound->args[1 - greater];
+    return (mark->flags & EXPR_HAS_SUBQUERY) != 0 && mark->columns.count == 0 &&
+                   column_set_overlaps(bound->args[greater]->columns, own) &&
+                   is_indexed(stored_column(planner, bound->args[greater]))
+               ? NEWER_FRACTION
+               : RANGE_FRACTION;
+}
+
 static double fraction(struct planner *planner, const struct expr *expr, struct column_set own)
 {
     if (!builder_step(planner->builder)) return 1;
@@ -582,6 +586,8 @@ static double fraction(struct planner *planner, const struct expr *expr, struct 
         for (size_t i = 0; i < expr->arg_count; i++) result *= 1 - fraction(planner, expr->args[i], own);
         return 1 - result;
     case EXPR_ANY:
+        result = estimate_terms(planner, expr, own).fraction;
+        if (result >= 0) return result;
         if (expr->function->comparison != COMPARE_EQ) return 0.5;
         result = list_fraction(planner, expr, own);
         return result >= 0 ? result : fmin(1, list_length(planner, expr->args[1]) * equal_fraction(planner, expr, own));
@@ -591,7 +597,8 @@ static double fraction(struct planner *planner, const struct expr *expr, struct 
     }
     switch (expr->function->comparison) {
     case COMPARE_NONE:
-        result = prefix_fraction(planner, expr, own);
+        result = estimate_terms(planner, expr, own).fraction;
+        if (result < 0) result = prefix_fraction(planner, expr, own);
         if (result >= 0) return result;
         return expr->function->name[0] == '!' ? 1 - pattern_fraction(expr) : pattern_fraction(expr);
     case COMPARE_EQ: return equal_fraction(planner, expr, own);
@@ -599,7 +606,9 @@ static double fraction(struct planner *planner, const struct expr *expr, struct 
         result = 1 - equal_fraction(planner, expr, own);
         if (!as_restriction(planner, expr, own, &restriction)) return fmax(0.5, result);
         return fmax(result - restriction.column->null_fraction, UNSEEN_FRACTION);
-    default: return as_value_range(planner, expr, own, &range) ? range_fraction(range) : RANGE_FRACTION;
+    default:
+        return as_value_range(planner, expr, own, &range) ? range_fraction(range)
+                                                          : open_range_fraction(planner, expr, own);
     }
 }
 

@@ -58,7 +58,11 @@ static struct expr *finish_subquery(void *context, struct expr *expr)
     double enclosing_runs = finisher->runs, runs = finisher->planner.runs;
     finisher->runs = subquery->outer.count != 0 ? runs : 1;
     finisher->planner.runs = finisher->runs;
-    struct plan *physical = optimize_query(&finisher->planner, subquery->plan, subquery->results, goal);
+    const struct plan *logical = subquery->plan;
+    if (subquery->kind == SUBQUERY_EXISTS && subquery->results.count == 0 && !subquery->is_volatile &&
+        plan_may_rewrite(finisher->builder))
+        logical = strip_for_existence(logical);
+    struct plan *physical = optimize_query(&finisher->planner, logical, subquery->results, goal);
     subquery->finished = finish_query(finisher, physical, subquery->results, &subquery->result_slots);
     finisher->runs = enclosing_runs;
     finisher->planner.runs = runs;

@@ -8,6 +8,7 @@
 #include "sql/plan/planner_internal.h"
 
 #define LIST_ITEMS_MAX      100
+#define BOUNDED_LIST_MAX    10000
 #define BOUNDED_OR_SIZE_MAX 200 /* nodes; the search for common bounds is quadratic */
 
 /* ---- a column of dates or timestamps, compared with a value of a wider type ---- */
@@ -79,13 +80,53 @@ static bool add_time_bounds(struct builder *builder, struct expr *condition, str
     return false;
 }
 
+/* ---- a column that is compared with a list, as in `a > ANY (1, 2)` ---- */
+
+/* The least or the greatest of the list's values that are not NULL; NULL if it has none, or they can't be named. */
+static struct expr *extreme_of_list(struct builder *builder, struct expr *list, bool greatest)
+{
+    uint32_t type = type_element(list->type);
+    if (type == TYPE_NONE || may_hold_rows(type_representation(type))) return NULL;
+    if (list->kind == EXPR_ARRAY && list->number == 0 && list->arg_count != 0) {
+        struct expr extreme = {.kind = EXPR_EXTREME, .type = type, .typmod = -1, .number = greatest ? 1 : -1};
+        return expr_make(builder, &extreme, list->args, list->arg_count);
+    }
+    if (list->kind != EXPR_CONSTANT || list->value.null || array_count(list->value) > BOUNDED_LIST_MAX) return NULL;
+    struct value best = value_null();
+    for (size_t i = 0; i < array_count(list->value); i++) {
+        struct value value = array_at(list->value, i);
+        if (!value.null && (best.null || (value_compare(type, value, best) > 0) == greatest)) best = value;
+    }
+    return !best.null ? expr_constant(builder, type, best) : NULL;
+}
+
+static bool add_list_bound(struct builder *builder, struct expr *condition, struct column_set own,
+                           struct expr_list *out)
+{
+    if (condition->kind != EXPR_ANY && condition->kind != EXPR_ALL) return false;
+    enum comparison comparison = condition->function->comparison;
+    struct expr *list = condition->args[1];
+    if (comparison == COMPARE_NONE || comparison == COMPARE_EQ || comparison == COMPARE_NE ||
+        !is_repeatable(builder, condition) || column_set_overlaps(list->columns, own))
+        return false;
+    bool upper = comparison == COMPARE_LT || comparison == COMPARE_LE;
+    struct expr call = *condition,
+                *args[] = {condition->args[0], extreme_of_list(builder, list, upper == (condition->kind == EXPR_ANY))};
+    if (args[1] == NULL) return false;
+    call.kind = EXPR_CALL;
+    expr_list_add(builder, out, expr_make(builder, &call, args, ARRAY_COUNT(args)));
+    return true;
+}
+
 struct expr_list conditions_for_indexes(struct builder *builder, struct expr_list conditions, struct column_set own)
 {
     struct expr_list result = {0};
     for (size_t i = 0; i < conditions.count; i++) {
         struct expr *condition = conditions.items[i];
         if (condition->kind == EXPR_IS_TRUE) expr_list_add(builder, &result, condition->args[0]);
-        else if (!add_time_bounds(builder, condition, own, &result)) expr_list_add(builder, &result, condition);
+        else if (!add_time_bounds(builder, condition, own, &result) &&
+                 !add_list_bound(builder, condition, own, &result))
+            expr_list_add(builder, &result, condition);
     }
     return result;
 }

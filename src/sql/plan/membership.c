@@ -39,7 +39,10 @@ const struct plan *strip_for_existence(const struct plan *plan)
             harmless_limit = count->kind == EXPR_CONSTANT && count->type != TYPE_NUMERIC &&
                              (count->value.null || count->value.i > 0);
         }
-        if (!harmless_limit && plan->kind != PLAN_MAP && plan->kind != PLAN_SORT && plan->kind != PLAN_UNIQUE)
+        /* Without keys, or with grouping sets, an aggregate can give a row for none. */
+        bool is_grouping = plan->kind == PLAN_AGGREGATE && plan->keys.count != 0 && plan->grouping_sets == NULL;
+        if (!harmless_limit && !is_grouping && plan->kind != PLAN_MAP && plan->kind != PLAN_SORT &&
+            plan->kind != PLAN_UNIQUE)
             return plan;
     }
 }

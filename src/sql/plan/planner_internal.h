@@ -147,6 +147,10 @@ double estimate_key_distinct(struct planner *planner, struct expr *key, double t
 /* The fraction of rows that pass. Columns that are not `own` count as constants. */
 double estimate_selectivity(struct planner *planner, struct expr_list conditions, struct column_set own);
 double estimate_clamp(double rows);
+/* NULL unless the expression is one of the own columns, and the spread of its values is known. */
+const struct column_statistics *sampled_column(struct planner *planner, struct expr *expr, struct column_set own);
+/* A constant, or the present value of something like `now() - interval '1 day'`; else NULL. */
+const struct expr *value_for_estimate(struct builder *builder, const struct expr *expr);
 /* `x LIKE 'abc%'` or `x ~ '^abc'` lies from 'abc' up to 'abd'. False for any other condition. */
 bool like_prefix_bounds(struct builder *builder, const struct expr *condition, struct bytes *out_low,
                         struct bytes *out_high);
@@ -162,6 +166,8 @@ bool scan_has_keys(const struct scan *scan); /* an index, or what a system relat
 struct plan *plan_scan(struct planner *planner, const struct plan *logical, struct expr_list conditions,
                        struct expr_list join_keys, struct goal goal);
 
+/* Whether an inverted index can answer the condition. */
+bool scan_can_search_terms(struct planner *planner, const struct plan *logical, struct expr *condition);
 /* Whether a unique index lets at most one row pass, for given values of the columns of other tables. */
 bool scan_gives_one_row(struct planner *planner, const struct plan *logical, struct expr_list conditions);
 

@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/txn/compatible.h"
@@ -15,6 +16,7 @@
 #include "data/txn/writers.h"
 #include "scalar/expr/heavy.h"
 #include "sql/catalog/locks/relation_locks.h"
+#include "sql/catalog/lookup_count.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/session/definitions.h"
 #include "sql/session/detached.h"
@@ -27,6 +29,7 @@
 #include "sql/system/functions/call_by_oid.h"
 
 enum { ATTEMPTS_MAX = 30, FAILURES_BEFORE_KEEPING_LOCKS = 2, FAILURES_BEFORE_HOLDING_ON = 16 };
+enum { LOGGED_LOOKUPS_MIN = 500 }; /* of definitions, by one statement */
 
 static bool is_query(const struct portal *portal) { return statement_is_query(portal->statement->node); }
 
@@ -231,7 +234,10 @@ static bool run_and_release(struct sql_session *session, struct portal *portal, 
     struct source *source = session->running_source = portal->statement->source;
     source->references++; /* EXECUTE gives the portal another statement */
     struct logged_run logged = statement_log_begin(session, portal);
+    uint64_t lookups = schema_lookups_made();
     bool ok = run_portal(session, portal, execute, err);
+    lookups = schema_lookups_made() - lookups;
+    if (lookups >= LOGGED_LOOKUPS_MIN) diag(DIAG_DEBUG, "sql.many_lookups count=%" PRIu64, lookups);
     statement_log_end(session, portal, &logged, ok);
     session->running_source = NULL;
     source_unref(source);

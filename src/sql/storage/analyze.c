@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Each column gets its part of NULLs, its number of different values, up to 32 common values and a histogram of 50
- * buckets. A table of up to about 8,000 rows is read whole. The sample also gives the number of rows. Partitions' own
+ * buckets. Arrays, jsonb, hstore and tsvector also get their common terms. A table of up to about 8,000 rows is read whole. The sample also gives the number of rows. Partitions' own
  * counts can't, as a partition holds several tables, their indexes and dropped rows.
  *
  * Long values are not read. As in PostgreSQL, each is taken to differ from all others.
@@ -17,7 +17,9 @@
 
 #include "base/mem.h"
 #include "data/txn/fields.h"
+#include "router/gate/gate.h"
 #include "rowset/sample.h"
+#include "scalar/search/term_counts.h"
 #include "scalar/value/distribution.h"
 #include "scalar/value/left_out.h"
 #include "sql/catalog/placement/leading_key.h"
@@ -30,6 +32,9 @@
 #define VALUES_MAX          (1u << 19)   /* of all columns in a sample */
 #define BLOCK_BYTES_MAX     (256u << 10) /* of a block's rows; the rest of the block is left out */
 #define SUMMARIES_BYTES_MAX (64u << 10)  /* the columns beyond so much get no distribution */
+#define TERMS_MAX           (1u << 20)   /* of all columns in a sample */
+
+#define FEATURE_TERM_COUNTS ((enum cluster_feature)CLUSTER_VERSION_7) /* a summary has the common terms */
 
 /* ---- the stored form ---- */
 
@@ -144,7 +149,8 @@ static void put_pieces(const struct relation *table, const struct sample *sample
 /* ---- reading ---- */
 
 struct column_sample {
-    struct buf values; /* struct sampled_value */
+    struct buf values;          /* struct sampled_value */
+    struct term_counter *terms; /* NULL: they are not counted */
     double nulls, long_values;
     size_t block_start, block_nulls, block_long_values;
 };
@@ -157,6 +163,8 @@ struct analysis {
     hlc_t began_at;
     struct buf near, far; /* of the last peek */
     struct column_sample *columns;
+    size_t counted_columns; /* whose terms are counted */
+    size_t block_count;
     struct bytes fields;
     struct arena arena;
 };
@@ -166,6 +174,11 @@ static enum status analysis_init(struct analysis *analysis, struct data_session 
 {
     *analysis = (struct analysis){data, table, database->table};
     analysis->columns = ARENA_ARRAY(&analysis->arena, struct column_sample, table->column_count);
+    for (size_t c = 0; c < table->column_count && gate_has_feature(data_gate(data_of(data)), FEATURE_TERM_COUNTS);
+         c++) {
+        analysis->columns[c].terms = term_counter_new(table->columns[c].type);
+        analysis->counted_columns += analysis->columns[c].terms != NULL;
+    }
     bool *all = memset(arena_alloc(&analysis->arena, table->column_count + 1), true, table->column_count + 1);
     analysis->fields = fields_with_marks(data, table, NULL, all, &analysis->arena);
     if (table->placement.kind == PLACED_IN_DATABASE) return ST_OK;
@@ -174,7 +187,10 @@ static enum status analysis_init(struct analysis *analysis, struct data_session 
 
 static void analysis_deinit(struct analysis *analysis)
 {
-    for (size_t c = 0; c < analysis->table->column_count; c++) buf_deinit(&analysis->columns[c].values);
+    for (size_t c = 0; c < analysis->table->column_count; c++) {
+        buf_deinit(&analysis->columns[c].values);
+        term_counter_free(analysis->columns[c].terms);
+    }
     buf_deinit(&analysis->near);
     buf_deinit(&analysis->far);
     arena_deinit(&analysis->arena);
@@ -233,7 +249,12 @@ static enum status add_row(struct analysis *analysis, struct bytes stored, uint1
     for (size_t c = 0; c < table->column_count; c++) {
         analysis->columns[c].block_nulls += values[c].null;
         analysis->columns[c].block_long_values += value_is_left_out(values[c]);
-        if (values[c].null || value_is_left_out(values[c]) || !type_is_ordered(table->columns[c].type)) continue;
+        if (values[c].null || value_is_left_out(values[c])) continue;
+        if (analysis->columns[c].terms != NULL)
+            term_counter_add(analysis->columns[c].terms, values[c],
+                             TERMS_MAX / MAX(analysis->counted_columns, 4) / MAX(analysis->block_count, 1),
+                             &analysis->arena);
+        if (!type_is_ordered(table->columns[c].type)) continue;
         struct sampled_value value = sampled_value_of(table->columns[c].type, values[c], 1, block);
         buf_put(&analysis->columns[c].values, &value, sizeof value);
     }
@@ -271,6 +292,7 @@ static void weigh_block(struct analysis *analysis, double rows)
         struct column_sample *column = &analysis->columns[c];
         while (column->block_start < BUF_COUNT(column->values, struct sampled_value))
             BUF_ITEMS(column->values, struct sampled_value)[column->block_start++].rows = (float)rows;
+        if (column->terms != NULL) term_counter_end_block(column->terms, rows);
         column->nulls += rows * (double)column->block_nulls;
         column->long_values += rows * (double)column->block_long_values;
         column->block_nulls = column->block_long_values = 0;
@@ -287,6 +309,7 @@ static enum status summarise(struct analysis *analysis, double rows, bool with_d
     for (size_t c = 0; st == ST_OK && c < analysis->table->column_count; c++) {
         struct column_sample *column = &analysis->columns[c];
         buf_clear(&summary);
+        if (column->terms != NULL) term_counter_summarise(column->terms, &summary);
         double distinct = distribution_build(analysis->table->columns[c].type,
                                              BUF_ITEMS(column->values, struct sampled_value),
                                              BUF_COUNT(column->values, struct sampled_value), &summary);
@@ -339,6 +362,7 @@ enum status analyze_table(struct data_session *data, const struct sql_database *
     enum status st = analysis_init(&analysis, data, database, table, err);
     analysis.pause_ns = pause_ns;
     if (st == ST_OK) st = choose_blocks(&analysis, &sample, err);
+    analysis.block_count = sample.block_count;
     size_t rows_max = VALUES_MAX / MAX(table->column_count, 1) / MAX(sample.block_count, 1);
     for (size_t i = 0; st == ST_OK && i < sample.block_count; i++) {
         const struct sample_block *block = &sample.blocks[i];

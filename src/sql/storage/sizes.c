@@ -8,6 +8,7 @@
 #include "sql/catalog/placement/table_group.h"
 #include "sql/storage/large_objects.h"
 #include "sql/storage/rows/buckets.h"
+#include "sql/storage/statistics.h"
 
 static bool estimate(struct sql_txn *txn, struct estimated_keys keys, uint64_t *out, struct sql_error *err)
 {
@@ -79,10 +80,10 @@ bool table_add_bytes(struct sql_txn *txn, const struct relation *table, unsigned
                      struct sql_error *err)
 {
     uint64_t bytes = 0;
-    if ((parts & PART_ROWS) != 0 && !table_part_bytes(txn, table, NULL, &bytes, err)) return false;
+    if ((parts & PART_ROWS) != 0 && !statistics_recent_bytes(txn, table, NULL, &bytes, err)) return false;
     *sum += bytes;
     for (size_t i = 0; (parts & PART_INDEXES) != 0 && i < table->index_count; i++) {
-        if (!table_part_bytes(txn, table, &table->indexes[i], &bytes, err)) return false;
+        if (!statistics_recent_bytes(txn, table, &table->indexes[i], &bytes, err)) return false;
         *sum += bytes;
     }
     return true;

@@ -13,6 +13,7 @@ bool table_part_bytes(struct sql_txn *txn, const struct relation *table, const s
                       struct sql_error *err);
 
 enum table_parts { PART_ROWS = 1, PART_INDEXES = 2 };
+/* These may be some minutes old: see statistics_recent_bytes. */
 bool table_add_bytes(struct sql_txn *txn, const struct relation *table, unsigned parts, uint64_t *sum,
                      struct sql_error *err);
 

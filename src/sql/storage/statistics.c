@@ -11,12 +11,14 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "scalar/value/distribution.h"
 #include "sql/catalog/indexes/system_keys.h"
 #include "sql/catalog/partitions/partition_columns.h"
 #include "sql/catalog/partitions/partitions.h"
 #include "sql/catalog/placement/placement.h"
 #include "sql/catalog/placement/regional.h"
 #include "sql/storage/analyze.h"
+#include "sql/storage/sizes.h"
 #include "sql/storage/storage_internal.h"
 
 enum {
@@ -27,8 +29,11 @@ enum {
     SAMPLE_ONE_IN = 5,
     STREAM_REPORTS = 2, /* of one refresh, which ends with a quiet round unless it has put a sample off */
     STREAM_SAMPLE_MS = 60000,
+    KEPT_SIZE_ROWS_MIN = 10000, /* a smaller table is measured each time */
+    KEPT_SIZE_ONE_IN = 100,     /* of its rows may change before it is measured again */
 };
 #define RELOAD_NS       (30 * NS_PER_S)
+#define KEPT_SIZE_NS    (300 * NS_PER_S)
 #define REPORT_DELAY_NS NS_PER_S  /* gathers changes, and lets the ANALYZE after a load go first */
 #define READ_PAUSE_NS   NS_PER_MS /* between the reads of a sample in the background */
 
@@ -38,6 +43,14 @@ struct changes {
     hlc_t last_at;
 };
 
+/* How far a table had changed at some moment, as far as this shard knew. */
+struct table_age {
+    uint64_t at_ns; /* 0: never */
+    hlc_t sampled_at;
+    uint64_t reported_rows, own_rows;
+};
+
+/* That of an index has only the last two fields. */
 struct estimate {
     double rows;
     double planned_rows; /* when the statistics epoch last rose for this table */
@@ -46,6 +59,9 @@ struct estimate {
     bool small;              /* `stored` comes from all of its rows, and not from the shared row */
     struct refresh *refresh; /* NULL: none is running */
     struct buf stored;
+    uint64_t changed_rows; /* by this shard, ever */
+    uint64_t bytes;        /* see statistics_recent_bytes */
+    struct table_age measured;
 };
 
 struct change_count {
@@ -356,6 +372,48 @@ bool statistics_are_settled(struct sql_txn *txn, const struct relation *table)
            stored.net_rows <= (int64_t)(stored.rows / 2) + SMALL_ROWS;
 }
 
+/* Reads what other shards have reported. Zero for a table that is not worth that. */
+static struct table_age age_of(struct sql_txn *txn, const struct relation *table)
+{
+    struct stored_statistics shared;
+    if (estimate_of(txn->database, table->storage_id)->loaded_ns != 0 &&
+        estimate_of(txn->database, table->storage_id)->rows < KEPT_SIZE_ROWS_MIN)
+        return (struct table_age){0};
+    load(txn, table);
+    const struct estimate *estimate = estimate_of(txn->database, table->storage_id);
+    if (!statistics_decode(buf_view(&estimate->stored), &shared) || shared.rows < KEPT_SIZE_ROWS_MIN)
+        return (struct table_age){0};
+    return (struct table_age){env_now_ns(txn->engine->env) | 1, shared.sampled_at, shared.changed_rows,
+                              estimate->changed_rows};
+}
+
+static bool is_recent(struct table_age then, struct table_age now, double rows)
+{
+    return then.at_ns != 0 && now.at_ns != 0 && now.at_ns < then.at_ns + KEPT_SIZE_NS &&
+           now.sampled_at == then.sampled_at && now.reported_rows >= then.reported_rows &&
+           now.own_rows >= then.own_rows &&
+           (double)MAX(now.reported_rows - then.reported_rows, now.own_rows - then.own_rows) < rows / KEPT_SIZE_ONE_IN;
+}
+
+bool statistics_recent_bytes(struct sql_txn *txn, const struct relation *table, const struct index *index,
+                             uint64_t *out, struct sql_error *err)
+{
+    uint32_t storage_id = index != NULL ? index->storage_id : table->storage_id;
+    if (table->kind != OBJECT_TABLE || relation_is_partitioned(table) || storage_id == 0 ||
+        table->version == DATA_OWN_VERSION || (index != NULL && !index->valid))
+        return table_part_bytes(txn, table, index, out, err);
+    struct table_age now = age_of(txn, table);
+    double rows = estimate_of(txn->database, table->storage_id)->rows;
+    struct estimate *part = estimate_of(txn->database, storage_id);
+    *out = part->bytes;
+    if (is_recent(part->measured, now, rows)) return true;
+    if (!table_part_bytes(txn, table, index, out, err)) return false;
+    part = estimate_of(txn->database, storage_id);
+    part->bytes = *out;
+    part->measured = now;
+    return true;
+}
+
 /* A column whose values were nearly all different is taken to stay so as the table grows. */
 static const struct column_statistics *column_estimates(const struct relation *table, struct bytes stored, double rows,
                                                         struct arena *arena)
@@ -422,8 +480,9 @@ static struct table_statistics parent_statistics(struct sql_txn *txn, const stru
         for (size_t k = 0; k < parent->partitioning->key_count; k++)
             is_key |= partition_key_column(parent, k) == (int)c;
         if (is_key || columns[c].distinct > largest_rows / 2)
-            columns[c] = (struct column_statistics){columns[c].distinct * rows / largest_rows,
-                                                    columns[c].null_fraction};
+            columns[c] = (struct column_statistics){columns[c].distinct * rows / largest_rows, columns[c].null_fraction,
+                                                    is_key ? (struct bytes){0}
+                                                           : distribution_only_terms(columns[c].distribution)};
         if (is_key && only_here) columns[c].distinct = (double)count;
     }
     return (struct table_statistics){rows, columns};
@@ -465,6 +524,7 @@ void statistics_end_transaction(struct sql_txn *txn, bool committed)
         const struct relation *table = schema_object(&txn->names, count->oid);
         if (table == NULL || table->storage_id != count->storage_id) continue;
         struct estimate *estimate = estimate_of(txn->database, count->storage_id);
+        estimate->changed_rows += count->changed_rows;
         estimate->unreported.rows += count->changed_rows;
         estimate->unreported.net_rows += count->net_rows;
         estimate->unreported.last_at = MAX(estimate->unreported.last_at, data_token(txn->data));

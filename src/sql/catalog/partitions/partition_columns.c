@@ -7,15 +7,11 @@
 
 #include "scalar/value/value.h"
 #include "sql/catalog/object.h"
+#include "sql/catalog/partitions/partition_directory.h"
 
 bool has_reordered_partitions(struct sql_names *names, const struct relation *table)
 {
-    for (size_t i = 0; i < partition_count(table); i++) {
-        const struct relation *partition = partition_at(names, table, i);
-        if (partition != NULL && (partition_is_reordered(partition) || has_reordered_partitions(names, partition)))
-            return true;
-    }
-    return false;
+    return relation_is_partitioned(table) && partition_directory_of(names, table)->has_reordered;
 }
 
 void partition_set_order(struct relation *partition, const struct relation *parent)

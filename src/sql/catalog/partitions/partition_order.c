@@ -2,8 +2,10 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/catalog/partitions/partition_order.h"
 #include "sql/catalog/indexes/key_forms.h"
+#include "sql/catalog/partitions/partition_directory.h"
 
 enum { MERGED_SCANS_MAX = 256 }; /* each holds a page */
+#define LACKS_ORDER SIZE_MAX
 
 bool partitions_follow_order(struct partitioned_index scan)
 {
@@ -23,23 +25,35 @@ bool partition_has_order(const struct relation *parent, const struct index *inde
            (primary == NULL || partition_index(partition, primary) != NULL);
 }
 
-/* How many tables are read at the same time; more than MERGED_SCANS_MAX if one lacks the order. */
-static size_t count_merged(struct sql_names *names, struct partitioned_index scan)
+static size_t count_merged(struct sql_names *names, struct partitioned_index scan);
+
+static size_t add_up_merged(struct sql_names *names, struct partitioned_index scan)
 {
     bool follow = partitions_follow_order(scan);
     size_t in_turn = 0, merged = 0;
-    for (size_t i = 0; i < partition_count(scan.parent) && in_turn + merged <= MERGED_SCANS_MAX; i++) {
+    for (size_t i = 0; i < partition_count(scan.parent); i++) {
         const struct relation *partition = partition_at(names, scan.parent, i);
-        if (partition == NULL || !partition_has_order(scan.parent, scan.index, partition)) return MERGED_SCANS_MAX + 1;
+        if (partition == NULL || !partition_has_order(scan.parent, scan.index, partition)) return LACKS_ORDER;
         struct partitioned_index below = {partition, partition_index(partition, scan.index), scan.constant_keys};
         size_t count = relation_is_partitioned(partition) ? count_merged(names, below) : 1;
+        if (count == LACKS_ORDER) return LACKS_ORDER;
         if (follow && !partition->partitioning->bound.is_default) in_turn = MAX(in_turn, count);
         else merged += count;
     }
-    return in_turn + merged;
+    return MAX(in_turn + merged, (size_t)1);
 }
 
-bool partitions_can_merge(struct sql_names *names, struct partitioned_index scan)
+/* How many tables are read at the same time if none is pruned. */
+static size_t count_merged(struct sql_names *names, struct partitioned_index scan)
 {
-    return count_merged(names, scan) <= MERGED_SCANS_MAX;
+    struct map *known = &partition_directory_of(names, scan.parent)->merged_counts;
+    uint64_t key = (uint64_t)scan.index->oid << 32 | scan.constant_keys;
+    if (map_get(known, key) == NULL) map_set(known, key, (void *)(uintptr_t)add_up_merged(names, scan));
+    return (uintptr_t)map_get(known, key);
+}
+
+bool partitions_can_merge(struct sql_names *names, struct partitioned_index scan, double kept_fraction)
+{
+    size_t count = count_merged(names, scan);
+    return count != LACKS_ORDER && (double)count * kept_fraction <= MERGED_SCANS_MAX;
 }

@@ -16,7 +16,8 @@ struct partitioned_index {
 bool partitions_follow_order(struct partitioned_index scan);
 /* Whether a partition's entries are sorted as the parent's would be. */
 bool partition_has_order(const struct relation *parent, const struct index *index, const struct relation *partition);
-/* Whether all have that order, at all levels, and few enough of them must be read side by side. */
-bool partitions_can_merge(struct sql_names *names, struct partitioned_index scan);
+/* Whether all have that order, at all levels, and few enough of them must be read side by side. Pruning is expected to
+ * leave `kept_fraction` of them. */
+bool partitions_can_merge(struct sql_names *names, struct partitioned_index scan, double kept_fraction);
 
 #endif

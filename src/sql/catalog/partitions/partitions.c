@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "scalar/value/value.h"
 #include "sql/catalog/partitions/partition_columns.h"
+#include "sql/catalog/partitions/partition_directory.h"
 
 const struct relation *partition_at(struct sql_names *names, const struct relation *parent, size_t index)
 {
@@ -51,16 +52,10 @@ bool partition_bound_holds(enum partition_strategy strategy, const struct partit
 const struct relation *partition_for_row(struct sql_names *names, const struct relation *parent,
                                          const struct value *row, struct buf *scratch)
 {
-    const struct relation *fallback = NULL;
+    const struct partition_directory *directory = partition_directory_of(names, parent);
     bool whole = partition_key_of(parent, row, scratch);
-    for (size_t i = partition_count(parent); i-- > 0;) { /* the newest tend to take the writes */
-        const struct relation *partition = partition_at(names, parent, i);
-        if (partition == NULL || partition_parent_oid(partition) != parent->oid) continue;
-        const struct partition_bound *bound = &partition->partitioning->bound;
-        if (bound->is_default) fallback = partition;
-        if (partition_bound_holds(parent->partitioning->strategy, bound, buf_view(scratch), whole)) return partition;
-    }
-    return fallback;
+    const struct partition_entry *entry = partition_directory_find(directory, buf_view(scratch), whole);
+    return entry != NULL ? directory->partitions[entry->rank] : directory->fallback;
 }
 
 /* ---- indexes and constraints ---- */

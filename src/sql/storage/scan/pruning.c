@@ -5,12 +5,12 @@
  * keys that begin with `key`. Keeping a partition too many is harmless, since the scan's filter has all its conditions. */
 #include "sql/storage/scan/pruning.h"
 
-#include <stdlib.h>
-
 #include "scalar/value/row_types.h"
 #include "sql/catalog/indexes/covering.h"
+#include "sql/catalog/partitions/partition_directory.h"
 #include "sql/storage/rows/row.h"
 
+#define INTERVALS_MAX   8192
 #define COMPARISONS_MAX 200000 /* of intervals with partitions */
 #define ENTRY_LIST_MAX  64     /* values that each entry is compared with */
 
@@ -81,7 +81,9 @@ static struct key_set wanted_keys(struct arena *arena, const struct table_scan_o
     const struct relation *parent = options->relation;
     struct key_interval all = {BYTES_LIT(""), BYTES_LIT("\xff")};
     struct key_set set = {arena_copy(arena, &all, sizeof all), 1, true};
-    size_t count_max = COMPARISONS_MAX / (partition_count(parent) + 16);
+    /* With several keys, each interval may reach into all partitions. */
+    size_t count_max = parent->partitioning->key_count == 1 ? INTERVALS_MAX
+                                                            : COMPARISONS_MAX / (partition_count(parent) + 16);
     for (size_t k = 0; k < parent->partitioning->key_count && set.whole_keys; k++) {
         int column = partition_key_column(parent, k);
         const struct column_limit *list = find_list(arena, options, column);
@@ -107,68 +109,67 @@ static bool is_within(struct bytes key, struct key_interval interval)
     return bytes_compare(interval.lo, key) <= 0 && bytes_compare(key, interval.hi) < 0;
 }
 
-static bool may_hold(enum partition_strategy strategy, const struct partition_bound *bound,
-                     struct key_interval interval, bool whole_key)
+/* A bit for each of a directory's partitions. */
+struct chosen {
+    uint64_t *words;
+    size_t count;
+};
+
+static void choose(struct chosen *chosen, size_t rank)
 {
-    if (strategy == BY_HASH) return !whole_key || partition_bound_holds(strategy, bound, interval.lo, true);
-    if (strategy == BY_RANGE)
-        return bytes_compare(bound->keys[0], interval.hi) < 0 && bytes_compare(interval.lo, bound->keys[1]) < 0;
-    for (size_t i = 0; i < bound->key_count; i++)
-        if (is_within(bound->keys[i], interval)) return true;
-    return false;
+    chosen->count += (chosen->words[rank / 64] >> rank % 64 & 1) == 0;
+    chosen->words[rank / 64] |= (uint64_t)1 << rank % 64;
 }
 
-/* Whether these partitions, in their order, leave no key of the interval to the default partition. */
-static bool are_covering(const struct partitioning *parent, const struct relation *const *partitions, size_t count,
-                         struct key_interval interval, bool whole_key)
+/* Whether these ranges leave no key of the interval to the default partition. */
+static bool ranges_cover(const struct partition_directory *directory, struct partition_span span,
+                         struct key_interval interval)
 {
     /* A key with a NULL is in no range. Only bounds on a single column are sure to rule that out. */
     struct buf null = {0};
     value_encode_key(TYPE_INT4, value_null(), 0, &null);
-    bool may_be_null = parent->key_count > 1 || is_within(buf_view(&null), interval);
+    bool may_be_null = directory->parent->partitioning->key_count > 1 || is_within(buf_view(&null), interval);
     buf_deinit(&null);
-    if (parent->strategy == BY_RANGE ? may_be_null : !whole_key) return false;
-    for (size_t i = 0; i < count; i++) {
-        const struct partition_bound *bound = &partitions[i]->partitioning->bound;
-        if (!may_hold(parent->strategy, bound, interval, whole_key)) continue;
-        if (parent->strategy != BY_RANGE) return true;
+    for (size_t i = span.first; i < span.end && !may_be_null; i++) {
+        const struct partition_bound *bound = &directory->partitions[i]->partitioning->bound;
         if (bytes_compare(bound->keys[0], interval.lo) > 0) return false;
         interval.lo = bound->keys[1];
-        if (bytes_compare(interval.lo, interval.hi) >= 0) return true;
     }
-    return bytes_compare(interval.lo, interval.hi) >= 0;
+    return !may_be_null && bytes_compare(interval.lo, interval.hi) >= 0;
 }
 
-static int by_first_key(const void *a, const void *b)
+/* Chooses the partitions that may hold a key of the interval. Returns true if the default partition may hold one. */
+static bool choose_for_interval(const struct partition_directory *directory, struct key_interval interval,
+                                bool whole_key, struct chosen *chosen)
 {
-    return bytes_compare((*(const struct relation *const *)a)->partitioning->bound.keys[0],
-                         (*(const struct relation *const *)b)->partitioning->bound.keys[0]);
+    enum partition_strategy strategy = directory->parent->partitioning->strategy;
+    if (strategy != BY_RANGE && whole_key) {
+        const struct partition_entry *entry = partition_directory_find(directory, interval.lo, true);
+        if (entry != NULL) choose(chosen, entry->rank);
+        return entry == NULL;
+    }
+    struct partition_span span = strategy == BY_HASH ? (struct partition_span){0, directory->entry_count}
+                                                     : partition_directory_span(directory, interval.lo, interval.hi);
+    for (size_t i = span.first; i < span.end; i++) choose(chosen, directory->entries[i].rank);
+    return directory->fallback != NULL && (strategy != BY_RANGE || !ranges_cover(directory, span, interval));
 }
 
 bool prune_partitions(struct sql_names *names, const struct table_scan_options *options, struct arena *arena,
                       const struct relation ***out, size_t *out_count)
 {
-    const struct partitioning *parent = options->relation->partitioning;
-    const struct relation **kept = ARENA_ARRAY(arena, const struct relation *, parent->partition_count),
-                          *fallback = NULL;
     struct key_set set = wanted_keys(arena, options);
+    const struct partition_directory *directory = partition_directory_of(names, options->relation);
+    if (!directory->is_whole) return false;
+    struct chosen chosen = {ARENA_ARRAY(arena, uint64_t, directory->count / 64 + 1)};
+    bool needs_fallback = false;
+    for (size_t i = 0; i < set.count; i++)
+        needs_fallback |= choose_for_interval(directory, set.intervals[i], set.whole_keys, &chosen);
+    const struct relation **kept = ARENA_ARRAY(arena, const struct relation *, chosen.count + 1);
     size_t count = 0;
-    for (size_t p = 0; p < parent->partition_count; p++) {
-        const struct relation *partition = partition_at(names, options->relation, p);
-        if (partition == NULL || partition_parent_oid(partition) != options->relation->oid) return false;
-        const struct partition_bound *bound = &partition->partitioning->bound;
-        bool needed = false;
-        if (bound->is_default) fallback = partition;
-        for (size_t i = 0; i < set.count && !needed && !bound->is_default; i++)
-            needed = may_hold(parent->strategy, bound, set.intervals[i], set.whole_keys);
-        if (needed) kept[count++] = partition;
-    }
-    if (parent->strategy == BY_RANGE && count > 1)
-        qsort((void *)kept, count, sizeof(const struct relation *), by_first_key);
-    bool covered = true;
-    for (size_t i = 0; i < set.count && covered && fallback != NULL; i++)
-        covered = are_covering(parent, kept, count, set.intervals[i], set.whole_keys);
-    if (!covered) kept[count++] = fallback;
+    for (size_t w = 0; count < chosen.count; w++)
+        for (uint64_t word = chosen.words[w]; word != 0; word &= word - 1)
+            kept[count++] = directory->partitions[w * 64 + (size_t)__builtin_ctzll(word)];
+    if (needs_fallback && directory->fallback != NULL) kept[count++] = directory->fallback;
     *out = kept;
     *out_count = count;
     return true;

@@ -16,6 +16,7 @@
 #include "sql/catalog/roles/privileges.h"
 #include "sql/catalog/txn/txn.h"
 #include "sql/storage/sizes.h"
+#include "sql/storage/statistics.h"
 #include "sql/storage/table.h"
 #include "sql/system/cairn/bucket_functions.h"
 #include "sql/system/cairn/documents.h"
@@ -397,7 +398,7 @@ static bool relation_size(struct call *call, const struct value *args, struct va
     unsigned parts = (unsigned)call->function->variant;
     bool ok = index == NULL
                   ? table_add_bytes(txn, table, parts, &bytes, call->context->error)
-                  : parts == PART_INDEXES || table_part_bytes(txn, table, index, &bytes, call->context->error);
+                  : parts == PART_INDEXES || statistics_recent_bytes(txn, table, index, &bytes, call->context->error);
     return ok && give(out, value_int((int64_t)bytes));
 }
 
