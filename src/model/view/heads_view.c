@@ -3,12 +3,15 @@
 #include "model/view/heads_view.h"
 
 #include "base/buf_array.h"
+#include "base/status.h"
 #include "store/rows/history.h"
 
-#define TEXT_MAX       (4u << 20)
-#define PASSED_MAX     32u /* other rows between two heads; after more, a new scan begins at the next head */
-#define SCANS_FREE     4u
-#define HEADS_PER_SCAN 16u /* beyond those, scans go on only while they read this many on average */
+#define TEXT_MAX        (4u << 20)
+#define STEPS_PER_HEAD  10 /* of a scan cost as much as a look-up, so each head that it reads earns so many */
+#define STEPS_SAVED_MAX 32 /* a scan that has none left ends, and a new one begins at the next head */
+#define SCANS_FREE      4u
+#define HEADS_PER_SCAN  16u  /* beyond those, scans go on only while they read this many on average */
+#define HEADS_LEFT_OUT  256u /* to look-ups, before scans are tried again: the next table or index may be denser */
 
 enum head_state { HEAD_UNKNOWN, HEAD_ABSENT, HEAD_FOUND };
 
@@ -44,7 +47,7 @@ bool heads_view_add(struct heads_view *h, struct bytes key)
 
 struct load {
     struct heads_view *heads;
-    unsigned passed;
+    int steps_left;
     bool stopped;
     bool at_head; /* the last row of this scan was the last head */
 };
@@ -55,7 +58,8 @@ static bool load_row(void *ctx, struct bytes row, struct bytes value)
     struct heads_view *h = l->heads;
     int order = -1;
     size_t first = h->loaded;
-    for (; h->loaded < head_count(h) && (order = bytes_compare(row_of(h, h->loaded), row)) <= 0; l->passed = 0) {
+    for (; h->loaded < head_count(h) && (order = bytes_compare(row_of(h, h->loaded), row)) <= 0;) {
+        l->steps_left = MIN(l->steps_left + STEPS_PER_HEAD, STEPS_SAVED_MAX);
         struct head *head = head_at(h, h->loaded++);
         head->state = order == 0 ? HEAD_FOUND : HEAD_ABSENT;
         if (order != 0) continue;
@@ -63,11 +67,10 @@ static bool load_row(void *ctx, struct bytes row, struct bytes value)
         head->value_at = h->text.n;
         head->value_size = h->whole || value.n <= OP_WHOLE_BYTES ? value.n : OP_FRONT_BYTES;
         buf_put(&h->text, value.p, head->value_size);
-        l->passed = 0;
         break;
     }
     l->at_head = order == 0;
-    l->stopped = ++l->passed > PASSED_MAX || h->text.n > TEXT_MAX;
+    l->stopped = --l->steps_left < 0 || h->text.n > TEXT_MAX;
     return !l->stopped;
 }
 
@@ -79,10 +82,14 @@ enum status heads_view_load(struct heads_view *h)
     if (count == 0) return ST_OK;
     buf_put_bytes(&hi, row_of(h, count - 1));
     buf_put_u8(&hi, 0);
-    for (size_t scans = 0; st == ST_OK && h->loaded < count && h->text.n <= TEXT_MAX; scans++) {
-        struct load l = {.heads = h};
+    for (size_t scans = 0, left_out = 0; st == ST_OK && h->loaded < count && h->text.n <= TEXT_MAX; scans++) {
+        if (scans >= SCANS_FREE + (h->loaded - left_out) / HEADS_PER_SCAN + left_out / HEADS_LEFT_OUT) {
+            if (count - h->loaded <= HEADS_LEFT_OUT) break;
+            h->loaded += HEADS_LEFT_OUT;
+            left_out += HEADS_LEFT_OUT;
+        }
+        struct load l = {.heads = h, .steps_left = STEPS_SAVED_MAX};
         size_t before = h->loaded;
-        if (scans >= SCANS_FREE + h->loaded / HEADS_PER_SCAN) break;
         buf_clear(&lo);
         buf_put_bytes(&lo, row_of(h, h->loaded));
         st = h->base->scan(h->base->ctx, buf_view(&lo), buf_view(&hi), false, load_row, &l);

@@ -14,7 +14,7 @@ struct heads_view {
     struct op_view view; /* give this one to the op, after heads_view_load */
     struct op_view *base;
     struct buf heads, text;
-    size_t loaded; /* the heads before this one have been read */
+    size_t loaded; /* the heads before this one have been read, or left to look-ups */
     size_t next;   /* those before this one are not served any more */
     bool whole;
 };

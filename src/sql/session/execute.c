@@ -236,6 +236,7 @@ static bool run_and_release(struct sql_session *session, struct portal *portal, 
     struct logged_run logged = statement_log_begin(session, portal);
     uint64_t lookups = schema_lookups_made();
     bool ok = run_portal(session, portal, execute, err);
+    if (!ok && portal->statement->literals != NULL) err->position = 0; /* it would be one in the general text */
     lookups = schema_lookups_made() - lookups;
     if (lookups >= LOGGED_LOOKUPS_MIN) diag(DIAG_DEBUG, "sql.many_lookups count=%" PRIu64, lookups);
     statement_log_end(session, portal, &logged, ok);
@@ -272,7 +273,7 @@ bool sql_session_query(struct sql_session *session, struct bytes text, struct sq
     session->last_query_id = session->last_stats_key = 0;
     sql_session_close_statement(session, "");
     sql_session_close_portal(session, "");
-    if (!statement_get(session, text, NULL, 0, true, &statement, &source, err)) return false;
+    if (!statement_get_simple(session, text, &statement, &source, err)) return false;
     if (statement != NULL) return run_simple(session, statement, true, err);
     bool ok = session->transaction.several = true;
     for (size_t i = 0; ok && i < source->tree->n_stmts; i++) {

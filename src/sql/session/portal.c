@@ -23,6 +23,7 @@
 #include "sql/exec/row_spool.h"
 #include "sql/session/cursor_row.h"
 #include "sql/session/definitions.h"
+#include "sql/session/general_plans.h"
 #include "sql/session/locks/table_locks.h"
 #include "sql/session/parked_portal.h"
 #include "sql/session/session_internal.h"
@@ -173,7 +174,8 @@ static bool replan(struct sql_session *session, struct portal *portal, struct sq
 {
     plan_unref(portal->plan);
     portal->plan = NULL;
-    return definitions_plan(session, portal->statement, portal->variables, &portal->plan, err);
+    if (portal->statement->literals != NULL && !general_plan_portal(session, portal, err)) return false;
+    return portal->plan != NULL || definitions_plan(session, portal->statement, portal->variables, &portal->plan, err);
 }
 
 /* A partition checks the guards of the tables that it has rows of. If it is the database's only one, then whatever the statement reads

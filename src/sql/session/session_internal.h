@@ -34,6 +34,9 @@ struct statement {
 
     struct explanation *explanation; /* not NULL: it holds `node`; see statement_explaining */
 
+    struct statement *general;        /* or NULL; see general_plans.h */
+    const struct sql_token *literals; /* its parameters, as long as this statement has its tree; else NULL */
+
     struct plan_cache_entry cached;    /* for `plan`, and for the source while `slot` holds it */
     struct cache_slot *slot;           /* or NULL */
     struct session_registry *registry; /* that lists it among the prepared ones, under `prepared_hash`; or NULL */
@@ -66,7 +69,8 @@ struct plan {
 
 struct cache_slot {
     uint64_t hash;
-    struct statement *statement; /* NULL: the text was seen once */
+    struct statement *statement;             /* NULL: the text was seen once */
+    uint64_t refused_hash, refused_until_ns; /* of a general text whose plan can't be shared */
 };
 
 /* The sessions of one shard. */
@@ -266,6 +270,7 @@ bool transaction_check_usable(struct sql_session *session, const PgQuery__Node *
 
 bool statement_check_names(const struct sql_session *session, const struct statement *statement, struct sql_error *err);
 bool source_parse(struct sql_session *session, struct bytes text, struct source **out, struct sql_error *err);
+struct source *source_new(struct sql_session *session, struct bytes text); /* without a tree */
 void source_unref(struct source *source);
 size_t source_bytes(const struct source *source);                      /* it does not change once the text is parsed */
 void source_blame(struct sql_session *session, struct source *source); /* error positions refer to it from now on */
@@ -278,9 +283,19 @@ const PgQuery__ExecuteStmt *execute_in(const PgQuery__Node *node);
 void statement_unref(struct statement *statement);
 void statements_forget(struct session_registry *registry);      /* when its engine ends */
 struct bytes statement_text(const struct statement *statement); /* its part of the source, which must not be empty */
+/* The place of a text in the cache, and a reference to its statement if that is there; else NULL. `types` are of uint32_t. */
+struct cache_slot *statement_slot(struct sql_session *session, struct bytes text, struct bytes types,
+                                  bool no_parameters, uint64_t *out_hash);
+struct statement *statement_in_slot(struct sql_session *session, struct cache_slot *slot, struct bytes text,
+                                    struct bytes types, bool no_parameters);
+bool statement_parse_own(struct sql_session *session, struct statement *statement,
+                         struct sql_error *err); /* in place of the general tree */
 /* From the cache, or parsed. If the text has several statements, *out is NULL and the caller gets *out_source. */
 bool statement_get(struct sql_session *session, struct bytes text, const uint32_t *types, size_t type_count,
                    bool no_parameters, struct statement **out, struct source **out_source, struct sql_error *err);
+/* The same for a client's simple query, which may borrow a tree (general_plans.h). Its portal must run at once. */
+bool statement_get_simple(struct sql_session *session, struct bytes text, struct statement **out,
+                          struct source **out_source, struct sql_error *err);
 /* A plan for the session's view; the caller gets a reference. */
 bool statement_plan(struct sql_session *session, struct statement *statement, struct variable_source *variables,
                     struct plan **out, struct sql_error *err);

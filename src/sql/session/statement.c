@@ -16,6 +16,7 @@
 #include "sql/catalog/schema_lease.h"
 #include "sql/parse/tokens.h"
 #include "sql/session/definitions.h"
+#include "sql/session/general_plans.h"
 #include "sql/session/session_internal.h"
 
 enum { CACHED_TEXT_BYTES_MAX = 8192, PREPARED_MAX = 100000, LOOP_PARSE_BYTES_MAX = 32 << 10 };
@@ -98,22 +99,46 @@ static bool may_hold(const struct source *source, bool (*matches)(const char *te
     return matches(memcpy(start, source->text.p, SEARCHED_BYTES_MAX));
 }
 
-bool source_parse(struct sql_session *session, struct bytes text, struct source **out, struct sql_error *err)
+struct source *source_new(struct sql_session *session, struct bytes text)
 {
     struct source *source = mem_zalloc(sizeof *source);
     source->references = 1;
     source->database_oid = session->txn->database->oid;
     source->text = bytes_of(arena_string(&source->arena, text), text.n);
-    bool has_connection = may_hold(source, may_hold_connection);
-    source->has_secret = has_connection || may_hold(source, may_hold_password);
+    source->has_secret = may_hold(source, may_hold_connection) || may_hold(source, may_hold_password);
+    return source;
+}
+
+static bool parse_keeping_secrets(struct sql_session *session, struct source *source, struct sql_error *err)
+{
+    if (parse(session, source, err)) return true;
+    char *quoted = may_hold(source, may_hold_connection) ? strstr(err->message, " at or near ") : NULL;
+    if (quoted != NULL) *quoted = 0;
+    return false;
+}
+
+bool source_parse(struct sql_session *session, struct bytes text, struct source **out, struct sql_error *err)
+{
+    struct source *source = source_new(session, text);
     source_blame(session, source);
-    if (!parse(session, source, err)) {
-        char *quoted = has_connection ? strstr(err->message, " at or near ") : NULL;
-        if (quoted != NULL) *quoted = 0;
+    if (!parse_keeping_secrets(session, source, err)) {
         source_unref(source);
         return false;
     }
     *out = source;
+    return true;
+}
+
+bool statement_parse_own(struct sql_session *session, struct statement *statement, struct sql_error *err)
+{
+    struct source *source = statement->source;
+    if (!parse_keeping_secrets(session, source, err)) {
+        source->tree = statement->general->source->tree;
+        return false;
+    }
+    ASSERT(source->tree->n_stmts == 1);
+    statement->node = source->tree->stmts[0]->stmt;
+    statement->literals = NULL;
     return true;
 }
 
@@ -187,6 +212,8 @@ void statement_unref(struct statement *statement)
     plan_cache_remove(&statement->cached);
     if (statement->registry != NULL) map_remove(&statement->registry->prepared, statement->prepared_hash);
     plan_unref(statement->plan);
+    if (statement->literals != NULL) statement->source->tree = NULL; /* the session may keep the text */
+    statement_unref(statement->general);
     if (statement->explanation != NULL) source_unref(statement->explanation->source);
     mem_free(statement->explanation);
     source_unref(statement->source);
@@ -199,7 +226,9 @@ struct bytes statement_text(const struct statement *statement)
     const struct source *source = statement->source;
     const PgQuery__RawStmt *raw = source->tree->stmts[statement->position];
     size_t start = MIN((size_t)raw->stmt_location, source->text.n), left = source->text.n - start;
-    return bytes_of(source->text.p + start, raw->stmt_len != 0 ? MIN((size_t)raw->stmt_len, left) : left);
+    size_t length = (size_t)raw->stmt_len; /* 0: the rest */
+    if (length != 0 && statement->literals != NULL) length += source->text.n - statement->general->source->text.n;
+    return bytes_of(source->text.p + start, length != 0 ? MIN(length, left) : left);
 }
 
 /* A literal such as 'now' or 'today' gets its value when the statement is planned. */
@@ -257,21 +286,33 @@ void statements_forget(struct session_registry *registry)
     map_deinit(&registry->prepared);
 }
 
+struct cache_slot *statement_slot(struct sql_session *session, struct bytes text, struct bytes types,
+                                  bool no_parameters, uint64_t *out_hash)
+{
+    *out_hash = hash64(text, hash64(types, (uint64_t)session->txn->database->oid << 1 | no_parameters));
+    return &session->engine->registry->cache[*out_hash % STATEMENT_CACHE_SLOTS];
+}
+
+struct statement *statement_in_slot(struct sql_session *session, struct cache_slot *slot, struct bytes text,
+                                    struct bytes types, bool no_parameters)
+{
+    if (slot->statement == NULL || slot->statement->source->database_oid != session->txn->database->oid ||
+        !is_same(slot->statement, text, types, no_parameters))
+        return NULL;
+    slot->statement->references++;
+    plan_cache_touch(&slot->statement->cached);
+    return slot->statement;
+}
+
 /* A text enters the cache when it is seen for the second time, so that texts which come once displace nothing. */
 bool statement_get(struct sql_session *session, struct bytes text, const uint32_t *types, size_t type_count,
                    bool no_parameters, struct statement **out, struct source **out_source, struct sql_error *err)
 {
     struct bytes type_bytes = bytes_of(types, type_count * sizeof *types);
-    uint64_t hash = hash64(text, hash64(type_bytes, (uint64_t)session->txn->database->oid << 1 | no_parameters));
-    struct cache_slot *slot = &session->engine->registry->cache[hash % STATEMENT_CACHE_SLOTS];
-    *out = NULL;
-    if (slot->statement != NULL && slot->statement->source->database_oid == session->txn->database->oid &&
-        is_same(slot->statement, text, type_bytes, no_parameters)) {
-        *out = slot->statement;
-        slot->statement->references++;
-        plan_cache_touch(&slot->statement->cached);
-        return true;
-    }
+    uint64_t hash;
+    struct cache_slot *slot = statement_slot(session, text, type_bytes, no_parameters, &hash);
+    *out = statement_in_slot(session, slot, text, type_bytes, no_parameters);
+    if (*out != NULL) return true;
     struct source *source;
     if (!source_parse(session, text, &source, err)) return false;
     if (source->tree->n_stmts > 1) {
@@ -290,6 +331,17 @@ bool statement_get(struct sql_session *session, struct bytes text, const uint32_
     }
     slot->hash = hash;
     return true;
+}
+
+bool statement_get_simple(struct sql_session *session, struct bytes text, struct statement **out,
+                          struct source **out_source, struct sql_error *err)
+{
+    uint64_t hash;
+    struct cache_slot *slot = statement_slot(session, text, (struct bytes){0}, true, &hash);
+    *out = statement_in_slot(session, slot, text, (struct bytes){0}, true);
+    if (*out == NULL && text.n <= CACHED_TEXT_BYTES_MAX)
+        *out = general_statement_for(session, text, slot->hash == hash);
+    return *out != NULL || statement_get(session, text, NULL, 0, true, out, out_source, err);
 }
 
 /* ---- plans ---- */

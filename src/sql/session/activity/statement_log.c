@@ -134,6 +134,7 @@ static void list_parameters(struct sql_session *session, const struct portal *po
     struct arena arena = {0};
     struct sql_error ignored;
     struct sql_context context = sql_txn_local_context(session->txn, &arena, &ignored);
+    if (portal->statement->literals != NULL) return; /* they are in its text */
     for (size_t i = 0; bytes_max != 0 && i < portal->parameter_count && out->n < PARAMETERS_BYTES_MAX; i++) {
         struct value value = portal->parameters[i];
         uint32_t type = portal->parameter_types[i] != 0 ? portal->parameter_types[i] : TYPE_TEXT;
