@@ -208,7 +208,7 @@ static bool is_reading(void)
     return false;
 }
 
-/* Only the time in which a disk reads counts here, as ON CONFLICT also makes a request for each row's lock. */
+/* Only the time in which a disk reads counts here. */
 static void check_statement(const char *statement, const char *expected, uint64_t delays_max)
 {
     enum { STEPS_PER_DELAY = 10 };

@@ -119,8 +119,8 @@ COUNTED = [
     ("SELECT * FROM task WHERE id > (SELECT max(id) - 5 FROM task)", 5, 10),
     ("SELECT * FROM task t JOIN note n ON n.task = t.id WHERE (SELECT max(due) - 2 FROM task) < due", 3, 10),
     ("SELECT EXISTS (SELECT name, count(*) FROM task GROUP BY name)", 1, 40),
-    ("SELECT WHERE EXISTS (SELECT FROM task WHERE id < 0 GROUP BY ROLLUP (name))", 1, 10),
-    ("SELECT FROM crew c WHERE id < 4 AND EXISTS (SELECT FROM task WHERE team = c.id GROUP BY name)", 4, 40),
+    ("SELECT 1 WHERE EXISTS (SELECT FROM task WHERE id < 0 GROUP BY ROLLUP (name))", 1, 10),
+    ("SELECT id FROM crew c WHERE id < 4 AND EXISTS (SELECT FROM task WHERE team = c.id GROUP BY name)", 4, 40),
     ("SELECT * FROM crew c WHERE id IN (1, 2) AND EXISTS (SELECT FROM task WHERE team = c.id GROUP BY team "
      "HAVING count(*) > 4)", 1, 20),
     ("SELECT * FROM task WHERE stage = 'open'::text::stage ORDER BY id DESC LIMIT 3", 3, 40),

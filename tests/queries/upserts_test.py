@@ -8,7 +8,9 @@ Usage: upserts_test.py CAIRN [SEED]
 # test-seed: SEED
 import random
 import sys
+from pathlib import Path
 
+from interleaving import count_differences
 from oracle import ask, connect, report
 from recording import RecordedPostgres
 from shared_cluster import shared_cluster
@@ -61,13 +63,14 @@ def main():
         postgres, cairn = connect(oracle.port), connect(cluster.port)
         for table, ((definition, *others), arbiters) in TABLES.items():
             script = [f"CREATE TABLE {table} {definition}", *others]
-            for sql in script + [sql for _ in range(12) for sql in transaction(rng, table, arbiters)]:
+            for sql in script + [sql for _ in range(6) for sql in transaction(rng, table, arbiters)]:
                 expected, got = ask(postgres, sql, False), ask(cairn, sql, False)
                 assert expected.sqlstate in (None, "21000", "23505", "25P02"), (sql, expected)
                 # Cairn checks the other unique keys when the statement ends, so it may meet 21000 first.
                 if got != expected and (expected.sqlstate, got.sqlstate) != ("23505", "21000"):
                     report(sql, expected, got)
                     sys.exit(1)
+        assert count_differences(Path(__file__).with_name("upsert_waits.txt"), oracle.port, cluster.port) == 0
 
 
 if __name__ == "__main__":

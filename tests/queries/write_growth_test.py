@@ -68,11 +68,15 @@ def check_upserts(node, cairn):
                    INSERT INTO seen SELECT g, 'c' || g, 1 FROM generate_series(2, {UPSERTS}, 2) g;
                    INSERT INTO parts TABLE seen""")
 
+    def reads_and_locks():
+        return node.metric("cairn_reads_total") + node.metric("cairn_reads_here_total")
+
     def requests(table, action, total):
-        before = node.metric("cairn_transaction_reads_total")
+        before = reads_and_locks()
         run(cairn, f"BEGIN; INSERT INTO {table} AS t SELECT g, 'c' || g, 1 FROM generate_series(1, {UPSERTS}) g "
                    f"ON CONFLICT {action}")
-        asked = node.metric("cairn_transaction_reads_total") - before
+        asked = reads_and_locks() - before
+        assert asked >= 3, asked  # one for each batch
         print(f"{table} ON CONFLICT {action}: {asked} requests")
         assert run(cairn, f"SELECT count(*), sum(n) FROM {table}") == [(str(UPSERTS), str(total))], action
         run(cairn, "ROLLBACK")
@@ -106,8 +110,8 @@ def check_partitions(node, cairn):
         assert run(cairn, sql) == rows, sql
         return "sql.many_lookups" in node.log.read_text()[logged:]
 
-    for key, bound in (("RANGE", "FROM (%1$s) TO (%1$s + 1)"), ("LIST", "IN (%s, -1 - %1$s)"),
-                       ("HASH", f"WITH (MODULUS {PARTITIONS}, REMAINDER %s)")):
+    for key, bound in (("RANGE", "FROM (%1$s) TO (%1$s + 1)"), ("LIST", "IN (%1$s, -1 - %1$s)"),
+                       ("HASH", f"WITH (MODULUS {PARTITIONS}, REMAINDER %1$s)")):
         run(cairn, f"""BEGIN; CREATE TABLE days (day int, id int, n int, PRIMARY KEY (day, id)) PARTITION BY {key} (day);
             DO $$BEGIN FOR i IN 0..{PARTITIONS - 1} LOOP
             EXECUTE format('CREATE TABLE days_%s PARTITION OF days FOR VALUES {bound}', i); END LOOP; END$$;

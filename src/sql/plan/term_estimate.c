@@ -15,6 +15,17 @@ struct counted_search {
     const struct expr *value;
 };
 
+/* A user may have given the name of a search to an operator of other types. */
+static bool has_usual_types(const struct function *function, uint32_t column, uint32_t value)
+{
+    if ((function->flags & FUNCTION_ROUTINE) != 0) return false;
+    if (function->name[0] == '?') return value == (function->name[1] != '\0' ? TYPE_TEXT_ARRAY : TYPE_TEXT);
+    if (type_is_array(column))
+        return type_is_array(value) &&
+               type_representation(type_element(value)) == type_representation(type_element(column));
+    return value == column || value == (column == TYPE_JSONB ? TYPE_JSONPATH : TYPE_TSQUERY);
+}
+
 /* Reads `column operator value`, `value operator column` or `value = ANY (column)`, of a column whose terms were counted. */
 static bool as_search(struct planner *planner, const struct expr *condition, struct column_set own,
                       struct counted_search *out)
@@ -27,7 +38,9 @@ static bool as_search(struct planner *planner, const struct expr *condition, str
         struct expr *column = expr_strip_casts(condition->args[side]), *value = condition->args[1 - side];
         enum term_kind kind = counted_term_kind(column->type);
         struct term_test test = {is_any ? TERMS_SCALAR : kind, condition->function, side == 1, value->type};
-        if (kind == TERMS_NONE || !terms_serve(&test) || column_set_overlaps(value->columns, own)) continue;
+        if (kind == TERMS_NONE || !terms_serve(&test) || column_set_overlaps(value->columns, own) ||
+            (!is_any && !has_usual_types(condition->function, column->type, value->type)))
+            continue;
         *out = (struct counted_search){sampled_column(planner, column, own), test, value};
         return out->column != NULL && distribution_terms(out->column->distribution).n != 0;
     }

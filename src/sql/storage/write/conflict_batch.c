@@ -26,7 +26,7 @@
 enum {
     BATCH_ROWS_MIN = 4, /* for fewer, a further request costs too much */
     /* Batches begin small and grow, as the rows that they lock may be large, or others may hold them. */
-    FIRST_BATCH_ROWS = 32,
+    FIRST_BATCH_ROWS = 128,
     BATCH_GROWTH = 8,
     BATCH_ROWS_MAX = 1024,
     BATCH_BYTES = 512 << 10, /* of the rows that it expects to find */
