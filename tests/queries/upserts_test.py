@@ -28,8 +28,8 @@ TABLES = {
     "touched": ([f"({COLUMNS}, PRIMARY KEY (id))", TOUCH,
                  "CREATE TRIGGER t BEFORE INSERT ON touched FOR EACH ROW EXECUTE FUNCTION touch()"], ["(id)"]),
     "parted": ([f"({COLUMNS}, PRIMARY KEY (id)) PARTITION BY RANGE (id)",
-                "CREATE TABLE low PARTITION OF parted FOR VALUES FROM (0) TO (150)", "CREATE UNIQUE INDEX ON low (code)",
-                "CREATE TABLE high PARTITION OF parted DEFAULT"], ["(id)"]),
+                "CREATE TABLE low PARTITION OF parted FOR VALUES FROM (0) TO (150)",
+                "CREATE UNIQUE INDEX ON low (code)", "CREATE TABLE high PARTITION OF parted DEFAULT"], ["(id)"]),
 }
 KEYS = 400
 

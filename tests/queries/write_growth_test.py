@@ -112,7 +112,8 @@ def check_partitions(node, cairn):
 
     for key, bound in (("RANGE", "FROM (%1$s) TO (%1$s + 1)"), ("LIST", "IN (%1$s, -1 - %1$s)"),
                        ("HASH", f"WITH (MODULUS {PARTITIONS}, REMAINDER %1$s)")):
-        run(cairn, f"""BEGIN; CREATE TABLE days (day int, id int, n int, PRIMARY KEY (day, id)) PARTITION BY {key} (day);
+        run(cairn, f"""BEGIN; CREATE TABLE days (day int, id int, n int, PRIMARY KEY (day, id))
+            PARTITION BY {key} (day);
             DO $$BEGIN FOR i IN 0..{PARTITIONS - 1} LOOP
             EXECUTE format('CREATE TABLE days_%s PARTITION OF days FOR VALUES {bound}', i); END LOOP; END$$;
             INSERT INTO days SELECT 100, g, g FROM generate_series(1, 50) g;
