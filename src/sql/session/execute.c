@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/txn/compatible.h"
@@ -15,6 +16,7 @@
 #include "data/txn/writers.h"
 #include "scalar/expr/heavy.h"
 #include "sql/catalog/locks/relation_locks.h"
+#include "sql/catalog/lookup_count.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/session/definitions.h"
 #include "sql/session/detached.h"
@@ -28,6 +30,7 @@
 #include "sql/system/functions/call_by_oid.h"
 
 enum { ATTEMPTS_MAX = 30, FAILURES_BEFORE_KEEPING_LOCKS = 2, FAILURES_BEFORE_HOLDING_ON = 16 };
+enum { LOGGED_LOOKUPS_MIN = 500 }; /* of definitions, by one statement */
 
 static bool is_query(const struct portal *portal) { return statement_is_query(portal->statement->node); }
 
@@ -250,7 +253,11 @@ static bool run_and_release(struct sql_session *session, struct portal *portal, 
     struct source *source = session->running_source = portal->statement->source;
     source->references++; /* EXECUTE gives the portal another statement */
     struct logged_run logged = statement_log_begin(session, portal);
+    uint64_t lookups = schema_lookups_made();
     bool ok = run_portal(session, portal, execute, err);
+    if (!ok && portal->statement->literals != NULL) err->position = 0; /* it would be one in the general text */
+    lookups = schema_lookups_made() - lookups;
+    if (lookups >= LOGGED_LOOKUPS_MIN) diag(DIAG_DEBUG, "sql.many_lookups count=%" PRIu64, lookups);
     statement_log_end(session, portal, &logged, ok);
     session->running_source = NULL;
     source_unref(source);
@@ -285,7 +292,7 @@ bool sql_session_query(struct sql_session *session, struct bytes text, struct sq
     session->last_query_id = session->last_stats_key = 0;
     sql_session_close_statement(session, "");
     sql_session_close_portal(session, "");
-    if (!statement_get(session, text, NULL, 0, true, &statement, &source, err)) return false;
+    if (!statement_get_simple(session, text, &statement, &source, err)) return false;
     if (statement != NULL) return run_simple(session, statement, true, err);
     bool ok = session->transaction.several = true;
     for (size_t i = 0; ok && i < source->tree->n_stmts; i++) {
