@@ -58,6 +58,7 @@ enum cluster_feature {
     FEATURE_RECLAIMED_SPACE = CLUSTER_VERSION_7,  /* a table's replicas compact on request */
     FEATURE_PIECE_PARTS = CLUSTER_VERSION_7,      /* a large prepared piece is stored in parts */
     FEATURE_STANDBY_CLONES = CLUSTER_VERSION_7,   /* a standby clones a branch's rows from their relatives */
+    FEATURE_TERM_COUNTS = CLUSTER_VERSION_7,      /* the statistics of a column have its common terms */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */

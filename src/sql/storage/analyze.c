@@ -34,8 +34,6 @@
 #define SUMMARIES_BYTES_MAX (64u << 10)  /* the columns beyond so much get no distribution */
 #define TERMS_MAX           (1u << 20)   /* of all columns in a sample */
 
-#define FEATURE_TERM_COUNTS ((enum cluster_feature)CLUSTER_VERSION_7) /* a summary has the common terms */
-
 /* ---- the stored form ---- */
 
 bool statistics_decode(struct bytes stored, struct stored_statistics *out)

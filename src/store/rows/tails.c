@@ -2,8 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "store/rows/tails.h"
 
-#include "base/status.h"
 #include "base/hash.h"
+#include "base/status.h"
 
 /* Keys from many nodes arrive somewhat out of order, so one in five may be a new highest. Random keys soon are none. */
 enum { SCORE_OF_RISE = 4, SCORE_NEEDED = 128 };
