@@ -143,7 +143,8 @@ def comparisons(options: argparse.Namespace) -> dict[str, Comparison]:
 
     clients = 3 * options.clients
     return {
-        **{name: by_nodes(title, partial(from_folder, FOLDERS / name)) for name, title in APPLICATIONS.items()},
+        **{name: by_nodes(title, partial(from_folder, FOLDERS / name), "inserts" if name == "inserts" else "")
+           for name, title in APPLICATIONS.items()},
         **{str(folder): by_nodes(folder.resolve().name, partial(from_folder, folder), "applications")
            for folder in options.application},
         **{f"curve {n}": by_nodes(f"The shop on {n} nodes", partial(from_folder, FOLDERS / "shop"), "curve", n)
