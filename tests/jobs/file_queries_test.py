@@ -20,12 +20,12 @@ from sql_client import Sql
 
 def infers_types(sql: Sql) -> None:
     sql.put("/data/types.csv", "\ufeffid;Price;zip;day;at;ok;ratio;;id\r\n"
-            "1;2;01234;2024-02-29;2024-01-01T10:00:00Z;true;1e+3;;a\r\n\r\n2;2.50;;2024-03-01;;FALSE;1;\"\";b\r\n")
+            "1;2;01234;2024-02-29;2024-01-01T10:00:00Z;true;1e+3;x;a\r\n\r\n2;2.50;;2024-03-01;;FALSE;1;\"\";b\r\n")
     assert sql.columns("read_csv('/data/types.csv')") == [
         "id bigint", "Price numeric", "zip text", "day date", "at timestamp with time zone", "ok boolean",
         "ratio numeric", "column8 text", "id_9 text"]
     assert sql.rows("""SELECT "Price", zip, ok, column8 FROM read_csv('/data/types.csv') ORDER BY id""") == [
-        (2, "01234", True, None), (Decimal("2.50"), None, False, "")]
+        (2, "01234", True, "x"), (Decimal("2.50"), None, False, "")]
     assert sql.one("SELECT sum(price) FROM read_csv('/data/types.csv') AS t (price numeric(5, 0))") == 5
     sql.put("/data/types.csv", "x,NA\n")  # the same statement now finds other columns
     assert sql.rows("SELECT * FROM read_csv('/data/types.csv', header => false, null_text => 'NA')") == [("x", None)]
