@@ -183,7 +183,8 @@ def check_reset(nodes, shop, sql):
     dump = run("pg_dump", "-Fc", conninfo(nodes[1], project))
     user.rows("CREATE TABLE later ()")
     user.connection.close()
-    run("pg_restore", "--clean", "--create", "--exit-on-error", "-d", conninfo(nodes[0], project, "postgres"), given=dump)
+    run("pg_restore", "--clean", "--create", "--exit-on-error", "-d", conninfo(nodes[0], project, "postgres"),
+        given=dump)
     assert connect(nodes[2], project).rows("SELECT f(), to_regclass('later')") == [(1, None)]
     change_projects(nodes[0], "drop", name="reset")
 
