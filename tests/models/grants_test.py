@@ -25,7 +25,8 @@ CALLS = {
 def check(cluster):
     def cairn_user(words):
         login = {} if words.startswith("create root") else {"CAIRN_USER": "root", "CAIRN_PASSWORD": PASSWORD}
-        subprocess.run([cluster.binary, "user", *words.split(), "--address", cluster.nodes[0].address], env=login,
+        # Through the clerk's node, as other nodes learn of a change a moment later.
+        subprocess.run([cluster.binary, "user", *words.split(), "--address", f"127.0.0.1:{cluster.port}"], env=login,
                        input=PASSWORD, text=True, check=True, stdout=subprocess.DEVNULL)
 
     def outcome(call):
