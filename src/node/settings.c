@@ -294,7 +294,7 @@ static enum status parse(const struct setting *row, const char *text, const stru
     char lo[32], hi[32];
     uint64_t v = 0;
     bool good;
-    const char *like = "";
+    const char *like;
     if (may_be_auto(row) && strcmp(text, "auto") == 0) {
         *out = 0;
         return ST_OK;

@@ -139,7 +139,6 @@ static void export_lines(FILE *file)
 {
     char *line = NULL;
     size_t room = 0;
-    rewind(file);
     while (getline(&line, &room, file) > 0) {
         line[strcspn(line, "\n")] = 0;
         char *equals = strchr(line, '=');
@@ -163,6 +162,7 @@ static bool export_login(const struct keeper *k, const json_t *login)
     bool ok = project_print_environment(k->cluster.nodes[0].address, login);
     dup2(output, STDOUT_FILENO);
     close(output);
+    ok = ok && fseek(file, 0, SEEK_SET) == 0;
     if (ok) export_lines(file);
     fclose(file);
     return ok;
