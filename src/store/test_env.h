@@ -232,6 +232,12 @@ static void test_worker_free(struct env_worker *w)
     mem_free(w);
 }
 
+static enum status test_disk_free(struct env *env, const char *path, uint64_t *out_bytes, struct error *err)
+{
+    *out_bytes = UINT64_MAX;
+    return ST_OK;
+}
+
 static const struct env_ops test_ops = {
     .random = test_random,
     .defer = test_defer,
@@ -250,6 +256,7 @@ static const struct env_ops test_ops = {
     .dir_list = test_dir_list,
     .unlink = test_unlink,
     .exists = test_exists,
+    .disk_free = test_disk_free,
     .worker_new = test_worker_new,
     .now_ns = test_now_ns,
     .worker_submit = test_worker_submit,

@@ -147,6 +147,7 @@ static void put_parameter(uint32_t number, struct buf *out)
 
 bool sql_token_among(struct sql_token token, const char *words)
 {
+    if (token.text.p == NULL) return false; /* before the first token */
     for (size_t length; *words != 0; words += length + (words[length] != 0)) {
         length = strcspn(words, " ");
         if (token.text.n == length && strncasecmp(words, (const char *)token.text.p, length) == 0) return true;
