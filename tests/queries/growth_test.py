@@ -118,7 +118,8 @@ COUNTED = [
     ("SELECT * FROM task WHERE due < ANY (ARRAY[me() - 5, me() - 4]) ORDER BY due, id LIMIT 9", 5, 10),
     ("SELECT * FROM task WHERE id > (SELECT max(id) - 5 FROM task)", 5, 10),
     ("SELECT * FROM task t JOIN note n ON n.task = t.id WHERE (SELECT max(due) - 2 FROM task) < due", 3, 10),
-    ("SELECT EXISTS (SELECT name, count(*) FROM task GROUP BY name)", 1, 40),
+    # Workers that are forced on a scan read ahead of the one row that EXISTS wants.
+    ("SET LOCAL cairn.distribute = auto; SELECT EXISTS (SELECT name, count(*) FROM task GROUP BY name)", 1, 40),
     ("SELECT 1 WHERE EXISTS (SELECT FROM task WHERE id < 0 GROUP BY ROLLUP (name))", 1, 10),
     ("SELECT id FROM crew c WHERE id < 4 AND EXISTS (SELECT FROM task WHERE team = c.id GROUP BY name)", 4, 40),
     ("SELECT * FROM crew c WHERE id IN (1, 2) AND EXISTS (SELECT FROM task WHERE team = c.id GROUP BY team "

@@ -1,16 +1,17 @@
 #!/usr/bin/python3
 """A statement that needs no long value reads none from the disk, whatever their size.
 
-It counts the bytes that the node reads. Its caches are far smaller than the long values, so each pass over those shows.
+It counts the bytes that the nodes read. Their caches are far smaller than the long values, so each pass over those shows.
 """
 # SPDX-License-Identifier: Apache-2.0
 import io
 import random
 import sys
+import time
 from pathlib import Path
 
 import pymongo
-from cluster import Cluster
+from cluster import Cluster, wait_until
 from statements import ONE_SHARD, connect, run
 
 TABLE_BYTES = 40 << 20
@@ -19,10 +20,18 @@ NULL_EVERY = 10
 
 
 def read_bytes():
-    return int(Path(f"/proc/{node.process.pid}/io").read_text().split()[1])
+    """Of all nodes, as a worker may read on any."""
+    return sum(int(Path(f"/proc/{each.process.pid}/io").read_text().split()[1]) for each in cluster.nodes)
+
+
+def reads_rest():
+    before = read_bytes()
+    time.sleep(0.03)
+    return read_bytes() - before < TABLE_BYTES / 1000
 
 
 def share_read(statement):
+    wait_until(reads_rest, "the background has read what earlier statements gave it")
     before = read_bytes()
     rows = run(sql, statement)
     return (read_bytes() - before) / TABLE_BYTES, rows
