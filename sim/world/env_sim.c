@@ -34,6 +34,8 @@ static void sim_random(struct env *env, void *out, size_t n)
     }
 }
 
+static bool sim_caller_holds_workers(struct env *env) { return process_of(env)->node->world->context.thread == NULL; }
+
 const struct env_ops sim_env_ops = {
     .now_ns = sim_now_ns,
     .wall_ms = sim_wall_ms,
@@ -75,4 +77,5 @@ const struct env_ops sim_env_ops = {
     .worker_new = sim_worker_new,
     .worker_submit = sim_worker_submit,
     .worker_free = sim_worker_free,
+    .caller_holds_workers = sim_caller_holds_workers,
 };

@@ -208,3 +208,8 @@ void env_worker_free(struct env_worker *w)
 {
     if (w != NULL) w->env->ops->worker_free(w);
 }
+
+bool env_caller_holds_workers(struct env *env)
+{
+    return env->ops->caller_holds_workers != NULL && env->ops->caller_holds_workers(env);
+}

@@ -169,6 +169,8 @@ struct env_worker *env_worker_new(struct env *env, const char *name, unsigned th
 void env_worker_submit(struct env_worker *w, struct env_loop *loop, struct env_job *job);
 /* Waits for jobs that run, gives the queued ones back undone (their done runs), ends the threads. NULL is fine. */
 void env_worker_free(struct env_worker *w);
+/* Whether workers stand still while the caller waits, as those of the simulator do during a loop's turn. */
+bool env_caller_holds_workers(struct env *env);
 
 /* Between the pieces of long work that nobody waits for, never on a loop: sleeps `factor` times as long as the calling thread has computed
  * since its last rest, 20 ms at most; not at all until that is half a millisecond. So requests are held up by a piece, and not by the whole
@@ -223,6 +225,7 @@ struct env_ops {
     void (*worker_free)(struct env_worker *);
     void (*process_stats)(struct env *, struct env_process_stats *); /* NULL: none */
     uint64_t (*wall_us)(struct env *);                               /* NULL: it has whole milliseconds */
+    bool (*caller_holds_workers)(struct env *);                      /* NULL: never */
 };
 
 /* Every implementation's object begins with its header; env.c finds the ops table there. */

@@ -342,12 +342,13 @@ static enum status append(struct twin *t, struct bytes ops, struct error *err)
     return disk_failed(t, st, &own);
 }
 
-/* Workers: waits until nobody else uses the file. A sync of the directory is a way to let time pass. ST_BUSY: it does
- * not pass for the others, as the caller is the loop. */
+/* Workers: waits until nobody else uses the file. A sync of the directory is a way to let time pass. ST_BUSY, at once
+ * for a loop: time does not pass for the others, and its tries would hold it for most of a minute. */
 static enum status take_file(struct twin *t, struct error *err)
 {
     for (unsigned i = 0; t->file_used; i++) {
-        if (i == TAKE_TRIES_MAX) return error_set(err, ST_BUSY, "the twin's file is in use");
+        if (i == TAKE_TRIES_MAX || env_caller_holds_workers(t->base.env))
+            return error_set(err, ST_BUSY, "the twin's file is in use");
         (void)env_dir_sync(t->base.env, t->dir, NULL);
     }
     t->file_used = true;
