@@ -1,9 +1,10 @@
 #!/usr/bin/python3
 """A statement that needs no long value reads none from the disk, whatever their size.
 
-It counts the bytes that the nodes read. Their caches are far smaller than the long values, so each pass over those shows.
+It counts the bytes that the node reads. Its caches are far smaller than the long values, so each pass over those shows.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-distributed: no, it counts one node's reads, and a worker may read on any
 import io
 import random
 import sys
@@ -20,8 +21,7 @@ NULL_EVERY = 10
 
 
 def read_bytes():
-    """Of all nodes, as a worker may read on any."""
-    return sum(int(Path(f"/proc/{each.process.pid}/io").read_text().split()[1]) for each in cluster.nodes)
+    return int(Path(f"/proc/{node.process.pid}/io").read_text().split()[1])
 
 
 def reads_rest():
