@@ -1,18 +1,17 @@
 #!/usr/bin/python3
 """A statement that needs no long value reads none from the disk, whatever their size.
 
-It counts the bytes that the node reads. Its caches are far smaller than the long values, so each pass over those shows.
+It counts the bytes that the nodes read. Their caches are far smaller than the long values, so each pass over those shows.
 """
 # SPDX-License-Identifier: Apache-2.0
-# test-distributed: no, it counts one node's reads, and a worker may read on any
 import io
 import random
 import sys
-import time
+from contextlib import suppress
 from pathlib import Path
 
 import pymongo
-from cluster import Cluster, wait_until
+from cluster import Cluster
 from statements import ONE_SHARD, connect, run
 
 TABLE_BYTES = 40 << 20
@@ -20,18 +19,23 @@ READ_SHARE_MAX = 0.15
 NULL_EVERY = 10
 
 
+def read_by(task):
+    return int((task / "io").read_text().split()[1])
+
+
 def read_bytes():
-    return int(Path(f"/proc/{node.process.pid}/io").read_text().split()[1])
-
-
-def reads_rest():
-    before = read_bytes()
-    time.sleep(0.03)
-    return read_bytes() - before < TABLE_BYTES / 1000
+    """Of all nodes, as a query may read on any. The threads that compact the engine's files are left out."""
+    total = 0
+    for each in cluster.nodes:
+        process = Path(f"/proc/{each.process.pid}")
+        total += read_by(process)
+        for thread in (process / "task").iterdir():
+            with suppress(FileNotFoundError, ProcessLookupError):  # a worker's thread has ended
+                total -= read_by(thread) if (thread / "comm").read_text().startswith(("rocksdb:", "store")) else 0
+    return total
 
 
 def share_read(statement):
-    wait_until(reads_rest, "the background has read what earlier statements gave it")
     before = read_bytes()
     rows = run(sql, statement)
     return (read_bytes() - before) / TABLE_BYTES, rows
