@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """A statement that needs no long value reads none from the disk, whatever their size.
 
-It counts the bytes that the nodes read. Their caches are far smaller than the long values, so each pass over those shows.
+It counts the bytes that the nodes read. Their caches are far smaller than the long values, so each pass shows.
 """
 # SPDX-License-Identifier: Apache-2.0
 import io
