@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/hex.h"
+#include "data/access/project.h"
 #include "data/backends.h"
 #include "data/data.h"
 #include "wire/http/http_project.h"
@@ -139,9 +140,11 @@ static bool verify_request(struct s3_request *r, const char *secret)
 enum status s3_verify_signature(struct s3_request *r, const char *form_policy)
 {
     struct s3_signature *s = &r->signature;
-    const struct access_key *key = policy_key(access_policy(r->access), bytes_str(s->key));
-    bool known = key != NULL;
-    r->principal = (struct principal){known ? key->role_id : 0, .project = data_project(data_of(r->client.session))};
+    struct principal owner;
+    const struct access_key *key = access_find_key(r->access, bytes_str(s->key), &owner); /* none that has expired */
+    uint32_t project = data_project(data_of(r->client.session));
+    bool known = key != NULL && owner.project == project;
+    r->principal = known ? owner : (struct principal){.project = project};
     r->verified = known && (form_policy != NULL ? s3_signature_verify_form(s, form_policy, key->secret)
                                                 : verify_request(r, key->secret));
     enum status st = access_login_finish(r->access, &(struct login){"s3", r->peer, bytes_str(s->key)}, r->principal,
