@@ -1,12 +1,13 @@
 #!/usr/bin/python3
 """A statement that needs no long value reads none from the disk, whatever their size.
 
-It counts the bytes that the node reads. Its caches are far smaller than the long values, so each pass over those shows.
+It counts the bytes that the nodes read. Their caches are far smaller than the long values, so each pass shows.
 """
 # SPDX-License-Identifier: Apache-2.0
 import io
 import random
 import sys
+from contextlib import suppress
 from pathlib import Path
 
 import pymongo
@@ -18,8 +19,20 @@ READ_SHARE_MAX = 0.15
 NULL_EVERY = 10
 
 
+def read_by(task):
+    return int((task / "io").read_text().split()[1])
+
+
 def read_bytes():
-    return int(Path(f"/proc/{node.process.pid}/io").read_text().split()[1])
+    """Of all nodes, as a query may read on any. The threads that compact the engine's files are left out."""
+    total = 0
+    for each in cluster.nodes:
+        process = Path(f"/proc/{each.process.pid}")
+        total += read_by(process)
+        for thread in (process / "task").iterdir():
+            with suppress(FileNotFoundError, ProcessLookupError):  # a worker's thread has ended
+                total -= read_by(thread) if (thread / "comm").read_text().startswith(("rocksdb:", "store")) else 0
+    return total
 
 
 def share_read(statement):
