@@ -9,7 +9,7 @@
  * the connection on which the client was last heard, and EndTxn counts only there. On any other, it makes that one the named
  * connection, and the client is told to send it again. A client does so only if it still waits for the answer. A late request is the
  * last on its connection, and the client can't have gone on without another connection being named. So it never counts. (For old clients
- * that do not send it again, the door does so if the connection stays open for a second: wire/kafka/kafka_transactions.c.)
+ * that do not send it again, the node does so if the connection stays open for a second: wire/kafka/kafka_transactions.c.)
  *
  * Offsets may come on a connection of their own, under the same rule. A client may give them up and abort, and they may still be on
  * their way then, but not on the abort's own connection, whose requests run in order. So the abort of a transaction with a group names
