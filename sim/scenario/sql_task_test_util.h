@@ -9,6 +9,7 @@
 struct client {
     struct sql_session *session;
     char answer[40];
+    char sqlstate[6]; /* of the last failure */
 };
 
 static inline void ignore_description(void *ctx, const struct sql_result_shape *shape) {}
@@ -41,6 +42,7 @@ static inline __attribute__((format(printf, 3, 4))) enum status run_sql(struct d
     client->session = sql_session_new(server->node->shards[0].sql, &frontend, client);
     bool ok = sql_session_start(client->session, "cairn", "cairn", &err) &&
               sql_session_query(client->session, bytes_str(text), &err);
+    if (!ok) snprintf(client->sqlstate, sizeof client->sqlstate, "%s", err.sqlstate);
     sql_session_free(client->session);
     return ok ? ST_OK : ST_UNAVAILABLE;
 }

@@ -52,6 +52,7 @@ enum cluster_feature {
     FEATURE_DEMAND_REPORTS = CLUSTER_VERSION_7,   /* leaders report what keeps a saturated partition whole */
     FEATURE_PUSHED_COMMITS = CLUSTER_VERSION_7,   /* a reader pushes an undecided commit above its snapshot */
     FEATURE_KEPT_LOGS = CLUSTER_VERSION_7,        /* replicas keep the log that an absent member needs */
+    FEATURE_AGEING = CLUSTER_VERSION_7,           /* a table ages by its options, and hands a placement down */
     FEATURE_RANGE_COPIES = CLUSTER_VERSION_7,     /* a replica is copied in compressed ranges of keys */
     FEATURE_RANGE_STAMPS = CLUSTER_VERSION_7,     /* a backup asks which ranges of keys have changed */
     FEATURE_LONG_VALUES = CLUSTER_VERSION_7,      /* a scan reads only the long values that it needs */

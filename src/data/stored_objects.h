@@ -32,6 +32,11 @@ struct stored_object {
     const char *database, *name, *part_of; /* each may be NULL. An index is a part of its table or collection */
     uint32_t database_oid;                 /* of a SQL database; else 0 */
     const char *project;
+    struct {
+        const char *column; /* by which the table's rows expire; or NULL */
+        uint64_t drop_ms;   /* when the partition is due to be dropped; 0: never */
+        bool is_paused;
+    } ageing;
 };
 
 struct stored_objects {
@@ -61,7 +66,7 @@ static inline const struct stored_object *stored_object_at(const struct stored_o
 /* Does nothing if `objects` is NULL. */
 static inline void stored_objects_add(struct stored_objects *objects, struct stored_object object)
 {
-    const char **texts[] = {&object.database, &object.name, &object.part_of};
+    const char **texts[] = {&object.database, &object.name, &object.part_of, &object.ageing.column};
     if (objects == NULL) return;
     for (size_t i = 0; i < ARRAY_COUNT(texts); i++)
         if (*texts[i] != NULL) *texts[i] = arena_string(&objects->arena, bytes_str(*texts[i]));

@@ -4,13 +4,16 @@
 
 #include <jansson.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
 
+#include "base/buf_array.h"
 #include "cli/cli.h"
 #include "cli/escape.h"
 #include "data/access/project.h"
 
 #define ANSWER_NS (300 * NS_PER_S)
-enum { SHOWN_OBJECTS = 40 };
+enum { SHOWN_OBJECTS = 40, SHOWN_AGEING = 10 };
 
 static struct {
     const char *address, *project;
@@ -72,6 +75,54 @@ static void print_sizes(const json_t *answer)
     if (shown < count) printf("and %zu smaller ones, which --all lists\n", count - shown);
 }
 
+struct ageing_table {
+    const json_t *object, *ageing;
+    json_int_t drop_ms; /* 0: only its rows go */
+};
+
+static int by_drop_time(const void *left, const void *right)
+{
+    const struct ageing_table *a = left, *b = right;
+    if (a->drop_ms != b->drop_ms) return a->drop_ms < b->drop_ms ? -1 : 1;
+    return strcmp(text_of(a->object, "name"), text_of(b->object, "name"));
+}
+
+static void print_ageing_table(const struct ageing_table *table)
+{
+    time_t seconds = (time_t)(table->drop_ms / 1000);
+    char when[32] = "as rows expire";
+    struct tm utc;
+    if (table->drop_ms != 0 && gmtime_r(&seconds, &utc) != NULL) strftime(when, sizeof when, "%F %T UTC", &utc);
+    print_bytes(table->object, "bytes");
+    printf("%-23s ", when);
+    print_name(" ", text_of(table->object, "name"));
+    print_name(" in database ", text_of(table->object, "database"));
+    print_name(", by ", text_of(table->ageing, "ttl_column"));
+    printf("%s\n", json_is_true(json_object_get(table->ageing, "paused")) ? " (paused)" : "");
+}
+
+/* Tables whose rows expire, and partitions, are each cut off after the first few. */
+static void print_ageing(const json_t *objects)
+{
+    struct buf list = {0};
+    for (size_t i = 0; i < json_array_size(objects); i++) {
+        struct ageing_table table = {json_array_get(objects, i)};
+        table.ageing = json_object_get(table.object, "ageing");
+        table.drop_ms = json_integer_value(json_object_get(table.ageing, "drop_at_ms"));
+        if (table.ageing != NULL) buf_put(&list, &table, sizeof table);
+    }
+    size_t count = BUF_COUNT(list, struct ageing_table), seen[2] = {0}, left_out = 0;
+    if (count != 0) qsort(list.p, count, sizeof(struct ageing_table), by_drop_time);
+    if (count != 0) printf("\n%10s  %-23s  NEXT TO GO\n", "SIZE", "WHEN");
+    for (size_t i = 0; i < count; i++) {
+        const struct ageing_table *table = &BUF_ITEMS(list, struct ageing_table)[i];
+        if (seen[table->drop_ms != 0]++ < SHOWN_AGEING || options.all) print_ageing_table(table);
+        else left_out++;
+    }
+    if (left_out != 0) printf("and %zu others, which --all lists\n", left_out);
+    buf_deinit(&list);
+}
+
 int sizes_main(int argc, char **argv)
 {
     char route[128] = "/api/sizes";
@@ -89,6 +140,7 @@ int sizes_main(int argc, char **argv)
     if (!done) cli_refusal(options.address, status, buf_view(&reply), &err);
     else if (options.json) fwrite(reply.p, 1, reply.n, stdout);
     else print_sizes(answer);
+    if (done && !options.json) print_ageing(json_object_get(answer, "objects"));
     json_decref(answer);
     buf_deinit(&reply);
     return done ? EXIT_OK : EXIT_FAILED;

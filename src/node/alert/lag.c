@@ -14,6 +14,7 @@
 #include "job/standing/progress.h"
 #include "model/catalog/catalog_project_hold.h"
 #include "scalar/value/scalar.h"
+#include "sql/catalog/partitions/ageing_report.h"
 #include "sql/catalog/replication/slots.h"
 #include "topic/group_lag.h"
 
@@ -25,7 +26,7 @@ enum { LATE_ALERT_MS = 5 * 60 * 1000 }; /* for so long a late row raises the ale
 #define LATE_METRIC "cairn_view_late_rows_total"
 enum { READERS_MAX = GROUP_LAGS_MAX, NAME_BYTES = 256 };
 
-enum reader_kind { READER_SLOTS, READER_VIEWS, READER_CONSUMERS, READER_KINDS };
+enum reader_kind { READER_SLOTS, READER_VIEWS, READER_CONSUMERS, READER_AGEING, READER_KINDS };
 
 static const struct {
     enum alert_kind alert;
@@ -39,6 +40,7 @@ static const struct {
     [READER_CONSUMERS] = {ALERT_CONSUMER_LAGGING, "cairn_consumer_lag_seconds",
                           "the age of the oldest record that a consumer group has not committed",
                           "cairn_consumer_lag_records", "records that a consumer group has not committed"},
+    [READER_AGEING] = {ALERT_AGEING_BEHIND, "cairn_ageing_lag_seconds", "for how long the ageing of a table has been behind"},
 };
 
 /* The readers of one kind. */
@@ -164,6 +166,22 @@ static void add_consumer(void *measurement, const struct group_lag *lag)
     add(measurement, READER_CONSUMERS, &reading);
 }
 
+static enum status add_ageing(struct measurement *m, struct data_session *session, struct error *err)
+{
+    struct arena arena = {0};
+    struct ageing_report report = {0};
+    enum status st = ageing_report_read(session, &arena, &report, err);
+    for (size_t i = 0; i < report.delay_count; i++) {
+        struct reading reading = {.current_until_ms = (uint64_t)(report.delays[i].since_us + SQL_EPOCH_UNIX_US) / 1000};
+        put_label(&reading.labels, "database", report.delays[i].database);
+        put_label(&reading.labels, "table", report.delays[i].table);
+        put_project_label(&reading.labels, m);
+        add(m, READER_AGEING, &reading);
+    }
+    arena_deinit(&arena);
+    return st;
+}
+
 static void measurement_deinit(struct measurement *m)
 {
     buf_deinit(&m->lag_series);
@@ -178,27 +196,30 @@ static void measure_kind(struct lags *lags, enum reader_kind kind)
     enum status st = ST_OK;
     if (kind == READER_SLOTS) add_slots(&m, data_of(lags->session));
     else if (kind == READER_VIEWS) st = standing_progress_each(lags->session, lags->views_change, add_view, &m);
+    else if (kind == READER_AGEING) st = add_ageing(&m, lags->session, &err);
     else st = group_lag_each(lags->session, add_consumer, &m, &err);
     measurement_deinit(st == ST_OK ? &lags->latest[kind] : &m);
     if (st == ST_OK) lags->latest[kind] = m;
 }
 
 /* A branch has its parent's consumer groups but usually no consumers, so their lag means nothing. */
-static void measure_project(struct lags *lags, struct data *data, struct measurement *views,
-                            struct measurement *consumers)
+static void measure_project(struct lags *lags, struct data *data, struct measurement found[READER_KINDS])
 {
+    struct measurement *views = &found[READER_VIEWS], *consumers = &found[READER_CONSUMERS];
     const struct project *project = access_project(data_access(data));
     struct error err;
     if (project == NULL || project->state != PROJECT_OPEN) return;
     bool is_branch = project->branch.n != 0;
     struct wakeup *unused = wakeup_new(data);
-    memcpy(views->project_label, project->name, sizeof project->name);
-    memcpy(consumers->project_label, project->name, sizeof project->name);
-    views->began_ms = consumers->began_ms = env_wall_ms(lags->env);
+    for (struct measurement *m = found; m < found + READER_KINDS; m++) {
+        memcpy(m->project_label, project->name, sizeof project->name);
+        m->began_ms = env_wall_ms(lags->env);
+    }
     lags->in_project = data_session_open(data, PRINCIPAL_NODE);
     data_set_deadline(lags->in_project, PROJECT_NS);
     if (standing_progress_each(lags->in_project, unused, add_view, views) == ST_OK && !is_branch)
         (void)!group_lag_each(lags->in_project, add_consumer, consumers, &err);
+    (void)!add_ageing(&found[READER_AGEING], lags->in_project, &err);
     wakeup_free(unused);
     data_session_close(lags->in_project);
     lags->in_project = NULL;
@@ -218,7 +239,7 @@ static void measure_projects(struct lags *lags)
     }
     for (struct reader in = reader_of(buf_view(&ids)); reader_left(&in) != 0 && !data_stopping(of_default);)
         if ((each = data_of_project(of_default, reader_u32(&in))) != NULL)
-            measure_project(lags, each, &found[READER_VIEWS], &found[READER_CONSUMERS]);
+            measure_project(lags, each, found);
     for (enum reader_kind kind = 0; kind < READER_KINDS; kind++) {
         measurement_deinit(&lags->of_projects[kind]);
         lags->of_projects[kind] = found[kind];
@@ -233,6 +254,7 @@ static void measure(void *ctx)
     uint64_t began_ns = env_now_ns(lags->env);
     if (!wakeup_is_pending(lags->views_change)) measure_kind(lags, READER_VIEWS);
     measure_kind(lags, READER_CONSUMERS);
+    measure_kind(lags, READER_AGEING);
     uint64_t now_ns = env_now_ns(lags->env), pause_ns = PAUSE_FACTOR * MIN(now_ns - began_ns, lags->taken_ns);
     lags->taken_ns = now_ns - began_ns;
     lags->due_ns = now_ns + MIN(MAX(pause_ns, PAUSE_NS_MIN), PAUSE_NS_MAX);

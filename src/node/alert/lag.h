@@ -1,4 +1,4 @@
-/* lag.h - how far the readers of a cluster are behind: replication slots, continuous views and consumer groups.
+/* lag.h - how far the readers of a cluster are behind: replication slots, continuous views and consumer groups; and ageing.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    every node measures for the whole cluster, for its metrics and its alerts. It does so on a fiber of its own, so a

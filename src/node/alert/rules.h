@@ -43,6 +43,7 @@ enum alert_kind {
     ALERT_PROJECT_FILLS_DISK,
     ALERT_STANDBY_LAGGING,
     ALERT_LATE_ROWS,
+    ALERT_AGEING_BEHIND,
     ALERT_KINDS,
 };
 #define ALERT_BIT(kind) (UINT64_C(1) << (kind))

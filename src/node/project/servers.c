@@ -19,6 +19,7 @@
 #include "node/shard_internal.h"
 #include "sql/branch/branch.h"
 #include "sql/catalog/catalog.h"
+#include "sql/session/background/ageing_upkeep.h"
 #include "sql/session/background/index_renewal.h"
 #include "sql/session/functions/server_functions.h"
 #include "sql/session/roles/catalog_grants.h"
@@ -256,6 +257,7 @@ void project_servers_start_upkeep(struct served_project *p)
     database_sweep_garbage(p->data);
     branches_sweep(servers->sql);
     index_renewal_start(servers->sql);
+    ageing_upkeep_start(servers->sql);
     if (runs_programs(p)) topology_offer_programs(servers->sql, p->shard->node->dir);
     if (data_project(p->data) != PROJECT_DEFAULT) return;
     catalog_grants_start_moving(servers->sql);

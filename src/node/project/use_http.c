@@ -124,6 +124,16 @@ static bool is_total(const struct stored_object *object)
 
 static const char *const total_names[TOTALS] = {"live_bytes", "history_bytes", "held_bytes"};
 
+static void put_ageing(struct json *j, const struct stored_object *object)
+{
+    if (object->ageing.drop_ms == 0 && object->ageing.column == NULL) return;
+    json_begin_object(j, "ageing");
+    if (object->ageing.drop_ms != 0) json_put_u64(j, "drop_at_ms", object->ageing.drop_ms);
+    if (object->ageing.column != NULL) json_put_text(j, "ttl_column", object->ageing.column);
+    json_put_bool(j, "paused", object->ageing.is_paused);
+    json_end_object(j);
+}
+
 static void answer_json(struct http_exchange *x, const struct stored_objects *objects, const struct buf *totals)
 {
     struct buf body = {0};
@@ -148,6 +158,7 @@ static void answer_json(struct http_exchange *x, const struct stored_objects *ob
         json_put_text(&j, "name", object->name);
         json_put_text(&j, "part_of", object->part_of);
         json_put_u64(&j, "bytes", object->bytes);
+        put_ageing(&j, object);
         json_end_object(&j);
     }
     json_end_array(&j);

@@ -170,6 +170,7 @@ static bool are_defaults_copied(const struct database_copy *copy, uint32_t kind)
     case DEFAULT_DATABASE_GRANTS: return is_of_whole_project(copy) && !copy->branching->is_of_the_past;
     case DEFAULT_COMMENT:
     case DEFAULT_SETTINGS: return is_of_whole_project(copy);
+    case DEFAULT_AGEING_MARK:
     case DEFAULT_BRANCH_NAMES: return true; /* or the copy of a suffixed branch would write to that one's parent */
     default: return false;
     }

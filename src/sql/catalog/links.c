@@ -156,6 +156,7 @@ void links_of_object(const struct relation *object, struct buf *out)
     add_id(out, LINK_OWNER, object->sequence.owner_oid);
     if (object->kind == OBJECT_NAMESPACE && object->temporary) add(out, link_of_id(LINK_SHARD, object->owner_shard));
     if (object->placement.kind != PLACED_IN_DATABASE) add(out, link_of_id(LINK_PLACED, 0));
+    if (object->ageing != NULL) add(out, link_of_id(LINK_AGEING, 0));
     if (object->cache->view_unsaved) add(out, link_of_id(LINK_UNSAVED, 0));
     for (size_t i = 0; i < object->depends_on_count; i++) add_id(out, LINK_USES, object->depends_on[i]);
     add_words(out, object_statements(object));

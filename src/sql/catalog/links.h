@@ -29,6 +29,7 @@ enum link_kind {
     LINK_ROUTINE,     /* with link_of_name: the name of a routine, which several may have */
     LINK_GRANTEE,     /* with link_of_name and no namespace: a role that has a listed grant on it (listed_grants.h) */
     LINK_SCHEMA_USER, /* with link_of_name: a role whose grant on it implies USAGE on its schema */
+    LINK_AGEING,      /* with link_of_id and 0: it has options of ageing */
 };
 
 uint32_t link_of_name(enum link_kind kind, uint32_t namespace_oid, const char *name);

@@ -26,6 +26,7 @@
 #include "sql/catalog/objects/event_trigger.h"
 #include "sql/catalog/objects/routine.h"
 #include "sql/catalog/objects/statistics_objects.h"
+#include "sql/catalog/partitions/ageing.h"
 #include "sql/catalog/partitions/inheritance.h"
 #include "sql/catalog/partitions/partition_columns.h"
 #include "sql/catalog/partitions/partitions.h"
@@ -466,6 +467,56 @@ static void transfer_column_order(struct transfer *transfer, struct relation *ta
     for (size_t i = 0; i < partitioning->column_order_count; i++) NUMBER(partitioning->column_order[i]);
 }
 
+static bool hands_placement_down(const struct relation *object)
+{
+    return object->partitioning != NULL && object->partitioning->handed_down.kind != PLACED_IN_DATABASE;
+}
+
+/* It follows the section of the partitioning. */
+static void transfer_handed_down(struct transfer *transfer, struct relation *table)
+{
+    struct partitioning unused = {0}, *partitioning = table->partitioning != NULL ? table->partitioning : &unused;
+    transfer_placement(transfer, &partitioning->handed_down);
+    NUMBER(partitioning->handed_down.member_id);
+}
+
+static bool is_automatic_partition(const struct relation *object)
+{
+    return object->partitioning != NULL && object->partitioning->is_automatic;
+}
+
+/* It follows the section of the partitioning, and has no fields. */
+static void transfer_automatic(struct transfer *transfer, struct relation *table)
+{
+    if (transfer->out == NULL && table->partitioning != NULL) table->partitioning->is_automatic = true;
+}
+
+static bool has_ageing(const struct relation *object) { return object->ageing != NULL; }
+
+static void transfer_interval(struct transfer *transfer, struct interval *span)
+{
+    NUMBER(span->months);
+    NUMBER(span->days);
+    NUMBER(span->time_us);
+}
+
+static void transfer_ageing(struct transfer *transfer, struct relation *table)
+{
+    if (transfer->out == NULL) table->ageing = ARENA_NEW(transfer->arena, struct ageing);
+    struct ageing *ageing = table->ageing;
+    NUMBER(ageing->policy_oid);
+    transfer_interval(transfer, &ageing->every);
+    transfer_interval(transfer, &ageing->keep);
+    NUMBER(ageing->ahead);
+    NUMBER(ageing->ttl_number);
+    transfer_interval(transfer, &ageing->ttl_after);
+    TEXT(ageing->zone_name);
+    NUMBER(ageing->pause);
+    NUMBER(ageing->origin);
+    NUMBER(ageing->set_us);
+    transfer->in.failed |= ageing->zone_name == NULL || ageing->pause >= AGEING_PAUSED_IN_COPY;
+}
+
 static bool is_policy(const struct relation *object) { return object->kind == OBJECT_POLICY; }
 
 static void transfer_policy(struct transfer *transfer, struct relation *object)
@@ -880,6 +931,9 @@ static const struct section {
     {'k', has_partition_expressions, transfer_partition_expressions},
     {'H', is_by_region, transfer_by_region},
     {'O', partition_is_reordered, transfer_column_order},
+    {'h', hands_placement_down, transfer_handed_down},
+    {'N', is_automatic_partition, transfer_automatic},
+    {'a', has_ageing, transfer_ageing},
     {'P', is_policy, transfer_policy},
     {'U', is_publication, transfer_publication},
     {'u', has_limited_members, transfer_member_limits},

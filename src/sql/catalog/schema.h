@@ -347,6 +347,7 @@ struct relation {
     const char *owner;                      /* see privileges.h; NULL: the administrators of the database */
     unsigned view_options;                  /* enum view_option */
     struct partitioning *partitioning;      /* or NULL: it is neither PARTITION BY nor PARTITION OF */
+    struct ageing *ageing;                  /* or NULL; see partitions/ageing.h */
 
     struct oid_list inherits, heirs;      /* inheritance.h */
     struct statistics_object *statistics; /* statistics_objects.h */

@@ -11,6 +11,7 @@
 #include "sql/ddl/ddl_internal.h"
 #include "sql/ddl/extensions/extension.h"
 #include "sql/ddl/lock_levels.h"
+#include "sql/ddl/partitions/ageing_ddl.h"
 #include "sql/ddl/placement/database_home.h"
 #include "sql/ddl/placement/regional_ddl.h"
 #include "sql/ddl/prove.h"
@@ -614,6 +615,7 @@ static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
     if (subscription_statement_tag(node) != NULL) return subscription_statement_run(ddl, node);
     if (event_trigger_statement_tag(node) != NULL) return event_trigger_statement_run(ddl, node);
     if (operator_statement_tag(ddl, node) != NULL) return operator_statement_run(ddl, node);
+    if (ageing_policy_handles(ddl, node)) return ageing_policy_run(ddl, node);
     if (policy_statement_tag(node) != NULL) return policy_statement_run(ddl, node);
     if (routine_statement_tag(ddl, node) != NULL) return routine_statement_run(ddl, node);
     if (statistics_statement_tag(node) != NULL) return statistics_statement_run(ddl, node);
@@ -656,14 +658,20 @@ static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
     }
 }
 
-static bool cache_new_table(struct ddl *ddl, const PgQuery__Node *node)
+/* These options come last, when the table has its rows and its indexes. */
+static bool finish_new_table(struct ddl *ddl, const PgQuery__Node *node)
 {
-    if (ddl->empty_table == 0) return true;
-    if (NODE_IS(node, CREATE_STMT))
-        return table_apply_cache_option(ddl, ddl->empty_table, node->create_stmt->options, node->create_stmt->n_options,
-                                        false);
     const PgQuery__IntoClause *into = NODE_IS(node, CREATE_TABLE_AS_STMT) ? node->create_table_as_stmt->into : NULL;
-    return into == NULL || table_apply_cache_option(ddl, ddl->empty_table, into->options, into->n_options, false);
+    if (ddl->empty_table == 0 || (into == NULL && !NODE_IS(node, CREATE_STMT))) return true;
+    PgQuery__Node *const *options = into != NULL ? into->options : node->create_stmt->options;
+    size_t count = into != NULL ? into->n_options : node->create_stmt->n_options;
+    uint32_t oid = ddl->empty_table;
+    if (!table_apply_cache_option(ddl, oid, options, count, false)) return false;
+    if (into != NULL && ageing_is_asked(options, count)) {
+        ddl->empty_table = 0; /* an index has to find its rows */
+        if (!storage_finish_statement(ddl->txn, ddl->err)) return false;
+    }
+    return ageing_apply_options(ddl, oid, options, count, false);
 }
 
 /* These run a query or a script for the current user. All other DDL is maintenance (catalog/roles/effective_role.h). */
@@ -694,10 +702,21 @@ bool ddl_run(struct sql_txn *txn, PgQuery__Node *node, char *out_tag, struct sql
     struct schema_view *before = ok ? schema_view_ref(txn->names.view) : NULL;
     bool maintained = txn->identity.rules.maintains;
     txn->identity.rules.maintains = !runs_own_statements(node);
-    ok = ok && dispatch(&ddl, node) && drop_incomplete_extensions(&ddl) && cache_new_table(&ddl, node) &&
-         prove_changes(&ddl) && regions_finish_statement(&ddl, before, began);
+    ok = ok && dispatch(&ddl, node) && drop_incomplete_extensions(&ddl) && finish_new_table(&ddl, node) &&
+         ageing_finish_statement(&ddl, began) && prove_changes(&ddl) && regions_finish_statement(&ddl, before, began);
     txn->identity.rules.maintains = maintained;
     schema_view_unref(before);
+    ddl_end(&ddl);
+    return ok;
+}
+
+bool ddl_run_step(struct sql_txn *txn, bool (*step)(struct ddl *ddl, void *ctx), void *ctx, struct sql_error *err)
+{
+    struct ddl ddl = ddl_begin(txn, err);
+    txn->catalog.runs_queries = txn->identity.rules.maintains = txn->run->is_concurrent = true;
+    txn->run->ddl_reach = DDL_STOPS_LOCKERS;
+    bool ok = catalog_refresh(txn, err) && step(&ddl, ctx) && prove_changes(&ddl);
+    txn->identity.rules.maintains = false;
     ddl_end(&ddl);
     return ok;
 }

@@ -47,6 +47,8 @@ static inline const struct relation *ddl_object(struct ddl *ddl, uint32_t oid)
 
 /* ---- ddl.c ---- */
 
+/* Runs a step of the node's own like a statement with CONCURRENTLY, but without checks of its user and without event triggers. */
+bool ddl_run_step(struct sql_txn *txn, bool (*step)(struct ddl *ddl, void *ctx), void *ctx, struct sql_error *err);
 struct relation *ddl_new(struct ddl *ddl, enum object_kind kind, uint32_t namespace_oid,
                          const char *name);               /* NULL: failed */
 struct relation *ddl_edit(struct ddl *ddl, uint32_t oid); /* NULL: failed */
@@ -153,6 +155,10 @@ bool placement_apply(struct ddl *ddl, struct relation *table, PgQuery__Node *con
 bool placement_change(struct ddl *ddl, struct relation *table, PgQuery__Node *const *options, size_t count);
 /* Gives a copy of a dropped table a new Cairn table, laid out like the one that it had, or like that of `beside`. */
 bool placement_renew(struct ddl *ddl, struct relation *table, const struct relation *beside);
+/* The options of a table with PARTITION BY that is being edited; and their effect on a new partition without rows. */
+bool placement_hand_down(struct ddl *ddl, struct relation *parent, PgQuery__Node *const *options, size_t count,
+                         bool resets);
+bool placement_inherit(struct ddl *ddl, uint32_t partition_oid);
 bool placement_check(struct ddl *ddl, const struct relation *table); /* after its columns or indexes changed */
 /* Checks the options of a new index that has its keys, and applies `buckets` and `local`. */
 bool index_apply_options(struct ddl *ddl, struct relation *table, struct index *index, PgQuery__Node *const *options,
@@ -160,8 +166,10 @@ bool index_apply_options(struct ddl *ddl, struct relation *table, struct index *
 
 /* ---- repartition.c ---- */
 
+bool table_serves_another_protocol(struct ddl *ddl, const struct relation *table); /* CQL or DynamoDB */
 bool repartition_check_movable(struct ddl *ddl, const struct relation *table);
 bool repartition_check_unfollowed(struct ddl *ddl, const struct relation *table); /* before it gets a LOCALITY */
+bool repartition_check_reset(struct ddl *ddl, PgQuery__Node *const *options, size_t count);
 bool repartition_table(struct ddl *ddl, const struct relation *found, const PgQuery__List *options, bool resets,
                        bool is_whole_statement);
 

@@ -8,15 +8,19 @@
  * such a piece to the same shard, which has its column segments. */
 #include <stdlib.h>
 
+#include "base/hash.h"
 #include "model/catalog/catalog.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/catalog.h"
+#include "sql/catalog/partitions/partitions.h"
 #include "sql/catalog/placement/placement.h"
 #include "sql/catalog/placement/table_group.h"
 #include "sql/catalog/txn/txn.h"
 #include "sql/distribute/distribute_internal.h"
 #include "sql/distribute/local_pieces.h"
 #include "sql/plan/source_scan.h"
+
+enum { PLACES_OF_PARTITIONS = 60 }; /* many numbers of replicas and of shards divide it */
 
 uint32_t share_id_of(const struct scan *scan)
 {
@@ -142,13 +146,20 @@ static void place_piece(struct sql_txn *txn, const struct scan *scan, size_t pie
     piece->rank = piece->node_id != 0 ? (uint16_t)(1 + rank) : 0;
 }
 
-/* A table that is too small to be divided would have its segments made again wherever its leader goes. */
+/* A table that is too small to be divided would have its segments made again wherever its leader goes. A partition counts as one
+ * piece of its parent, so that many small ones are spread too. */
 static void place_whole_table(struct listing *listing, const struct scan *scan, struct data_range range)
 {
     struct share *share = listing->share;
     size_t at = piece_at(share, range.lo);
-    if (at + 1 == share->piece_count || bytes_compare(range.hi, share->pieces[at + 1].bytes) <= 0)
+    if (at + 1 != share->piece_count && bytes_compare(range.hi, share->pieces[at + 1].bytes) > 0) return;
+    if (partition_parent_oid(scan->relation) == 0) {
         place_piece(listing->txn, scan, 1, 0, &share->pieces[at]);
+        return;
+    }
+    divide_at(listing, range.hi);
+    place_piece(listing->txn, scan, PLACES_OF_PARTITIONS, hash_u64(scan->relation->oid) % PLACES_OF_PARTITIONS,
+                divide_at(listing, range.lo));
 }
 
 static void divide_table(struct listing *listing, const struct scan *scan)
@@ -207,6 +218,11 @@ static bool list_splits(struct listing *listing, const struct plan *plan)
 
 static bool list_below(struct listing *listing, const struct plan *plan)
 {
+    if (plan->shared && plan->kind == PLAN_SCAN && relation_is_partitioned(plan->scan->relation)) {
+        for (size_t i = 0; i < plan->scan->part_count; i++)
+            if (!list_partitions(listing, &plan->scan->parts[i]) || !sql_txn_poll(listing->txn, listing->err)) return false;
+        return true;
+    }
     if (plan->shared)
         return plan->kind == PLAN_SCAN ? list_partitions(listing, plan->scan) : list_splits(listing, plan);
     for (size_t i = 0; i < plan->input_count; i++)
@@ -214,9 +230,9 @@ static bool list_below(struct listing *listing, const struct plan *plan)
     return true;
 }
 
-bool assignment_list(struct exec_operator *gather, struct arena *arena, struct assignment *out)
+bool assignment_list(struct exec_operator *gather, const struct plan *plan, struct arena *arena, struct assignment *out)
 {
-    return list_below(&(struct listing){exec_txn(gather), exec_error(gather), arena, out}, gather->plan);
+    return list_below(&(struct listing){exec_txn(gather), exec_error(gather), arena, out}, plan);
 }
 
 /* ---- dealing ---- */

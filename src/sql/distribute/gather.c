@@ -6,6 +6,7 @@
 #include "env/fiber_times.h"
 #include "sql/catalog/txn/txn.h"
 #include "sql/distribute/distribute_internal.h"
+#include "sql/distribute/shipped_parts.h"
 #include "sql/storage/segments/segment_scan.h"
 
 #define REPEAT_NS (200 * NS_PER_MS)
@@ -29,6 +30,7 @@ struct round_trip {
 struct gather {
     struct listener listener;
     struct exec_operator *op;
+    const struct plan *plan; /* the operator's, as the workers get it (shipped_parts.h) */
     struct query_service *service;
     struct arena arena;
     struct assignment assignment;
@@ -200,7 +202,7 @@ static bool start_workers(struct gather *gather, const struct session_setup *set
     buf_put_u8(common, (execution->counts != NULL ? START_WANTS_COUNTS : 0) |
                            (setup->spill_bytes_max != UINT64_MAX ? START_LIMITS_SPILL : 0));
     put_setup(setup, common);
-    bool ok = plan_bytes_put(execution->plan, gather->op->plan, execution->evaluator.parameters, common) ||
+    bool ok = plan_bytes_put(execution->plan, gather->plan, execution->evaluator.parameters, common) ||
               sql_fail(exec_error(gather->op), "54001", "the plan is nested too deeply to be sent to other nodes");
     begin_trip(gather);
     for (size_t i = 0; ok && i < gather->assignment.worker_count; i++) {
@@ -217,6 +219,8 @@ static bool start_workers(struct gather *gather, const struct session_setup *set
 static bool add_tables(struct gather *gather, const struct plan *plan, struct buf *tables)
 {
     if (plan->kind == PLAN_SCAN) buf_put(tables, &plan->scan->relation, sizeof(relation_pointer));
+    for (size_t i = 0; plan->kind == PLAN_SCAN && i < plan->scan->part_count; i++)
+        buf_put(tables, &plan->scan->parts[i].relation, sizeof(relation_pointer));
     for (size_t i = 0; i < plan->input_count; i++)
         if (!sql_check_stack(exec_error(gather->op)) || !add_tables(gather, plan->inputs[i], tables)) return false;
     return true;
@@ -224,8 +228,11 @@ static bool add_tables(struct gather *gather, const struct plan *plan, struct bu
 
 static bool watch_tables(struct exec_operator *op, const struct plan *plan)
 {
-    if (plan->kind == PLAN_SCAN && scan_is_cached(plan->scan))
+    if (plan->kind == PLAN_SCAN && scan_is_cached(plan->scan)) {
+        for (size_t i = 0; i < plan->scan->part_count; i++)
+            if (!segment_scan_watch(exec_runtime(op), plan->scan->parts[i].relation, exec_error(op))) return false;
         return segment_scan_watch(exec_runtime(op), plan->scan->relation, exec_error(op));
+    }
     for (size_t i = 0; i < plan->input_count; i++)
         if (!sql_check_stack(exec_error(op)) || !watch_tables(op, plan->inputs[i])) return false;
     return true;
@@ -247,16 +254,19 @@ static bool start(struct gather *gather)
 {
     struct sql_txn *txn = exec_txn(gather->op);
     if (txn->bottom.lost_worker) return true;
+    if (!shipped_parts_list(gather->op, &gather->arena, &gather->plan)) return false;
+    if (gather->plan == NULL) return true;
     struct assignment *assignment = &gather->assignment;
     struct session_setup setup;
     struct buf tables = {0};
     bool shared = false, always = sql_txn_query_settings(txn)->distribute == DISTRIBUTE_ALWAYS;
-    bool ok = watch_statement(gather->op) && add_tables(gather, gather->op->plan, &tables) &&
+    bool ok = watch_statement(gather->op) && (gather->plan == gather->op->plan || watch_tables(gather->op, gather->plan)) &&
+ add_tables(gather, gather->plan, &tables) &&
               sql_txn_share(txn, (const relation_pointer *)(const void *)tables.p, tables.n / sizeof(relation_pointer),
                             &setup, &shared, exec_error(gather->op));
     buf_deinit(&tables);
     if (!ok || !shared) return ok;
-    if (!assignment_list(gather->op, &gather->arena, assignment) || !find_workers(gather, always)) return false;
+    if (!assignment_list(gather->op, gather->plan, &gather->arena, assignment) || !find_workers(gather, always)) return false;
     /* A scan of segments or of a source gains even from one worker, which computes away from the loop. */
     if (!always && !assignment->has_sources && assignment->worker_count == 1 &&
         assignment->workers[0].node_id == service_node_id(gather->service))

@@ -6,10 +6,11 @@
 #include "base/release.h"
 #include "scalar/value/time_zone_version.h"
 #include "sql/catalog/object.h"
+#include "sql/catalog/partitions/partitions.h"
 #include "sql/exec/spill.h"
 #include "sql/plan/split_source.h"
 
-enum { PLAN_FORMAT = 12, NUMBERED_MAX = 1 << 24 }; /* raise the format when a field or an operator's meaning changes */
+enum { PLAN_FORMAT = 13, NUMBERED_MAX = 1 << 24 }; /* raise the format when a field or an operator's meaning changes */
 
 typedef const struct relation *relation_pointer;
 
@@ -211,14 +212,35 @@ static void transfer_nearest(struct transfer *transfer, const struct relation *t
                            (size_t)search->column >= table->column_count;
 }
 
-static void transfer_scan(struct transfer *transfer, struct plan *plan)
+static bool transfer_table_and_index(struct transfer *transfer, struct scan *scan)
 {
-    struct scan *scan = transfer_optional(transfer, plan->scan, sizeof *scan);
-    if (scan == NULL || !transfer_relation(transfer, &scan->relation)) return;
-    plan->scan = scan;
+    if (!transfer_relation(transfer, &scan->relation)) return false;
     const struct index *indexes = scan->relation->indexes;
     uint64_t index = transfer_number(transfer, scan->index != NULL ? (uint64_t)(scan->index - indexes) : UINT64_MAX);
     scan->index = index < scan->relation->index_count ? &indexes[index] : NULL;
+    return true;
+}
+
+/* A part differs from the whole only in its table and its index. */
+static void transfer_parts(struct transfer *transfer, struct scan *scan)
+{
+    struct scan model = *scan;
+    model.index = NULL;
+    ARRAY(scan->parts, scan->part_count, struct scan);
+    for (size_t i = 0; i < scan->part_count && !transfer->in.failed; i++) {
+        struct scan *part = &scan->parts[i];
+        if (transfer->out == NULL) *part = model;
+        transfer->in.failed |= !transfer_table_and_index(transfer, part) || relation_is_partitioned(part->relation) ||
+                               part->relation->column_count != scan->relation->column_count ||
+                               (part->index == NULL) != (scan->index == NULL);
+    }
+}
+
+static void transfer_scan(struct transfer *transfer, struct plan *plan)
+{
+    struct scan *scan = transfer_optional(transfer, plan->scan, sizeof *scan);
+    if (scan == NULL || !transfer_table_and_index(transfer, scan)) return;
+    plan->scan = scan;
     ARRAY(scan->keys, scan->key_count, struct scan_key);
     for (size_t i = 0; i < scan->key_count; i++) {
         NUMBER(scan->keys[i].kind);
@@ -243,6 +265,7 @@ static void transfer_scan(struct transfer *transfer, struct plan *plan)
         transfer->in.failed |= scan->index == NULL || (size_t)test->column >= scan->relation->column_count;
     }
     transfer_wanted(transfer, &scan->wanted, plan->width);
+    if (relation_is_partitioned(scan->relation)) transfer_parts(transfer, scan);
 }
 
 static void transfer_source(struct transfer *transfer, struct plan *plan)

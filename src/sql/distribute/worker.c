@@ -31,7 +31,8 @@ static bool share_table(struct sql_txn *txn, const struct relation *table, bool 
 {
     uint32_t rows_table;
     bool own_rows_only; /* false, as a shared table is older than the snapshot */
-    if (schema_object(&txn->names, table->oid) != table) return sql_txn_stale(txn, err);
+    /* Partitions come and go beside readers, so the session reads such a table itself instead of failing. */
+    if (schema_object(&txn->names, table->oid) != table && table->partitioning == NULL) return sql_txn_stale(txn, err);
     *out_shared = schema_view_object(txn->catalog.base, table->oid) == table &&
                   table->version <= txn_snapshot_time(txn->data);
     return !*out_shared ||

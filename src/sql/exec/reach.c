@@ -150,16 +150,18 @@ static struct table_scan_options pruning_options(struct walk *walk, const struct
 }
 
 /* A parent comes before its own partitions. */
-static void list_partitions(struct walk *walk, struct table_scan_options options, struct buf *out)
+static bool list_partitions(struct walk *walk, struct table_scan_options options, struct buf *out)
 {
     const struct relation **tables;
     size_t count;
-    if (!prune_partitions(&walk->txn->names, &options, &walk->arena, &tables, &count)) return;
+    bool is_whole = true;
+    if (!prune_partitions(&walk->txn->names, &options, &walk->arena, &tables, &count)) return false;
     for (size_t i = 0; i < count; i++) {
         buf_put(out, &tables[i], sizeof(relation_pointer));
         options.relation = tables[i];
-        if (relation_is_partitioned(tables[i])) list_partitions(walk, options, out);
+        if (relation_is_partitioned(tables[i])) is_whole &= list_partitions(walk, options, out);
     }
+    return is_whole;
 }
 
 static void add_scan(struct walk *walk, const struct scan *scan)
@@ -610,6 +612,17 @@ void reach_explain(struct sql_txn *txn, struct planned_run run, struct buf *out)
     walk_deinit(walk);
     buf_deinit(&verdict.sure);
     buf_deinit(&verdict.unsure);
+}
+
+bool reach_list_partitions_of_scan(struct sql_txn *txn, const struct value *parameters, const struct scan *scan,
+                                   struct buf *out)
+{
+    static const struct query_description without_routines; /* a scan that calls one stays in the session */
+    static const struct value no_parameter;
+    struct walk walk = {txn, {&without_routines, .parameters = parameters != NULL ? parameters : &no_parameter}};
+    bool unused, is_whole = list_partitions(&walk, pruning_options(&walk, scan, &unused), out);
+    arena_deinit(&walk.arena);
+    return is_whole;
 }
 
 void reach_put_partitions(struct sql_txn *txn, const void *run, const struct scan *scan, struct buf *out)

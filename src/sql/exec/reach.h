@@ -44,6 +44,9 @@ void reach_put_partitions(struct sql_txn *txn, const void *run, const struct sca
  * out those that a search by a unique key asks only later. */
 void reach_list_scanned_partitions(struct sql_txn *txn, struct planned_run run, const struct relation *parent,
                                    struct buf *out);
+/* The same for one scan that workers will run. False if the session's view lacks a partition. */
+bool reach_list_partitions_of_scan(struct sql_txn *txn, const struct value *parameters, const struct scan *scan,
+                                   struct buf *out);
 /* What a test with this value demands of its column. False for a list that is too long, and is left to the filter (scan.c). */
 bool scan_limit_of(struct arena *arena, const struct column_test *test, struct value *value, struct column_limit *out);
 

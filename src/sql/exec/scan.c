@@ -25,6 +25,7 @@ struct scan_state {
     struct exec_operator base;
     struct table_scan *scan;
     bool opened;
+    size_t next_part; /* of scan.parts */
     struct lookahead ahead;
     const struct table_row *rows; /* from storage, not yet given */
     size_t row_count;
@@ -94,6 +95,7 @@ static bool scan_start(struct exec_operator *op)
     struct scan_state *state = (struct scan_state *)op;
     end_run(op);
     state->opened = false;
+    state->next_part = 0;
     state->row_count = 0;
     return true;
 }
@@ -234,6 +236,11 @@ static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan
 {
     struct scan_state *state = (struct scan_state *)op;
     const struct scan *scan = op->plan->scan;
+    *out = NULL;
+    if (op->execution->task != NULL && relation_is_partitioned(scan->relation)) {
+        if (state->next_part == scan->part_count) return true;
+        scan = &scan->parts[state->next_part++];
+    }
     struct table_scan_options options = {scan->relation,
                                          scan->index,
                                          .backward = scan->backward,
@@ -254,7 +261,6 @@ static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan
         share = exec_distribution(op->execution)->share_of_scan(op->execution->task, scan, &op->scratch);
         options.share = &share;
     }
-    *out = NULL;
     struct extent_search extents = {0};
     if (scan->term_count != 0 &&
         !(scan->index != NULL ? scan_extent_search(op, &extents) : scan_search(op, &options.search)))
@@ -369,6 +375,11 @@ static bool scan_next(struct exec_operator *op, size_t wanted, struct batch *out
         if (ended) {
             bool was_cached = state->cached != NULL;
             end_run(op);
+            if (state->next_part < op->plan->scan->part_count) {
+                arena_reset(&op->scratch);
+                if (!evaluator_work(exec_evaluator(op), BATCH_ROWS) || !open_scan(op, wanted, &state->scan)) return false;
+                continue;
+            }
             if (was_cached) exec_leave_loop(op->execution);
             break;
         }

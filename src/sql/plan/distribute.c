@@ -4,6 +4,7 @@
  * One pass goes up the plan. A subtree is *spread* if each worker can compute a part of its rows. It stays so for as long
  * as exchanges can bring together the rows that an operator needs; then a gather takes its rows to the client's session.
  * With a single worker every exchange does nothing, so the same plan also runs in that session alone. */
+#include "sql/catalog/partitions/partitions.h"
 #include "sql/catalog/placement/leading_key.h"
 #include "sql/catalog/txn/txn.h"
 #include "sql/plan/planner_internal.h"
@@ -17,7 +18,7 @@
 enum { HASH_KEYS_MAX = 4 };
 
 /* Lists of columns whose hash says which worker has a row. After a join, there may be several such lists. */
-struct partitioning {
+struct hashed_by {
     struct column_list keys[HASH_KEYS_MAX];
     size_t count;
     uint32_t group_oid; /* as in struct plan */
@@ -34,7 +35,7 @@ struct leading_columns {
 struct subtree {
     struct plan *local;  /* runs in the client's session. It has no exchange if `spread` is set */
     struct plan *spread; /* or NULL */
-    struct partitioning by;
+    struct hashed_by by;
     double work;
     bool computes;                  /* it does more than read rows and pass them on */
     bool everywhere;                /* each node has all rows that `local` reads */
@@ -81,7 +82,7 @@ static void shuffle(struct builder *builder, struct subtree *subtree, struct exp
             column_list_add(builder->arena, &columns, expr_strip_casts(keys.items[i])->number);
     subtree->spread = exchange(
         builder, (struct plan){.exchange = EXCHANGE_SHUFFLE, .exprs = keys, .group_oid = group_oid}, subtree->spread);
-    subtree->by = (struct partitioning){{columns}, columns.count == keys.count, group_oid};
+    subtree->by = (struct hashed_by){{columns}, columns.count == keys.count, group_oid};
     subtree->leading = (struct leading_columns){0};
 }
 
@@ -110,11 +111,15 @@ static struct subtree spread_scan(struct planner *planner, struct plan *plan)
     if (scan != NULL && scan->term_count != 0) return (struct subtree){plan}; /* a search can't be divided */
     if (scan == NULL || (scan->index != NULL && !scan->index->primary)) return result;
     const struct placement *placement = &scan->relation->placement;
+    if (relation_is_partitioned(scan->relation)) { /* its partitions may each be placed in another way */
+        if (scan->relation->partitioning->handed_down.partitions > 1 && scan->index == NULL) result.work += WORK_WORTH_SPREADING;
+        return result;
+    }
     result.leading = leading_columns_of(planner, plan);
     result.everywhere = placement->replicas == PLACEMENT_ALL_NODES;
     if (placement->partitions > 1 && scan->index == NULL && scan->key_count == 0) result.work += WORK_WORTH_SPREADING;
     if (placement->kind != PLACED_BY_HASH) return result;
-    result.by = (struct partitioning){.count = 1, .group_oid = placement->group_oid};
+    result.by = (struct hashed_by){.count = 1, .group_oid = placement->group_oid};
     for (size_t i = 0; i < placement->key_count; i++)
         column_list_add(builder->arena, &result.by.keys[0],
                         plan->produces.ids[relation_column_by_number(scan->relation, placement->key_numbers[i])]);
@@ -168,7 +173,7 @@ static bool can_align(const struct plan *join, const struct subtree sides[2])
 }
 
 /* Whether a side can stay where it is in a shuffle join. The other is then shuffled by `out`. */
-static bool can_stay(struct builder *builder, const struct plan *join, size_t side, struct partitioning by,
+static bool can_stay(struct builder *builder, const struct plan *join, size_t side, struct hashed_by by,
                      struct expr_list *out)
 {
     for (size_t i = 0; i < by.count; i++)
@@ -266,7 +271,7 @@ static struct expr_list key_exprs(struct builder *builder, const struct plan *pl
     return keys;
 }
 
-static bool groups_are_whole(struct builder *builder, const struct plan *plan, struct partitioning by)
+static bool groups_are_whole(struct builder *builder, const struct plan *plan, struct hashed_by by)
 {
     struct column_list keys = {0};
     for (size_t i = 0; i < plan->keys.count; i++)
@@ -382,7 +387,7 @@ static bool spread_comparison(struct builder *builder, const struct plan *plan, 
         shuffle(builder, &sides[side], keys, 0);
     }
     result->spread = with_inputs(builder, plan, sides[0].spread, sides[1].spread);
-    result->by = (struct partitioning){{plan->produces}, 1};
+    result->by = (struct hashed_by){{plan->produces}, 1};
     return true;
 }
 
@@ -442,7 +447,7 @@ static struct plan *input_in_lock_order(struct planner *planner, const struct pl
 /* A projection that renames a column keeps the partitioning under both names. */
 static void follow_renames(struct builder *builder, const struct plan *map, struct subtree *subtree)
 {
-    struct partitioning *by = &subtree->by;
+    struct hashed_by *by = &subtree->by;
     struct column_list leading = {0};
     for (size_t i = 0; i < map->exprs.count; i++)
         if (is_leading(map->exprs.items[i], subtree->leading))

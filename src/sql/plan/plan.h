@@ -178,6 +178,9 @@ struct scan {
     size_t constant_keys; /* with `merges`: how many leading keys have one value */
     struct expr *barrier; /* or NULL. Rows must pass it before any condition that could reveal them sees them */
     struct nearest_search nearest;
+    /* Only on a worker, in the scan of a table with PARTITION BY: those of the partitions that it reads in turn (shipped_parts.h). */
+    struct scan *parts;
+    size_t part_count;
 };
 
 static inline bool scan_is_nearest(const struct scan *scan) { return scan != NULL && scan->nearest.query != NULL; }

@@ -82,12 +82,20 @@ static size_t count_lists(const struct scan *scan)
     return count + joins;
 }
 
+/* The gather lists its partitions (distribute/shipped_parts.h), and each worker reads them in turn. */
+static bool parent_is_shippable(const struct scan *scan)
+{
+    for (size_t k = 0; k < scan->key_count; k++)
+        if (scan->keys[k].kind == SCAN_KEY_JOIN) return false; /* each lookup prunes by its own keys */
+    return !scan->relation->partitioning->by_region && !scan->merges && !scan_is_nearest(scan) && scan->term_count == 0;
+}
+
 bool operator_is_shippable(struct builder *builder, struct plan *plan)
 {
     struct verdict verdict = {builder, true};
     if (plan->kind == PLAN_SCAN &&
         (plan->scan->relation->kind != OBJECT_TABLE || plan->scan->will_lock ||
-         relation_is_partitioned(plan->scan->relation) || plan->scan->relation->placement.kind == PLACED_AT_HOME ||
+         (relation_is_partitioned(plan->scan->relation) && !parent_is_shippable(plan->scan)) || plan->scan->relation->placement.kind == PLACED_AT_HOME ||
          snapshot_predates_table(builder->txn, plan->scan->relation)))
         return false;
     /* Only the session can compute xmin from the stamps. */

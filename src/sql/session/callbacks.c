@@ -12,6 +12,7 @@
 #include "sql/lake/lake.h"
 #include "sql/session/activity/answers.h"
 #include "sql/session/activity/usage_views.h"
+#include "sql/session/background/ageing_upkeep.h"
 #include "sql/session/nested.h"
 #include "sql/session/session_internal.h"
 #include "sql/system/system.h"
@@ -184,6 +185,7 @@ const struct sql_callbacks session_callbacks = {
     .inner_next = inner_next,
     .inner_close = inner_close,
     .run_script = nested_run_script,
+    .make_partition = ageing_upkeep_make_now,
     .sweep_usage = usage_sweep,
     .recall = recall,
 };

@@ -171,12 +171,17 @@ bool embedded_run(struct sql_txn *txn, bool (*body)(void *ctx, struct sql_error 
     }
 }
 
+void embedded_forbid_restart(struct sql_txn *txn)
+{
+    (void)txn_forbid_restart(txn->data);
+    txn->run->repeatable = false;
+}
+
 bool embedded_define(struct sql_txn *txn, struct bytes text, struct sql_error *err)
 {
     struct sql_session *session = session_of_txn(txn);
     struct source *source = NULL;
-    (void)txn_forbid_restart(txn->data);
-    txn->run->repeatable = false;
+    embedded_forbid_restart(txn);
     bool ok = name_user(session, ANONYMOUS_USER, err) && source_parse(session, text, &source, err);
     for (size_t i = 0; ok && i < source->tree->n_stmts; i++) {
         struct statement *statement = statement_new(source, source->tree->stmts[i]->stmt, NULL, 0, true);

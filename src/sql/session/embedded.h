@@ -51,6 +51,8 @@ void embedded_set_reads(struct sql_txn *txn, enum embedded_reads reads);
 /* Inside a body: runs statements of DDL as part of its transaction. */
 bool embedded_define(struct sql_txn *txn, struct bytes text, struct sql_error *err);
 /* The definitions that the session sees now; what a front end derives from them is valid for this view alone. */
+/* For a body whose work must not begin again at a newer snapshot, unless embedded_run repeats all of it. */
+void embedded_forbid_restart(struct sql_txn *txn);
 struct schema_view *embedded_view(const struct sql_txn *txn);
 
 /* Runs SQL text as one transaction, with its principal's privileges, and drops its results. Not inside a body. */

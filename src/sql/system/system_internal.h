@@ -207,7 +207,7 @@ bool produce_nothing(struct sql_txn *txn, struct arena *arena, struct virtual_ro
     X(12101, nodes) X(12102, tables) X(12103, partitions) X(12104, locks) \
     X(12110, jobs) X(12111, job_attempts) X(12112, job_counters) X(12113, column_cache) X(12120, placements) \
     X(12121, index_placements) X(12130, continuous_views) X(12131, continuous_view_nodes) \
-    X(12140, progress) X(12150, holds) X(12155, sizes) \
+    X(12140, progress) X(12150, holds) X(12155, sizes) X(12156, ageing) \
     X(12170, subscriptions) X(12171, subscribed_tables) X(12190, regions) X(12191, homes)
 /* clang-format on */
 

@@ -42,7 +42,11 @@ struct partitioning {
     size_t partition_count;
     bool by_region;  /* see regional.h */
     uint8_t edition; /* in which the expressions are computed (editions.h) */
+    /* What new partitions get unless they have options of their own. Its home_oid is 0, and so is its group_oid unless they are to
+     * be colocated with a table. */
+    struct placement handed_down;
     /* As a partition. */
+    bool is_automatic;   /* the option partition_every has made it */
     uint32_t parent_oid; /* or 0 */
     struct partition_bound bound;
     int16_t *column_order; /* see partition_columns.h */

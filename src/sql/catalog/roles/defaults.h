@@ -10,8 +10,8 @@
 #include "data/data.h"
 #include "sql/catalog/schema.h"
 
-/* These numbers are stored. The last five are no such lists: see files/outside.c, branch_names.c, past_grants.c,
- * database_comment.c and role_drafts.c. */
+/* These numbers are stored. Only the first three are such lists: see files/outside.c, branch_names.c, past_grants.c,
+ * database_comment.c, role_drafts.c and ageing_report.c. */
 enum default_kind {
     DEFAULT_PRIVILEGES,
     DEFAULT_SETTINGS,
@@ -20,7 +20,10 @@ enum default_kind {
     DEFAULT_BRANCH_NAMES,
     DEFAULT_REVOCATIONS,
     DEFAULT_COMMENT,
-    DEFAULT_ROLE_DRAFT
+    DEFAULT_ROLE_DRAFT,
+    DEFAULT_AGEING_MARK,
+    DEFAULT_AGEING_DELAYS,
+    DEFAULT_CLOCK_LEAP
 };
 
 /* PUBLIC may call a new routine by default, so there an entry for all roles says that it may not. */

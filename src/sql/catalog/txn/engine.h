@@ -103,6 +103,9 @@ struct sql_callbacks {
     /* Runs statements inside the running one, and discards their rows. */
     bool (*run_script)(struct sql_txn *txn, struct bytes text, struct sql_error *err);
 
+    /* session/. Makes the partition of a table with partition_every that holds this key, in a transaction of its own. */
+    bool (*make_partition)(struct sql_txn *txn, uint32_t parent_oid, int64_t key_us, struct sql_error *err);
+
     /* session/. Starts to remove the counts of what was dropped (usage.h). It does not block. */
     void (*sweep_usage)(struct sql_engine *engine);
     /* session/. Takes a question of locks/recall.c to all shards, and appends their answers. False if one was passed, as it is

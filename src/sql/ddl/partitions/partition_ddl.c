@@ -6,8 +6,10 @@
 #include "sql/ddl/partitions/partition_ddl.h"
 
 #include "sql/catalog/indexes/exclusions.h"
+#include "sql/catalog/partitions/ageing.h"
 #include "sql/catalog/partitions/partition_columns.h"
 #include "sql/ddl/indexes/exclusion.h"
+#include "sql/ddl/partitions/ageing_ddl.h"
 #include "sql/ddl/placement/regional_ddl.h"
 #include "sql/ddl/prove.h"
 #include "sql/ddl/rights/owners.h"
@@ -214,13 +216,24 @@ static bool follow_parent(struct ddl *ddl, const struct relation *parent, uint32
     return sql_txn_poll(ddl->txn, ddl->err) && partitions_follow(ddl, oid, true);
 }
 
+/* pg_restore with several jobs may set the options of ageing before it makes the indexes, with ONLY. It knows nothing of the partitions
+ * that were made in between. */
+static bool was_made_during_load(struct ddl *ddl, const struct relation *parent, uint32_t oid)
+{
+    return parent->ageing != NULL && parent->ageing->pause != AGEING_RUNS &&
+           ddl_object(ddl, oid)->partitioning->is_automatic;
+}
+
 bool partitions_follow(struct ddl *ddl, uint32_t oid, bool recurse)
 {
     const struct relation *parent = ddl_object(ddl, oid);
     if (!relation_is_partitioned(parent)) return true;
     if (!check_parent(ddl, parent)) return false;
-    for (size_t i = 0; recurse && i < partition_count(parent); i++)
-        if (!follow_parent(ddl, parent, parent->partitioning->partitions[i])) return false;
+    for (size_t i = 0; i < partition_count(parent); i++) {
+        uint32_t partition = parent->partitioning->partitions[i];
+        if ((recurse || was_made_during_load(ddl, parent, partition)) && !follow_parent(ddl, parent, partition))
+            return false;
+    }
     return true;
 }
 
@@ -321,12 +334,12 @@ bool partition_attach(struct ddl *ddl, uint32_t parent_oid, const PgQuery__Parti
     return attach(ddl, parent_oid, table->oid, command->bound);
 }
 
-bool partition_attach_again(struct ddl *ddl, uint32_t oid, const struct partitioning *had)
+bool partition_attach_as(struct ddl *ddl, uint32_t oid, uint32_t parent_oid, const char *bound)
 {
     PgQuery__ParseResult *parsed;
-    const char *text = arena_printf(ddl->arena, "CREATE TABLE t PARTITION OF p %s", had->bound.shown);
+    const char *text = arena_printf(ddl->arena, "CREATE TABLE t PARTITION OF p %s", bound);
     return sql_parse(bytes_str(text), ddl->arena, &parsed, ddl->err) && partition_follow_triggers(ddl, NULL, oid) &&
-           attach(ddl, had->parent_oid, oid, parsed->stmts[0]->stmt->create_stmt->partbound);
+           attach(ddl, parent_oid, oid, parsed->stmts[0]->stmt->create_stmt->partbound);
 }
 
 static bool remove_from_parent(struct ddl *ddl, const struct relation *table)
@@ -351,6 +364,7 @@ bool partition_detach(struct ddl *ddl, uint32_t parent_oid, const PgQuery__Parti
     struct relation *table = remove_from_parent(ddl, found) ? ddl_edit(ddl, found->oid) : NULL;
     if (table == NULL) return false;
     table->partitioning->parent_oid = 0;
+    table->partitioning->is_automatic = false;
     table->partitioning->bound = (struct partition_bound){0};
     if (!relation_is_partitioned(table)) table->partitioning = NULL;
     return ddl_store(ddl, table) && partition_follow_triggers(ddl, NULL, table->oid);
@@ -374,6 +388,15 @@ bool partition_attach_index(struct ddl *ddl, const PgQuery__RangeVar *of_parent,
             partition_indexes_alike(table, &wanted, above)) ||
            sql_fail(ddl->err, "42P17", "cannot attach index \"%s\" as a partition of index \"%s\"", below->name,
                     above->name);
+}
+
+bool partition_check_options(struct ddl *ddl, PgQuery__Node *const *options, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (!ageing_is_asked(options + i, 1) && (!placement_is_asked(options + i, 1) || home_is_asked(options + i, 1)))
+            return sql_fail(ddl->err, "0A000", "the parameter \"%s\" is not supported on a table with PARTITION BY",
+                            options[i]->def_elem->defname);
+    return true;
 }
 
 bool partition_copy_columns(struct ddl *ddl, struct relation *table, const PgQuery__CreateStmt *node)
@@ -636,7 +659,9 @@ bool partitions_alter(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCm
                check_partitions_not_null(ddl, ddl_object(ddl, oid));
     }
     case COMMAND(AlterConstraint): return alter_all(ddl, oid, command);
-    case COMMAND(SetRelOptions): return sql_unsupported(ddl->err, "this ALTER of a table with PARTITION BY");
+    case COMMAND(SetRelOptions):
+        if (!partition_check_options(ddl, command->def->list->items, command->def->list->n_items)) return false;
+        break;
     default: break;
     }
     return alter_table_command(ddl, table, command, false);

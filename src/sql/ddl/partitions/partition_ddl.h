@@ -21,12 +21,13 @@ bool partition_read_bound(struct ddl *ddl, const struct relation *parent, struct
 struct column *column_copy_from_parent(struct ddl *ddl, struct relation *table, const struct column *from);
 struct constraint *constraint_copy_from_parent(struct ddl *ddl, struct relation *table, const struct constraint *from,
                                                const char *name);
+bool partition_check_options(struct ddl *ddl, PgQuery__Node *const *options, size_t count); /* of a parent */
 bool partition_copy_columns(struct ddl *ddl, struct relation *table,
                             const PgQuery__CreateStmt *node); /* for PARTITION OF */
 bool partition_finish_create(struct ddl *ddl, uint32_t oid, const PgQuery__CreateStmt *node);
 bool partition_attach(struct ddl *ddl, uint32_t parent_oid, const PgQuery__PartitionCmd *command);
-/* For a table that stands alone, and was a partition of a parent that exists. */
-bool partition_attach_again(struct ddl *ddl, uint32_t oid, const struct partitioning *had);
+/* For a table that stands alone. `bound` is as in partition_bound.shown. */
+bool partition_attach_as(struct ddl *ddl, uint32_t oid, uint32_t parent_oid, const char *bound);
 bool partition_detach(struct ddl *ddl, uint32_t parent_oid, const PgQuery__PartitionCmd *command);
 bool partition_attach_index(struct ddl *ddl, const PgQuery__RangeVar *of_parent, const PgQuery__RangeVar *of_partition);
 

@@ -2,12 +2,15 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
+#include "router/gate/gate.h"
 #include "scalar/value/array.h"
+#include "sql/catalog/partitions/partitions.h"
 #include "sql/catalog/placement/placement.h"
 #include "sql/catalog/placement/regional.h"
 #include "sql/catalog/placement/table_group.h"
 #include "sql/ddl/ddl_internal.h"
 #include "sql/ddl/indexes/index_method.h"
+#include "sql/ddl/partitions/ageing_ddl.h"
 #include "sql/ddl/placement/regional_ddl.h"
 #include "sql/ddl/prove.h"
 #include "sql/ddl/rights/owners.h"
@@ -37,7 +40,7 @@ bool placement_is_asked(PgQuery__Node *const *options, size_t count)
 bool ddl_check_table_options(struct ddl *ddl, PgQuery__Node *const *options, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        if (!placement_is_asked(options + i, 1) && !ddl_check_storage_options(ddl, options + i, 1)) return false;
+        if (!placement_is_asked(options + i, 1) && !ageing_is_asked(options + i, 1) && !ddl_check_storage_options(ddl, options + i, 1)) return false;
     return true;
 }
 
@@ -113,7 +116,8 @@ static bool check_collation(struct ddl *ddl, const struct relation *table, const
 
 bool placement_check(struct ddl *ddl, const struct relation *table)
 {
-    const struct placement *placement = &table->placement;
+    bool hands_down = relation_is_partitioned(table) && table->placement.kind == PLACED_IN_DATABASE;
+    const struct placement *placement = hands_down ? &table->partitioning->handed_down : &table->placement;
     const struct index *primary = relation_primary(table);
     for (size_t i = 0; i < placement->key_count; i++) {
         int column = relation_column_by_number(table, placement->key_numbers[i]);
@@ -261,14 +265,8 @@ static bool place_at_home(struct ddl *ddl, struct relation *table, PgQuery__Node
     return create_home(ddl, table, texts, home_oid);
 }
 
-static bool place(struct ddl *ddl, struct relation *table, PgQuery__Node *const *options, size_t count,
-                  uint32_t home_oid)
+static bool read_texts(struct ddl *ddl, PgQuery__Node *const *options, size_t count, const char **texts)
 {
-    _Static_assert(PLACEMENT_ALL_NODES == TABLE_ON_ALL_NODES, "it is passed on as it is");
-    const char *texts[OPTION_COUNT] = {0};
-    if (table->temporary) return sql_unsupported(ddl->err, "partitioning or replicating a temporary table");
-    if (home_is_asked(options, count) || table_has_home(table))
-        return place_at_home(ddl, table, options, count, home_oid);
     for (size_t i = 0; i < count; i++) {
         const PgQuery__DefElem *given = options[i]->def_elem;
         enum option option = option_named(given->defname);
@@ -278,6 +276,18 @@ static bool place(struct ddl *ddl, struct relation *table, PgQuery__Node *const 
         texts[option] = option_text(given, ddl->arena);
         if (texts[option] == NULL) return sql_fail(ddl->err, "22023", "parameter \"%s\" needs a value", given->defname);
     }
+    return true;
+}
+
+static bool place(struct ddl *ddl, struct relation *table, PgQuery__Node *const *options, size_t count,
+                  uint32_t home_oid)
+{
+    _Static_assert(PLACEMENT_ALL_NODES == TABLE_ON_ALL_NODES, "it is passed on as it is");
+    const char *texts[OPTION_COUNT] = {0};
+    if (table->temporary) return sql_unsupported(ddl->err, "partitioning or replicating a temporary table");
+    if (home_is_asked(options, count) || table_has_home(table))
+        return place_at_home(ddl, table, options, count, home_oid);
+    if (!read_texts(ddl, options, count, texts)) return false;
     if (!read_options(ddl, table, texts, home_oid) || !create_home(ddl, table, texts, home_oid)) return false;
     group_localize_indexes(table);
     return true;
@@ -304,6 +314,76 @@ bool placement_change(struct ddl *ddl, struct relation *table, PgQuery__Node *co
 {
     uint32_t home_oid;
     return catalog_new_oid(ddl->txn, &home_oid, ddl->err) && place(ddl, table, options, count, home_oid);
+}
+
+/* ---- tables with PARTITION BY ---- */
+
+/* The options are read as if the parent itself were to be placed, so its keys are checked against them. */
+bool placement_hand_down(struct ddl *ddl, struct relation *parent, PgQuery__Node *const *options, size_t count,
+                         bool resets)
+{
+    struct placement *placement = &parent->placement, *handed_down = &parent->partitioning->handed_down;
+    const char *texts[OPTION_COUNT] = {0};
+    struct buf borders = {0};
+    struct error cause;
+    if (!ddl_check_administrator(ddl)) return false;
+    if (resets) {
+        *handed_down = (struct placement){0};
+        return repartition_check_reset(ddl, options, count);
+    }
+    if (parent->temporary) return sql_unsupported(ddl->err, "partitioning or replicating a temporary table");
+    if (gate_require_version(data_gate(data_of(ddl->txn->data)), FEATURE_AGEING, "options that partitions inherit",
+                             &cause) != ST_OK)
+        return sql_fail(ddl->err, "0A000", "%s", cause.text);
+    *placement = *handed_down;
+    bool ok = read_texts(ddl, options, count, texts) && read_options(ddl, parent, texts, parent->oid) &&
+              (placement->kind != PLACED_BY_RANGE || range_borders(ddl, parent, texts, &borders));
+    buf_deinit(&borders);
+    *handed_down = *placement;
+    *placement = (struct placement){0};
+    handed_down->home_oid = 0;
+    if (texts[COLOCATE_WITH] == NULL) handed_down->group_oid = 0;
+    return ok;
+}
+
+static bool is_laid_out_as(const struct placement *a, const struct placement *b)
+{
+    return a->kind == b->kind && a->key_count == b->key_count && a->partitions == b->partitions &&
+           a->replicas == b->replicas && (a->member_id != 0) == (b->member_id != 0);
+}
+
+/* The table that a new partition is colocated with, or NULL. With partitioning = 'group', the partitions are one group. */
+static const struct relation *find_neighbour(struct ddl *ddl, const struct relation *parent)
+{
+    const struct placement *wanted = &parent->partitioning->handed_down;
+    const struct relation *table;
+    for (uint32_t after = 0; (wanted->group_oid != 0 || wanted->member_id != 0) &&
+                             (table = schema_next_linked(&ddl->txn->names, link_of_id(LINK_PLACED, 0), &after)) != NULL;)
+        if (is_laid_out_as(&table->placement, wanted) &&
+            (wanted->group_oid != 0 ? table->placement.group_oid == wanted->group_oid
+                                    : partition_parent_oid(table) == parent->oid))
+            return table;
+    return NULL;
+}
+
+bool placement_inherit(struct ddl *ddl, uint32_t partition_oid)
+{
+    const struct relation *current = ddl_object(ddl, partition_oid), *parent = partition_parent(&ddl->txn->names, current);
+    if (parent == NULL || parent->partitioning->handed_down.kind == PLACED_IN_DATABASE) return placement_check(ddl, current);
+    struct relation *table = ddl_edit(ddl, partition_oid);
+    if (table == NULL) return false;
+    struct placement inherited = parent->partitioning->handed_down;
+    inherited.split_at = object_text(table, inherited.split_at);
+    inherited.key_numbers = ARENA_ARRAY(object_arena(table), int16_t, inherited.key_count + 1);
+    for (size_t i = 0; i < inherited.key_count; i++) {
+        int column = relation_column_by_number(parent, parent->partitioning->handed_down.key_numbers[i]);
+        ASSERT(column >= 0); /* placement_check keeps it */
+        inherited.key_numbers[i] = table->columns[relation_find_column(table, parent->columns[column].name)].number;
+    }
+    *(relation_is_partitioned(table) ? &table->partitioning->handed_down : &table->placement) = inherited;
+    if (!placement_check(ddl, table) || !placement_renew(ddl, table, find_neighbour(ddl, parent))) return false;
+    group_localize_indexes(table);
+    return ddl_store(ddl, table);
 }
 
 /* ---- indexes ---- */

@@ -31,7 +31,7 @@ struct repartition {
 };
 
 /* CQL and DynamoDB read their tables by a prefix of the primary key. */
-static bool serves_another_protocol(struct ddl *ddl, const struct relation *table)
+bool table_serves_another_protocol(struct ddl *ddl, const struct relation *table)
 {
     const char *suffix = strchr(table->name, '$');
     return (suffix != NULL && strcmp(suffix, CQL_ROWS_SUFFIX) == 0) ||
@@ -41,7 +41,7 @@ static bool serves_another_protocol(struct ddl *ddl, const struct relation *tabl
 bool repartition_check_movable(struct ddl *ddl, const struct relation *table)
 {
     if (table->view_sql != NULL) return sql_unsupported(ddl->err, "changing the partitioning of a materialized view");
-    if (serves_another_protocol(ddl, table))
+    if (table_serves_another_protocol(ddl, table))
         return sql_unsupported(ddl->err, "changing the partitioning of a CQL or DynamoDB table");
     for (size_t i = 0; i < table->index_count; i++) {
         if (table->indexes[i].valid) continue;
@@ -151,10 +151,10 @@ static bool move_online(struct ddl *ddl, struct repartition *change)
     return false;
 }
 
-static bool check_reset(struct ddl *ddl, const PgQuery__List *options)
+bool repartition_check_reset(struct ddl *ddl, PgQuery__Node *const *options, size_t count)
 {
-    for (size_t i = 0; i < options->n_items; i++)
-        if (strcmp(options->items[i]->def_elem->defname, "partitioning") == 0) return true;
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(options[i]->def_elem->defname, "partitioning") == 0) return true;
     sql_error_set(ddl->err, "0A000", "resetting a single option of a table's partitioning is not supported");
     return sql_hint(ddl->err, "SET the option, or use RESET (partitioning) to remove them all.");
 }
@@ -163,7 +163,7 @@ bool repartition_table(struct ddl *ddl, const struct relation *found, const PgQu
                        bool is_whole_statement)
 {
     struct repartition change = {found->oid, options, resets};
-    if (!ddl_check_administrator(ddl) || (resets && !check_reset(ddl, options))) return false;
+    if (!ddl_check_administrator(ddl) || (resets && !repartition_check_reset(ddl, options->items, options->n_items))) return false;
     if (resets && found->placement.kind == PLACED_IN_DATABASE && found->move.storage_id == 0) return true;
     if (is_whole_statement && ddl->txn->run->alone) return move_online(ddl, &change);
     struct relation *table = ddl_edit(ddl, found->oid);

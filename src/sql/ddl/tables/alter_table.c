@@ -6,6 +6,7 @@
 #include "sql/ddl/ddl_internal.h"
 #include "sql/ddl/indexes/index_functions.h"
 #include "sql/ddl/indexes/index_method.h"
+#include "sql/ddl/partitions/ageing_ddl.h"
 #include "sql/ddl/partitions/concurrent_detach.h"
 #include "sql/ddl/partitions/partition_ddl.h"
 #include "sql/ddl/prove.h"
@@ -204,6 +205,18 @@ static bool keep_options(struct ddl *ddl, uint32_t oid, const PgQuery__List *opt
            ddl_store(ddl, table);
 }
 
+static bool change_placement(struct ddl *ddl, uint32_t oid, const PgQuery__List *options, bool resets, bool is_only)
+{
+    const struct relation *found = ddl_object(ddl, oid);
+    if (!relation_is_partitioned(found) || table_is_by_region(found))
+        return repartition_table(ddl, found, options, resets, is_only);
+    struct relation *parent = ddl_edit(ddl, oid);
+    if (partition_count(found) != 0)
+        sql_txn_notice(ddl->txn, "NOTICE", "00000", "the existing partitions of \"%s\" stay as they are", found->name);
+    return parent != NULL && placement_hand_down(ddl, parent, options->items, options->n_items, resets) &&
+           ddl_store(ddl, parent);
+}
+
 static bool set_options(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCmd *command, bool is_only)
 {
     const PgQuery__List *options = command->def->list;
@@ -219,7 +232,8 @@ static bool set_options(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTable
     }
     return ddl_check_table_options(ddl, options->items, options->n_items) && keep_options(ddl, oid, options, resets) &&
            table_apply_cache_option(ddl, oid, options->items, options->n_items, resets) &&
-           (!places || repartition_table(ddl, ddl_object(ddl, oid), options, resets, is_only));
+           (!places || change_placement(ddl, oid, options, resets, is_only)) &&
+           ageing_apply_options(ddl, oid, options->items, options->n_items, resets);
 }
 
 static bool change_parents(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCmd *command)

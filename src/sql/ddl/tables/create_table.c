@@ -405,9 +405,9 @@ bool create_table(struct ddl *ddl, const PgQuery__CreateStmt *node)
             return false;
     bool by_region = regions_are_asked(node->options, node->n_options);
     if (by_region && !regions_begin_table(ddl, table, node)) return false;
-    if (!by_region && node->partspec != NULL && node->n_options > 0)
-        return sql_unsupported(ddl->err, "WITH on a table with PARTITION BY");
-    if (!by_region && node->partspec != NULL && !partition_read_key(ddl, table, node->partspec)) return false;
+    if (!by_region && node->partspec != NULL &&
+        !(partition_check_options(ddl, node->options, node->n_options) && partition_read_key(ddl, table, node->partspec)))
+        return false;
     if (!ddl_store(ddl, table)) return false;
     for (size_t i = 0; i < node->n_table_elts; i++)
         if (NODE_IS(node->table_elts[i], TABLE_LIKE_CLAUSE) &&
@@ -417,9 +417,12 @@ bool create_table(struct ddl *ddl, const PgQuery__CreateStmt *node)
         !inheritance_finish_create(ddl, table->oid) || !partition_finish_create(ddl, table->oid, node))
         return false;
     if (by_region) return regions_finish_table(ddl, table->oid, node);
-    if (!placement_is_asked(node->options, node->n_options)) return placement_check(ddl, ddl_object(ddl, table->oid));
+    if (!placement_is_asked(node->options, node->n_options)) return placement_inherit(ddl, table->oid);
     table = ddl_edit(ddl, table->oid);
-    return table != NULL && placement_apply(ddl, table, node->options, node->n_options) && ddl_store(ddl, table);
+    return table != NULL &&
+           (node->partspec != NULL ? placement_hand_down(ddl, table, node->options, node->n_options, false)
+                                   : placement_apply(ddl, table, node->options, node->n_options)) &&
+           ddl_store(ddl, table);
 }
 
 bool table_fill(struct ddl *ddl, const struct relation *table, struct inner_query *query, double estimated_rows,

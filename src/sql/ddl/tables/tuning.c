@@ -3,6 +3,7 @@
 #include "sql/ddl/tables/tuning.h"
 
 #include "sql/catalog/partitions/partitions.h"
+#include "sql/ddl/partitions/ageing_ddl.h"
 #include "sql/ddl/rights/owners.h"
 
 #define COMMAND(kind) PG_QUERY__ALTER_TABLE_TYPE__AT_##kind
@@ -36,7 +37,7 @@ bool tuning_has_options(PgQuery__Node *const *options, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         const PgQuery__DefElem *option = options[i]->def_elem;
-        if (*option->defnamespace == 0 && !placement_is_asked(options + i, 1) &&
+        if (*option->defnamespace == 0 && !placement_is_asked(options + i, 1) && !ageing_is_asked(options + i, 1) &&
             strcmp(option->defname, "cache") != 0 && strcmp(option->defname, "oids") != 0)
             return true;
     }

@@ -17,6 +17,7 @@
 #include "sql/catalog/placement/table_group.h"
 #include "sql/catalog/roles/row_security.h"
 #include "sql/ddl/indexes/index_method.h"
+#include "sql/ddl/partitions/ageing_ddl.h"
 #include "sql/ddl/partitions/partition_ddl.h"
 #include "sql/ddl/prove.h"
 #include "sql/ddl/tables/inheritance_ddl.h"
@@ -426,7 +427,9 @@ static bool undo_drop(struct undo *undo, const struct relation *then)
                         parent->name);
     return each_table(undo, then, define_again) && check_meanings(undo) && each_table(undo, then, copy_rows) &&
            each_table(undo, then, cache_again) && each_table(undo, then, inherit_again) &&
-           (parent == NULL || partition_attach_again(ddl, then->oid, then->partitioning)) && undo_cascade(undo);
+           (parent == NULL || (partition_attach_as(ddl, then->oid, parent->oid, then->partitioning->bound.shown) &&
+                               ageing_spare_partition(ddl, then->oid))) &&
+           undo_cascade(undo);
 }
 
 /* ---- TRUNCATE ---- */

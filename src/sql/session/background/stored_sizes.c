@@ -10,6 +10,7 @@
 #include "rowset/estimate.h"
 #include "sql/catalog/databases/database_registry.h"
 #include "sql/catalog/objects/routine.h"
+#include "sql/catalog/partitions/ageing.h"
 #include "sql/catalog/partitions/partitions.h"
 #include "sql/session/background/background_reader.h"
 #include "sql/storage/large_objects.h"
@@ -50,6 +51,19 @@ static void charge(struct visit *visit, struct storage_account *account, struct 
     stored_objects_add(account->objects, object);
 }
 
+/* By the table's own options, and by those of the tables above it. */
+static void note_ageing(struct visit *visit, const struct relation *table, struct stored_object *object)
+{
+    for (const struct relation *below = NULL; table != NULL; below = table, table = partition_parent(&visit->txn->names, table)) {
+        if (table->ageing == NULL) continue;
+        int64_t drop_us = below != NULL ? ageing_drop_time(table, below) : TIMESTAMP_INFINITY;
+        if (drop_us != TIMESTAMP_INFINITY) object->ageing.drop_ms = (uint64_t)MAX(drop_us / 1000 + SQL_EPOCH_UNIX_US / 1000, 1);
+        if (table->ageing->ttl_number != 0)
+            object->ageing.column = table->columns[relation_column_by_number(table, table->ageing->ttl_number)].name;
+        object->ageing.is_paused |= ageing_pause_of(visit->txn, table) != AGEING_RUNS;
+    }
+}
+
 /* The index, or with NULL the rows. Each is measured once for all accounts. */
 static bool charge_part(struct visit *visit, struct storage_account *account, const struct relation *table,
                         const struct index *index)
@@ -64,6 +78,7 @@ static bool charge_part(struct visit *visit, struct storage_account *account, co
     struct stored_object object = {index != NULL ? STORED_INDEX : STORED_TABLE, *bytes};
     if (account->objects != NULL) object.name = qualified(visit, table, index != NULL ? index->name : table->name);
     if (account->objects != NULL && index != NULL) object.part_of = qualified(visit, table, table->name);
+    if (account->objects != NULL && index == NULL) note_ageing(visit, table, &object);
     charge(visit, account, object);
     return true;
 }

@@ -4,6 +4,7 @@
 
 #include "scalar/expr/builder.h"
 #include "sql/bind/print/print.h"
+#include "sql/catalog/partitions/ageing.h"
 #include "sql/catalog/partitions/partition_columns.h"
 #include "sql/catalog/placement/regional.h"
 #include "sql/catalog/roles/privileges.h"
@@ -96,16 +97,55 @@ static bool fail_no_partition(struct sql_txn *txn, const struct relation *parent
     return blame_constraint(txn, parent, NULL, err);
 }
 
+/* The partitions of such a table come and go while a statement runs, so its rows are routed by the newest list. */
+static const struct relation *with_newest_partitions(struct sql_txn *txn, const struct relation *parent)
+{
+    const struct relation *newest = table_makes_partitions(parent) ? schema_object(&txn->names, parent->oid) : NULL;
+    return newest != NULL && table_makes_partitions(newest) && newest->column_count == parent->column_count &&
+                   partition_key_column(newest, 0) == partition_key_column(parent, 0)
+               ? newest
+               : parent;
+}
+
+/* Another transaction would wait for this one's own locks. */
+static const char *own_obstacle(const struct sql_txn *txn, const struct relation *parent)
+{
+    if (parent != schema_view_object(txn->catalog.base, parent->oid))
+        return "No partition is made for a row in a transaction that has changed the table's definition.";
+    return parent->followed ? "No partition is made for a row while a continuous view or a job follows the table." : NULL;
+}
+
+/* Has the row's partition made, and leaves *out NULL if it may not be. *out_refusal may then say why. */
+static bool make_partition(struct sql_txn *txn, const struct relation *parent, const struct value *row,
+                           struct buf *scratch, const struct relation **out, const char **out_refusal,
+                           struct sql_error *err)
+{
+    struct value value = row[partition_key_column(parent, 0)];
+    if (value.null) return true;
+    int64_t key = key_of_value(partition_key_type(parent, 0), value);
+    if (!catalog_refresh(txn, err)) return false;
+    parent = with_newest_partitions(txn, parent);
+    if ((*out = partition_for_row(&txn->names, parent, row, scratch)) != NULL ||
+        (*out_refusal = ageing_refusal(txn, parent, key)) != NULL || (*out_refusal = own_obstacle(txn, parent)) != NULL)
+        return true;
+    if (!txn->engine->callbacks->make_partition(txn, parent->oid, key, err) || !catalog_refresh(txn, err)) return false;
+    *out = partition_for_row(&txn->names, with_newest_partitions(txn, parent), row, scratch);
+    return true;
+}
+
 bool partition_route(struct sql_txn *txn, const struct relation *table, const struct value *row, struct buf *scratch,
                      const struct relation **out, struct sql_error *err)
 {
     for (*out = table; relation_is_partitioned(*out);) {
-        const struct relation *parent = *out;
+        const struct relation *parent = with_newest_partitions(txn, *out);
         const struct value *keyed;
+        const char *refusal = NULL;
         struct arena arena = {0};
         bool ok = with_key_values(txn, parent, row, &arena, &keyed, err);
         if (ok) *out = partition_for_row(&txn->names, parent, keyed, scratch);
-        if (*out == NULL) fail_no_partition(txn, parent, keyed, &arena, err);
+        if (*out == NULL && table_makes_partitions(parent)) ok = make_partition(txn, parent, keyed, scratch, out, &refusal, err);
+        if (ok && *out == NULL) fail_no_partition(txn, parent, keyed, &arena, err);
+        if (refusal != NULL) sql_hint(err, "%s", refusal);
         arena_deinit(&arena);
         if (!ok || *out == NULL) return false;
     }

@@ -1,10 +1,17 @@
 /* placements.c - how tables are partitioned and replicated, in cairn.placements and cairn.index_placements.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/catalog/partitions/partitions.h"
 #include "sql/catalog/placement/placement.h"
 #include "sql/catalog/placement/regional.h"
 #include "sql/catalog/placement/table_group.h"
 #include "sql/catalog/txn/txn.h"
 #include "sql/system/system_internal.h"
+
+/* Of a table with PARTITION BY, that which its new partitions get. */
+static const struct placement *shown_placement(const struct relation *table)
+{
+    return relation_is_partitioned(table) ? &table->partitioning->handed_down : &table->placement;
+}
 
 static const char *kind_name(const struct placement *placement)
 {
@@ -32,7 +39,7 @@ static void add_locality(struct arena *arena, const struct relation *table, stru
 
 static struct value *key_names(struct system_scan *scan, const struct relation *table)
 {
-    const struct placement *placement = &table->placement;
+    const struct placement *placement = shown_placement(table);
     struct value *names = ARENA_ARRAY(scan->context.arena, struct value, placement->key_count);
     for (size_t i = 0; i < placement->key_count; i++)
         names[i] = value_string(table->columns[relation_column_by_number(table, placement->key_numbers[i])].name);
@@ -43,7 +50,7 @@ static struct value *key_names(struct system_scan *scan, const struct relation *
 static const char *key_text(struct system_scan *scan, const struct relation *table)
 {
     struct value array;
-    scan->failed |= !array_make(&scan->context, TYPE_TEXT, key_names(scan, table), table->placement.key_count, &array);
+    scan->failed |= !array_make(&scan->context, TYPE_TEXT, key_names(scan, table), shown_placement(table)->key_count, &array);
     const char *text = scan->failed ? "{}" : value_describe(&scan->context, TYPE_TEXT_ARRAY, array);
     return arena_string(scan->context.arena, bytes_of(text + 1, strlen(text) - 2));
 }
@@ -56,6 +63,7 @@ static const char *replicas_text(struct system_scan *scan, const struct placemen
 
 static uint32_t rank_in_group(const struct relation *table)
 {
+    if (relation_is_partitioned(table)) return UINT32_MAX;
     if (table_is_in_group(table)) return table->placement.member_id;
     return table->placement.home_oid == table->placement.group_oid ? 0 : table->oid;
 }
@@ -64,8 +72,8 @@ static uint32_t rank_in_group(const struct relation *table)
 static const char *base_name(struct system_scan *scan, const struct relation *table)
 {
     const struct relation *base = table;
-    uint32_t group_oid = table->placement.group_oid;
-    for (size_t o = 0; o < scan->object_count; o++)
+    uint32_t group_oid = shown_placement(table)->group_oid;
+    for (size_t o = 0; group_oid != 0 && o < scan->object_count; o++)
         if (scan->objects[o]->placement.group_oid == group_oid && rank_in_group(scan->objects[o]) < rank_in_group(base))
             base = scan->objects[o];
     if (base == table) return NULL;
@@ -91,7 +99,7 @@ void row_placement_options(struct system_scan *scan, const struct relation *tabl
 
 static void row_options(struct system_scan *scan, const struct relation *table)
 {
-    const struct placement *placement = &table->placement;
+    const struct placement *placement = shown_placement(table);
     struct arena *arena = scan->context.arena;
     if (table_has_home(table)) {
         struct value *locality = NULL;
@@ -120,10 +128,10 @@ bool cluster_placements_rows(struct system_scan *scan)
     struct sql_txn *txn = scan->txn;
     for (size_t o = 0; o < scan->object_count; o++) {
         const struct relation *table = scan->objects[o];
-        const struct placement *placement = &table->placement;
-        uint32_t rows_table;
+        const struct placement *placement = shown_placement(table);
+        uint32_t rows_table = 0;
         if (placement->kind == PLACED_IN_DATABASE) continue;
-        enum status st = placement_find(txn->side, txn->database, placement, &rows_table, &txn->data_error);
+        enum status st = relation_is_partitioned(table) ? ST_OK : placement_find(txn->side, txn->database, placement, &rows_table, &txn->data_error);
         if (st == ST_NOT_FOUND) continue; /* it has just been dropped, or was left out of a restore */
         if (!sql_txn_ok(txn, st, scan->context.error)) return false;
         row_begin(scan);
@@ -133,7 +141,7 @@ bool cluster_placements_rows(struct system_scan *scan)
         row_array(scan, "key", key_names(scan, table), placement->key_count);
         row_text(scan, "colocated_with", base_name(scan, table));
         row_text(scan, "replicas", replicas_text(scan, placement));
-        row_text(scan, "table_name", cluster_table_name(scan, rows_table));
+        if (rows_table != 0) row_text(scan, "table_name", cluster_table_name(scan, rows_table));
         row_options(scan, table);
         row_end(scan);
     }

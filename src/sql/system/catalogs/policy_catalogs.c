@@ -5,8 +5,10 @@
 #include "sql/catalog/roles/role_references.h"
 
 #include "scalar/func/support.h"
+#include "scalar/value/array.h"
 #include "sql/bind/modify/updatable.h"
 #include "sql/bind/print/print.h"
+#include "sql/catalog/partitions/ageing.h"
 #include "sql/catalog/roles/privileges.h"
 #include "sql/catalog/txn/txn.h"
 
@@ -69,10 +71,41 @@ static bool add_policy(struct system_scan *scan, const struct relation *object)
     return true;
 }
 
+/* See ddl/partitions/ageing_ddl.h. */
+static bool add_ageing_policy(struct system_scan *scan, const struct relation *table)
+{
+    const char *texts[AGEING_OPTIONS_MAX];
+    struct value options[AGEING_OPTIONS_MAX], list;
+    struct buf condition = {0};
+    size_t count = ageing_list_options(table, scan->context.arena, texts);
+    for (size_t i = 0; i < count; i++) options[i] = value_string(texts[i]);
+    if (!array_make(&scan->context, TYPE_TEXT, options, count, &list)) return false;
+    struct buf text = {0};
+    bool ok = value_to_text(&scan->context, TYPE_TEXT_ARRAY, list, &text);
+    buf_put_u8(&condition, '(');
+    sql_quote_literal(buf_view(&text), &condition);
+    buf_put_text(&condition, "::text[] IS NOT NULL)");
+    row_begin(scan);
+    row_int(scan, "oid", table->ageing->policy_oid);
+    row_text(scan, "polname", AGEING_POLICY_NAME);
+    row_int(scan, "polrelid", table->oid);
+    row_char(scan, "polcmd", POLICY_ALL);
+    row_array(scan, "polroles", (struct value[]){value_int(0)}, 1);
+    row_text(scan, "polqual", arena_string(scan->context.arena, buf_view(&condition)));
+    if (ok) row_end(scan);
+    buf_deinit(&text);
+    buf_deinit(&condition);
+    return ok;
+}
+
 bool pg_policy_rows(struct system_scan *scan)
 {
-    for (size_t o = 0; o < scan->object_count; o++)
-        if (scan->objects[o]->kind == OBJECT_POLICY && !add_policy(scan, scan->objects[o])) return false;
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        if ((object->kind == OBJECT_POLICY && !add_policy(scan, object)) ||
+            (object->ageing != NULL && !add_ageing_policy(scan, object)))
+            return false;
+    }
     return !scan->failed;
 }
 
