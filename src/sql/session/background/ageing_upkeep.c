@@ -35,7 +35,7 @@
 #define LOCK_TIMEOUT     "200ms"
 #define STEP_TIMEOUT     "60s"
 
-enum { BUSY_REST_FACTOR = 24 };
+enum { BUSY_REST_FACTOR = 24, UNKNOWN_OUTCOMES_MAX = 3 };
 
 struct marked_database {
     uint32_t oid;
@@ -48,6 +48,8 @@ struct upkeep {
     struct sweep sweep;
     struct buf databases; /* struct marked_database */
     uint64_t discovery_due_ns;
+    bool has_led;         /* when it last woke */
+    bool is_report_empty; /* as far as this node has led since it has looked */
     struct map cursors; /* struct expiry_cursor, of the targets that have due rows left */
     struct map turns;   /* by database and table: with which of its targets the table's next turn begins */
     uint64_t unrested_ns;
@@ -68,11 +70,13 @@ struct upkeep {
 
 /* ---- sessions ---- */
 
-static bool open_session(struct sql_session *session, const char *database, struct sql_error *err)
+/* The name may have passed to another database. */
+static bool open_session(struct sql_session *session, uint32_t oid, const char *database, struct sql_error *err)
 {
     return job_session_for_upkeep(session, err) && sql_session_configure(session, "lock_timeout", LOCK_TIMEOUT, err) &&
            sql_session_configure(session, "statement_timeout", STEP_TIMEOUT, err) &&
-           job_session_start(session, database, err);
+           job_session_start(session, database, err) &&
+           (sql_session_txn(session)->database->oid == oid || sql_fail(err, "3D000", "the database has been renamed"));
 }
 
 struct partition_step {
@@ -105,13 +109,15 @@ bool ageing_upkeep_make_now(struct sql_txn *txn, uint32_t parent_oid, int64_t ke
     struct sql_error cause = {0};
     data_cancel_with(step.txn->data, txn->data);
     data_cancel_with(step.txn->side, txn->data);
-    bool ok = open_session(session, sql_txn_database(txn), &cause);
-    while (ok && !embedded_run(step.txn, make_partition, &step, &cause))
-        ok = sql_error_class(&cause) == ERROR_OUTCOME_UNKNOWN ||
-             (strcmp(cause.sqlstate, "55P03") == 0 && sql_txn_clock_ns(txn) < until_ns);
+    bool ok = open_session(session, txn->database->oid, sql_txn_database(txn), &cause);
+    for (unsigned unknown = 0; ok && !embedded_run(step.txn, make_partition, &step, &cause);)
+        ok = sql_error_class(&cause) == ERROR_OUTCOME_UNKNOWN
+                 ? ++unknown < UNKNOWN_OUTCOMES_MAX
+                 : strcmp(cause.sqlstate, "55P03") == 0 && sql_txn_clock_ns(txn) < until_ns;
+    const char *sqlstate = sql_error_class(&cause) == ERROR_OUTCOME_UNKNOWN ? "57P03" : cause.sqlstate;
     sql_session_free(session);
     return sql_txn_poll(txn, err) &&
-           (ok || sql_fail(err, cause.sqlstate, "the row's partition could not be made: %s", cause.message));
+           (ok || sql_fail(err, sqlstate, "the row's partition could not be made: %s", cause.message));
 }
 
 /* ---- the clock ---- */
@@ -343,7 +349,7 @@ static void keep_database(struct upkeep *u)
     struct sql_error err = {0};
     const struct relation *table;
     u->txn = sql_session_txn(session);
-    bool ok = open_session(session, u->database->name, &err) && u->txn->database->oid == u->database->oid &&
+    bool ok = open_session(session, u->database->oid, u->database->name, &err) &&
               embedded_run(u->txn, refresh, u->txn, &err);
     for (uint32_t after = 0; ok && (table = schema_next_linked(&u->txn->names, link_of_id(LINK_AGEING, 0), &after)) != NULL;)
         keep_table(u, table->oid);
@@ -421,11 +427,14 @@ static bool run_pass(void *ctx, uint64_t now_ms)
 {
     struct upkeep *u = ctx;
     struct error err;
-    bool discovers = env_now_ns(u->engine->env) >= u->discovery_due_ns;
-    if (discovers) discover_databases(u);
+    u->has_led = true;
+    if (env_now_ns(u->engine->env) >= u->discovery_due_ns) discover_databases(u);
     /* The report may name a database that has been dropped. */
-    if ((discovers || u->databases.n != 0) && ageing_report_read(u->sweep.session, &u->arena, &u->stored, &err) == ST_OK)
+    if ((!u->is_report_empty || u->databases.n != 0) &&
+        ageing_report_read(u->sweep.session, &u->arena, &u->stored, &err) == ST_OK) {
         keep_databases(u);
+        u->is_report_empty = u->stored.delay_count + u->report.delay_count == 0;
+    }
     u->stored = (struct ageing_report){0};
     arena_reset(&u->arena);
     return false;
@@ -439,7 +448,8 @@ static void run(void *engine)
     data_set_frees_space(u.sweep.session, true);
     while (data_sleep(u.sweep.session, u.sweep.is_behind ? NS_PER_MS : sweeper_period_ns(u.data, PERIOD_NS), &stopping) ==
            ST_OK) {
-        u.sweep.is_behind = false;
+        u.is_report_empty &= u.has_led;
+        u.sweep.is_behind = u.has_led = false;
         watch_clock(&u);
         if (!gate_has_feature(data_gate(u.data), FEATURE_AGEING) || !database_find_default(u.data, &u.sweep.table)) continue;
         if (u.clock.seen.size_us != 0 && !u.clock.is_stored && may_go_on(&u)) store_leap(&u);

@@ -1,0 +1,108 @@
+#!/usr/bin/python3
+"""Partitions of two seconds come and go on three nodes, under inserts, kills and jumps of the clock.
+
+The second argument is the number of periods; 1000 take over half an hour. sim/scenario/ageing_test.c runs as many."""
+# test-build: release faults_preload
+# test-retry: no, it checks that no young row goes
+# SPDX-License-Identifier: Apache-2.0
+import itertools
+import struct
+import sys
+import threading
+import time
+
+import psycopg2
+from cluster import PATIENT, Cluster, wait_until
+
+PERIOD_S, KEEP_S, FAULT_EVERY = 2, 10, 8
+PERIODS = int(sys.argv[2]) if len(sys.argv) > 2 else 64
+
+
+def session(node):
+    connection = psycopg2.connect(host=node.host, port=node.port, user="cairn", dbname="cairn")
+    connection.autocommit = True
+
+    def run(statement):
+        cursor = connection.cursor()
+        cursor.execute(statement)
+        return cursor.fetchone()[0] if cursor.description else None
+    return run
+
+
+def insert(node, sent, is_over):
+    """Any error fails the test, as this node is never killed."""
+    run = session(node)
+    while not is_over.wait(0.02):
+        began = time.monotonic()
+        run(f"INSERT INTO events VALUES ({len(sent)}, now())")
+        sent.append(began)
+
+
+def check_young_rows(run, sent):
+    """By this machine's monotonic clock."""
+    count = len(sent)
+    oldest = run(f"SELECT coalesce(max(id), -1) FROM generate_series({max(count - 1000, 0)}, {count - 1}) id "
+                 "WHERE id NOT IN (SELECT id FROM events)")
+    assert oldest < 0 or time.monotonic() - sent[oldest] > KEEP_S - 0.1, f"row {oldest} has gone early"
+
+
+def main():
+    cluster = Cluster(sys.argv[1], nodes=3, options=[*PATIENT, "--undo-retention", "5s", "--snapshot-history", "5s"])
+    offsets = {}
+
+    def set_clock(path, offset_s):
+        offsets[path] = offset_s
+        with open(path, "r+b" if path.exists() else "wb") as file:
+            file.write(struct.pack("qq", 0, offset_s))
+
+    def variables():
+        path = cluster.directory / f"faults-{len(offsets)}"
+        set_clock(path, 0)
+        return {"LD_PRELOAD": str(cluster.binary.with_name("faults_preload.so")), "FAULTS_FILE": str(path)}
+
+    def kill(node):
+        node.kill()
+        time.sleep(PERIOD_S)
+        node.start()
+
+    def jump(paths, seconds):
+        for path in paths:
+            set_clock(path, offsets[path] + seconds)
+
+    def jump_one():
+        jump(list(offsets)[:1], 3600)
+        time.sleep(PERIOD_S)
+        jump(list(offsets)[:1], -3600)
+
+    cluster.variables = variables
+    with cluster:
+        steady, sent, is_over = cluster.nodes[2], [], threading.Event()
+        run = session(steady)
+        run("CREATE TABLE events (id int, at timestamptz, PRIMARY KEY (id, at)) PARTITION BY RANGE (at) "
+            f"WITH (partition_every = '{PERIOD_S} s', keep = '{KEEP_S} s')")
+        writer = threading.Thread(target=insert, args=(steady, sent, is_over))
+        writer.start()
+        faults = itertools.cycle([lambda: kill(cluster.nodes[0]), lambda: jump(list(offsets), 600),
+                                  lambda: None, lambda: kill(cluster.nodes[1]), jump_one])
+        cpu_s = steady.metric("process_cpu_seconds_total")
+        try:
+            for period in range(1, PERIODS + 1):
+                time.sleep(PERIOD_S)
+                check_young_rows(run, sent)
+                if period % FAULT_EVERY != 0:
+                    continue
+                before_s, cpu_s = cpu_s, steady.metric("process_cpu_seconds_total")
+                print(f"period {period}: {len(sent)} inserts, {run('SELECT partitions FROM cairn.ageing')} partitions, "
+                      f"{run('SELECT pg_database_size(current_database())')} bytes, {steady.disk_mib():.0f} MiB on disk, "
+                      f"{cpu_s - before_s:.2f} s of CPU time", flush=True)
+                cluster.wait_healthy()
+                next(faults)()
+        finally:
+            is_over.set()
+            writer.join()
+        wait_until(lambda: run("SELECT count(*) FROM events") == 0 and
+                   run("SELECT partitions FROM cairn.ageing") <= KEEP_S // PERIOD_S + 6, "all old partitions have gone")
+
+
+if __name__ == "__main__":
+    main()
