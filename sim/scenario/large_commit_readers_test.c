@@ -2,11 +2,11 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * One client updates all rows of a table, and then deletes every other row. Readers on every node ask for a few rows at each isolation
- * level meanwhile. A read's wait is the number of pieces that a node has prepared or written while the read was under way. */
+ * level meanwhile. A read's wait is the number of pieces that the commit has prepared or written while the read was under way. */
 #include "base/cluster_version.h"
 #include "sim/scenario/sql_sessions_test_util.h"
 
-enum { FEW_ROWS = 60, MANY_ROWS = 8 * FEW_ROWS, PARTITIONS = 3, WAIT_STEPS_MAX = 45 };
+enum { FEW_ROWS = 60, MANY_ROWS = 8 * FEW_ROWS, PARTITIONS = 3, WAIT_STEPS_MAX = 30 };
 
 /* Each gives 0 before the UPDATE, 1 after it, and 2 after the DELETE. Half of a commit gives 9. The keys go from 0 to @, which is odd. */
 #define OF_FOUR(rows) \
@@ -32,7 +32,14 @@ static struct run {
     bool is_over;
 } run;
 
-static uint64_t steps_so_far(void) { return stage.cluster->servers[0].node->shards[0].hosts[0]->stats.applied_off; }
+/* The commit has come as far as the foremost node. A follower that the majority does not need gets its steps later, many at once. */
+static uint64_t steps_so_far(void)
+{
+    uint64_t steps = 0;
+    for (unsigned i = 0; i < NODES; i++)
+        steps = MAX(steps, stage.cluster->servers[i].node->shards[0].hosts[0]->stats.applied_off);
+    return steps;
+}
 
 static void read_on(struct session *s)
 {
