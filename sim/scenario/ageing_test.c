@@ -57,9 +57,10 @@ static enum status insert(struct data_session *s, uint32_t table, struct error *
 static enum status renew(struct data_session *s, uint32_t table, struct error *err)
 {
     struct client client = {0};
-    return run_sql(s, &client,
-                   "WITH r AS (UPDATE leases SET ends = 'infinity' WHERE id IN (SELECT id FROM leases WHERE ends < now() "
-                   "ORDER BY id DESC LIMIT 5) RETURNING id) INSERT INTO renewed SELECT id FROM r");
+    return run_sql(
+        s, &client,
+        "WITH r AS (UPDATE leases SET ends = 'infinity' WHERE id IN (SELECT id FROM leases WHERE ends < now() "
+        "ORDER BY id DESC LIMIT 5) RETURNING id) INSERT INTO renewed SELECT id FROM r");
 }
 
 static void count_lost_rows(void)
@@ -134,8 +135,9 @@ static bool periods_pass(uint64_t seed, unsigned periods)
     }
     while (task_is_running(&writer)) world_run(now.rig.w, NS_PER_S);
     uint64_t keys_late = stored_keys();
-    printf("seed %" PRIu64 ": %u of %u inserts, %u rows lost early, at most %u partitions, %" PRIu64 " and then %" PRIu64
-           " keys\n", seed, run.acknowledged, run.count, run.lost_early, run.partitions_max, keys_early, keys_late);
+    printf("seed %" PRIu64 ": %u of %u inserts, %u rows lost early, at most %u partitions, %" PRIu64
+           " and then %" PRIu64 " keys\n",
+           seed, run.acknowledged, run.count, run.lost_early, run.partitions_max, keys_early, keys_late);
     if (run.lost_early == 0) {
         assert_string_equal(run.refusal, "");
         assert_true(run.acknowledged > run.count / 10 * 9);
@@ -163,7 +165,8 @@ static bool renewed_rows_stay(uint64_t seed)
     }
     disturb(0);
     world_run(now.rig.w, 30 * NS_PER_S);
-    unsigned renewed = number_of("SELECT count(*)::text FROM renewed"), left = number_of("SELECT count(*)::text FROM leases");
+    unsigned renewed = number_of("SELECT count(*)::text FROM renewed"),
+             left = number_of("SELECT count(*)::text FROM leases");
     printf("seed %" PRIu64 ": %u rows were renewed, and %u are left\n", seed, renewed, left);
     assert_true(renewed != 0 && renewed < 3000 && left <= renewed);
     stop_cluster();

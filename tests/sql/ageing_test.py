@@ -16,6 +16,7 @@ from projects import create_branch
 from scripts import dump_and_restore
 
 BY_TIME = "(id bigserial, at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (id, at)) PARTITION BY RANGE (at)"
+PASSWORD = "a long secret"
 DAILY = "partition_every = '1 day', keep = '30 days'"
 
 
@@ -140,9 +141,29 @@ def test_rows_bring_their_partitions(client):
         for writer in writers:
             step(writer)
     assert client.one("SELECT count(*) FROM t") == 5 + 7 + 1 + 4 * 14
+    client.sql(f"BEGIN; CREATE TABLE copied {BY_TIME} WITH ({DAILY}); ALTER TABLE copied ADD FOREIGN KEY (id, at) "
+               "REFERENCES t; INSERT INTO copied TABLE t")
+    assert client.one("SELECT count(*) FROM copied") == client.one("SELECT count(*) FROM t")
+    client.sql(f"ROLLBACK; BEGIN; CREATE TABLE copied {BY_TIME} WITH ({DAILY}); SET LOCAL cairn.bulk_threshold = 0")
+    client.connection.cursor().copy_expert("COPY copied (at) FROM STDIN", io.StringIO(lines * 300))
+    client.sql("COMMIT")
+    assert client.one("SELECT count(*) FROM copied WHERE at < now()") == 7 * 300
     client.refuses("INSERT INTO t (at) VALUES (now() - interval '32 days')", "older than")
     client.refuses("INSERT INTO t (at) VALUES (now() + interval '1 year')", "too far in the future")
     client.refuses("INSERT INTO t (at) VALUES ('infinity')", "years 1000 to 9000")
+
+
+def test_a_view_follows(client):
+    client.sql(f"CREATE TABLE t {BY_TIME} WITH ({DAILY})")
+    fill_days(client, "t", 5)
+    client.sql("CREATE MATERIALIZED VIEW v WITH (continuous) AS SELECT count(*) FROM t")
+    client.sql("ALTER TABLE t SET (keep = '2 days', partitions_ahead = 6)")
+    client.expect("SELECT made_until > now() + '6 days' FROM cairn.ageing", True)
+    client.sql("INSERT INTO t (at) VALUES (now() + interval '6 days')")
+    client.expect("TABLE v", 4)
+    client.sql("ALTER TABLE t SET (ttl_column = 'at')")
+    client.expect("TABLE v", 1)
+    client.sql("DROP TABLE t CASCADE")
 
 
 def test_months_and_changed_periods(client):
@@ -284,7 +305,8 @@ def test_copies_are_paused(client):
     with Postgres() as postgres:
         dump_and_restore(cluster.port, client.database, postgres.port, "there")
         dump_and_restore(postgres.port, "there", cluster.port, "back")
-    assert Client(cluster, "back", create=False).one("SELECT count(*) FROM cairn.ageing") == 2
+    names = Client(cluster, "back", create=False).sql("SELECT name FROM cairn.ageing ORDER BY 1")
+    assert names == [("s",), ("t",)], names
     address = ["-h", "127.0.0.1", "-p", str(cluster.port), "-U", "cairn"]
     script = subprocess.run([BIN / "pg_dump", *address, "--clean", client.database], capture_output=True, check=True)
     assert b"DROP POLICY cairn_ageing" in script.stdout
@@ -303,7 +325,11 @@ def test_copies_are_paused(client):
 
 
 def test_an_owner_who_is_no_administrator(client):
-    client.sql("CREATE ROLE keeper; CREATE ROLE reader; GRANT CREATE ON SCHEMA public TO keeper; SET ROLE keeper")
+    client.sql(f"CREATE USER root SUPERUSER PASSWORD '{PASSWORD}'")
+    client = Client(client.cluster, client.database, create=False, user="root", password=PASSWORD)
+    client.sql("CREATE ROLE keeper; CREATE ROLE reader")
+    client.sql(f"GRANT CONNECT ON DATABASE {client.database} TO keeper, reader")
+    client.sql("GRANT ALL ON SCHEMA public TO keeper, reader; SET ROLE keeper")
     client.sql("ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO reader")
     client.refuses(f"CREATE TABLE t {BY_TIME} WITH (partitioning = 'hash')", "permission denied")
     client.sql(f"CREATE TABLE t {BY_TIME} WITH ({DAILY}); CREATE TABLE who (name text)")
@@ -326,14 +352,16 @@ def run(cluster, name):
 
 
 def main():
-    """They mostly wait for the upkeep, so they run together. A backup and a branch would copy the others' changing tables."""
-    names = [name for name in globals() if name.startswith("test_") and name != "test_copies_are_paused"]
+    """They mostly wait for the upkeep, so they run together, but for those that concern the whole cluster."""
+    last = ["test_copies_are_paused", "test_an_owner_who_is_no_administrator"]
+    names = [name for name in globals() if name.startswith("test_") and name not in last]
     with Cluster(sys.argv[1], nodes=3) as cluster:
         threads = [threading.Thread(target=run, args=(cluster, name)) for name in names]
         for step in threading.Thread.start, threading.Thread.join:
             for thread in threads:
                 step(thread)
-        run(cluster, "test_copies_are_paused")
+        for name in last:
+            run(cluster, name)
 
 
 if __name__ == "__main__":

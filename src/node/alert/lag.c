@@ -40,7 +40,8 @@ static const struct {
     [READER_CONSUMERS] = {ALERT_CONSUMER_LAGGING, "cairn_consumer_lag_seconds",
                           "the age of the oldest record that a consumer group has not committed",
                           "cairn_consumer_lag_records", "records that a consumer group has not committed"},
-    [READER_AGEING] = {ALERT_AGEING_BEHIND, "cairn_ageing_lag_seconds", "for how long the ageing of a table has been behind"},
+    [READER_AGEING] = {ALERT_AGEING_BEHIND, "cairn_ageing_lag_seconds",
+                       "for how long the ageing of a table has been behind"},
 };
 
 /* The readers of one kind. */
@@ -238,8 +239,7 @@ static void measure_projects(struct lags *lags)
         pause_ns = sweeper_period_ns(each, PAUSE_NS_MIN);
     }
     for (struct reader in = reader_of(buf_view(&ids)); reader_left(&in) != 0 && !data_stopping(of_default);)
-        if ((each = data_of_project(of_default, reader_u32(&in))) != NULL)
-            measure_project(lags, each, found);
+        if ((each = data_of_project(of_default, reader_u32(&in))) != NULL) measure_project(lags, each, found);
     for (enum reader_kind kind = 0; kind < READER_KINDS; kind++) {
         measurement_deinit(&lags->of_projects[kind]);
         lags->of_projects[kind] = found[kind];

@@ -98,7 +98,8 @@ const struct alert_rule alert_rules[ALERT_KINDS] = {
         {"LateRows", "warning", 0, "A continuous view has left out rows that came too late, within five minutes.",
          "cairn.late_rows lists them. Raise the view's option watermark, or idle_timeout if an input was silent."},
     [ALERT_AGEING_BEHIND] =
-        {"AgeingBehind", "warning", 2, "A table's partitions are not made or dropped on time, or its expired rows stay.",
+        {"AgeingBehind", "warning", 2,
+         "A table's partitions are not made or dropped on time, or its expired rows stay.",
          "The SQL relation cairn.ageing in its database gives the reason. 'cairn alerts lag' changes the limit."},
     [ALERT_CONSUMER_LAGGING] =
         {"ConsumerLagging", "warning", 2, "A consumer group has left records unread for a long time.",

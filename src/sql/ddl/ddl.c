@@ -713,10 +713,14 @@ bool ddl_run(struct sql_txn *txn, PgQuery__Node *node, char *out_tag, struct sql
 bool ddl_run_step(struct sql_txn *txn, bool (*step)(struct ddl *ddl, void *ctx), void *ctx, struct sql_error *err)
 {
     struct ddl ddl = ddl_begin(txn, err);
+    struct sql_run before = *txn->run;
+    bool maintained = txn->identity.rules.maintains;
     txn->catalog.runs_queries = txn->identity.rules.maintains = txn->run->is_concurrent = true;
     txn->run->ddl_reach = DDL_STOPS_LOCKERS;
     bool ok = catalog_refresh(txn, err) && step(&ddl, ctx) && prove_changes(&ddl);
-    txn->identity.rules.maintains = false;
+    txn->identity.rules.maintains = maintained;
+    txn->run->is_concurrent = before.is_concurrent;
+    txn->run->ddl_reach = before.ddl_reach;
     ddl_end(&ddl);
     return ok;
 }

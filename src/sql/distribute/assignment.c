@@ -220,7 +220,8 @@ static bool list_below(struct listing *listing, const struct plan *plan)
 {
     if (plan->shared && plan->kind == PLAN_SCAN && relation_is_partitioned(plan->scan->relation)) {
         for (size_t i = 0; i < plan->scan->part_count; i++)
-            if (!list_partitions(listing, &plan->scan->parts[i]) || !sql_txn_poll(listing->txn, listing->err)) return false;
+            if (!list_partitions(listing, &plan->scan->parts[i]) || !sql_txn_poll(listing->txn, listing->err))
+                return false;
         return true;
     }
     if (plan->shared)

@@ -153,7 +153,8 @@ struct assignment {
 
 uint32_t share_id_of(const struct scan *scan);
 /* Finds the pieces of all shared scans and sources below the gather. */
-bool assignment_list(struct exec_operator *gather, const struct plan *plan, struct arena *arena, struct assignment *out);
+bool assignment_list(struct exec_operator *gather, const struct plan *plan, struct arena *arena,
+                     struct assignment *out);
 /* The nodes that should be asked to take part: at most WORKERS_MAX. */
 size_t assignment_nodes(const struct assignment *assignment, struct query_service *service, bool all_nodes,
                         struct node_offer *out);

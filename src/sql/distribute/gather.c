@@ -260,13 +260,15 @@ static bool start(struct gather *gather)
     struct session_setup setup;
     struct buf tables = {0};
     bool shared = false, always = sql_txn_query_settings(txn)->distribute == DISTRIBUTE_ALWAYS;
-    bool ok = watch_statement(gather->op) && (gather->plan == gather->op->plan || watch_tables(gather->op, gather->plan)) &&
- add_tables(gather, gather->plan, &tables) &&
+    bool ok = watch_statement(gather->op) &&
+              (gather->plan == gather->op->plan || watch_tables(gather->op, gather->plan)) &&
+              add_tables(gather, gather->plan, &tables) &&
               sql_txn_share(txn, (const relation_pointer *)(const void *)tables.p, tables.n / sizeof(relation_pointer),
                             &setup, &shared, exec_error(gather->op));
     buf_deinit(&tables);
     if (!ok || !shared) return ok;
-    if (!assignment_list(gather->op, gather->plan, &gather->arena, assignment) || !find_workers(gather, always)) return false;
+    if (!assignment_list(gather->op, gather->plan, &gather->arena, assignment) || !find_workers(gather, always))
+        return false;
     /* A scan of segments or of a source gains even from one worker, which computes away from the loop. */
     if (!always && !assignment->has_sources && assignment->worker_count == 1 &&
         assignment->workers[0].node_id == service_node_id(gather->service))

@@ -377,7 +377,8 @@ static bool scan_next(struct exec_operator *op, size_t wanted, struct batch *out
             end_run(op);
             if (state->next_part < op->plan->scan->part_count) {
                 arena_reset(&op->scratch);
-                if (!evaluator_work(exec_evaluator(op), BATCH_ROWS) || !open_scan(op, wanted, &state->scan)) return false;
+                if (!evaluator_work(exec_evaluator(op), BATCH_ROWS) || !open_scan(op, wanted, &state->scan))
+                    return false;
                 continue;
             }
             if (was_cached) exec_leave_loop(op->execution);

@@ -112,7 +112,8 @@ static struct subtree spread_scan(struct planner *planner, struct plan *plan)
     if (scan == NULL || (scan->index != NULL && !scan->index->primary)) return result;
     const struct placement *placement = &scan->relation->placement;
     if (relation_is_partitioned(scan->relation)) { /* its partitions may each be placed in another way */
-        if (scan->relation->partitioning->handed_down.partitions > 1 && scan->index == NULL) result.work += WORK_WORTH_SPREADING;
+        if (scan->relation->partitioning->handed_down.partitions > 1 && scan->index == NULL)
+            result.work += WORK_WORTH_SPREADING;
         return result;
     }
     result.leading = leading_columns_of(planner, plan);

@@ -95,7 +95,8 @@ bool operator_is_shippable(struct builder *builder, struct plan *plan)
     struct verdict verdict = {builder, true};
     if (plan->kind == PLAN_SCAN &&
         (plan->scan->relation->kind != OBJECT_TABLE || plan->scan->will_lock ||
-         (relation_is_partitioned(plan->scan->relation) && !parent_is_shippable(plan->scan)) || plan->scan->relation->placement.kind == PLACED_AT_HOME ||
+         (relation_is_partitioned(plan->scan->relation) && !parent_is_shippable(plan->scan)) ||
+         plan->scan->relation->placement.kind == PLACED_AT_HOME ||
          snapshot_predates_table(builder->txn, plan->scan->relation)))
         return false;
     /* Only the session can compute xmin from the stamps. */

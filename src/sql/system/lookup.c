@@ -49,6 +49,8 @@ static bool add_by_oid(struct system_scan *scan, const struct system_key *key, u
             add_object(scan, schema_object(names, parent->heirs.items[i]));
     } else {
         add_linked(scan, link_of_id(kind == SYSTEM_KEY_REFERENCED ? LINK_PARENT : LINK_NAMESPACE, oid));
+        const struct relation *container = kind == SYSTEM_KEY_CONTAINER ? schema_object(names, oid) : NULL;
+        if (container != NULL && container->ageing != NULL) add_object(scan, container); /* it shows as a policy */
     }
     return true;
 }

@@ -851,13 +851,23 @@ static struct column cluster_sizes_columns[] = {NULLABLE(1, project, TEXT),     
                                                 NULLABLE(3, database_name, TEXT), NULLABLE(4, name, TEXT),
                                                 NULLABLE(5, part_of, TEXT),       NULLABLE(6, bytes, INT8)};
 
-static struct column cluster_ageing_columns[] = {
-    NULLABLE(1, schema_name, TEXT), NULLABLE(2, name, TEXT), NULLABLE(3, state, TEXT), NULLABLE(4, reason, TEXT),
-    NULLABLE(5, behind_since, TIMESTAMPTZ), NULLABLE(6, partition_every, INTERVAL), NULLABLE(7, keep, INTERVAL),
-    NULLABLE(8, partitions_ahead, INT4), NULLABLE(9, ttl_column, TEXT), NULLABLE(10, ttl_after, INTERVAL),
-    NULLABLE(11, time_zone, TEXT), NULLABLE(12, partitions, INT4), NULLABLE(13, made_until, TIMESTAMPTZ),
-    NULLABLE(14, next_partition, TEXT), NULLABLE(15, next_removal, TIMESTAMPTZ), NULLABLE(16, due_partitions, INT4),
-    NULLABLE(17, due_rows, INT8)};
+static struct column cluster_ageing_columns[] = {NULLABLE(1, schema_name, TEXT),
+                                                 NULLABLE(2, name, TEXT),
+                                                 NULLABLE(3, state, TEXT),
+                                                 NULLABLE(4, reason, TEXT),
+                                                 NULLABLE(5, behind_since, TIMESTAMPTZ),
+                                                 NULLABLE(6, partition_every, INTERVAL),
+                                                 NULLABLE(7, keep, INTERVAL),
+                                                 NULLABLE(8, partitions_ahead, INT4),
+                                                 NULLABLE(9, ttl_column, TEXT),
+                                                 NULLABLE(10, ttl_after, INTERVAL),
+                                                 NULLABLE(11, time_zone, TEXT),
+                                                 NULLABLE(12, partitions, INT4),
+                                                 NULLABLE(13, made_until, TIMESTAMPTZ),
+                                                 NULLABLE(14, next_partition, TEXT),
+                                                 NULLABLE(15, next_removal, TIMESTAMPTZ),
+                                                 NULLABLE(16, due_partitions, INT4),
+                                                 NULLABLE(17, due_rows, INT8)};
 
 static struct column cluster_progress_columns[] = {
     NULLABLE(1, pid, INT4),       NULLABLE(2, datid, OID),        NULLABLE(3, datname, NAME),

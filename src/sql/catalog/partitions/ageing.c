@@ -184,6 +184,8 @@ const char *ageing_refusal(struct sql_txn *txn, const struct relation *parent, i
     if (key >= key_at_time(&scale, now_us + DAY_US) &&
         key >= end_of_periods(parent, now_us, ageing->ahead + FUTURE_PERIODS_MAX))
         return "The row lies too far in the future. Raise the table's option partitions_ahead, or create its partition.";
+    if (parent->followed) /* a further partition then waits for all writers, and so for this one */
+        return "No partition is made for a row while a continuous view or a job follows the table.";
     bool is_of_present = end_us > began_us && key < end_of_periods(parent, now_us, ageing->ahead);
     if (!is_of_present && partition_count(parent) + ageing->ahead + 2 > ageing_partitions_max(parent))
         return "The table has as many partitions as it can have.";

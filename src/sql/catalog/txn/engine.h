@@ -103,7 +103,7 @@ struct sql_callbacks {
     /* Runs statements inside the running one, and discards their rows. */
     bool (*run_script)(struct sql_txn *txn, struct bytes text, struct sql_error *err);
 
-    /* session/. Makes the partition of a table with partition_every that holds this key, in a transaction of its own. */
+    /* session/. Makes the partition of a table with partition_every that holds this key, if it can in another transaction. */
     bool (*make_partition)(struct sql_txn *txn, uint32_t parent_oid, int64_t key_us, struct sql_error *err);
 
     /* session/. Starts to remove the counts of what was dropped (usage.h). It does not block. */

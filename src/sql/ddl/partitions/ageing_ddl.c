@@ -21,8 +21,8 @@
 enum { COUNTED_ROWS_MAX = 1000000, SIZED_PARTITIONS_MAX = 200, FIRST_PARTITIONS_MAX = 1 + AGEING_AHEAD_DEFAULT };
 
 enum option { EVERY, KEEP, AHEAD, TTL_COLUMN, TTL_AFTER, TIME_ZONE, PAUSED, OPTION_COUNT };
-static const char *const option_names[] = {"partition_every", "keep",             "partitions_ahead", "ttl_column",
-                                           "ttl_after",       "ageing_time_zone", "ageing_paused"};
+static const char *const option_names[] = {
+    "partition_every", "keep", "partitions_ahead", "ttl_column", "ttl_after", "ageing_time_zone", "ageing_paused"};
 
 /* What one statement asks. */
 struct asked {
@@ -138,7 +138,8 @@ static bool check_needs(struct ddl *ddl, const struct ageing *ageing, const stru
                                                               : "partition_every or ttl_column";
         if (asked->texts[option] == NULL || lacks == NULL) continue;
         sql_error_set(ddl->err, "22023", "the option %s needs %s", option_names[option], lacks);
-        return option == KEEP && sql_hint(ddl->err, "To delete single rows by their age, use ttl_column and ttl_after.");
+        return option == KEEP &&
+               sql_hint(ddl->err, "To delete single rows by their age, use ttl_column and ttl_after.");
     }
     return true;
 }
@@ -245,7 +246,8 @@ static bool check_can_age(struct ddl *ddl, const struct relation *table)
         return sql_unsupported(ddl->err, "ageing of a materialized view, or of a temporary, CQL or DynamoDB table,");
     if (has_ordinary_policy(ddl, table))
         return sql_fail(ddl->err, "42710", "ageing needs the name of policy \"%s\": rename that", AGEING_POLICY_NAME);
-    return gate_require_version(data_gate(data_of(ddl->txn->data)), FEATURE_AGEING, "tables that age", &cause) == ST_OK ||
+    return gate_require_version(data_gate(data_of(ddl->txn->data)), FEATURE_AGEING, "tables that age", &cause) ==
+               ST_OK ||
            sql_fail(ddl->err, "0A000", "%s", cause.text);
 }
 
@@ -329,7 +331,8 @@ static bool make_first_partitions(struct ddl *ddl, uint32_t oid)
 {
     const struct relation *table = ddl_object(ddl, oid);
     struct period gap = {.hi = TIMESTAMP_MINUS_INFINITY};
-    if (!table_makes_partitions(table) || partition_directory_of(&ddl->txn->names, table)->fallback != NULL) return true;
+    if (!table_makes_partitions(table) || partition_directory_of(&ddl->txn->names, table)->fallback != NULL)
+        return true;
     int64_t now_us = table->ageing->set_us;
     for (size_t i = 0;
          i < FIRST_PARTITIONS_MAX && ageing_next_gap(&ddl->txn->names, ddl_object(ddl, oid), now_us, gap.hi, &gap); i++)
@@ -385,7 +388,8 @@ bool ageing_apply_options(struct ddl *ddl, uint32_t oid, PgQuery__Node *const *o
             if (!option_bool(given, ddl->arena, &is_on, ddl->err)) return false;
             text = is_on ? "true" : "false";
         }
-        if (!resets && text == NULL) return sql_fail(ddl->err, "22023", "parameter \"%s\" needs a value", given->defname);
+        if (!resets && text == NULL)
+            return sql_fail(ddl->err, "22023", "parameter \"%s\" needs a value", given->defname);
         if (!add_option(ddl, &asked, option, text)) return false;
     }
     return apply(ddl, oid, &asked);
@@ -393,7 +397,8 @@ bool ageing_apply_options(struct ddl *ddl, uint32_t oid, PgQuery__Node *const *o
 
 bool ageing_policy_handles(struct ddl *ddl, const PgQuery__Node *node)
 {
-    if (NODE_IS(node, CREATE_POLICY_STMT)) return strcmp(node->create_policy_stmt->policy_name, AGEING_POLICY_NAME) == 0;
+    if (NODE_IS(node, CREATE_POLICY_STMT))
+        return strcmp(node->create_policy_stmt->policy_name, AGEING_POLICY_NAME) == 0;
     if (!NODE_IS(node, DROP_STMT) || node->drop_stmt->remove_type != OBJECT_TYPE(POLICY)) return false;
     const PgQuery__List *names = node->drop_stmt->objects[0]->list;
     PgQuery__RangeVar name = ddl_name_of(names->items, names->n_items - 1);
@@ -486,7 +491,8 @@ static bool finish_table(struct ddl *ddl, const struct relation *table)
 bool ageing_finish_statement(struct ddl *ddl, struct catalog_mark began)
 {
     const struct buf *changes = &ddl->txn->catalog.changes;
-    for (size_t i = began.changes / sizeof(struct catalog_change); i < BUF_COUNT(*changes, struct catalog_change); i++) {
+    for (size_t i = began.changes / sizeof(struct catalog_change); i < BUF_COUNT(*changes, struct catalog_change);
+         i++) {
         const struct catalog_change *change = &BUF_ITEMS(*changes, struct catalog_change)[i];
         bool is_last = change->object != NULL && change->object == ddl_object(ddl, change->oid);
         if (is_last && change->object->kind == OBJECT_TABLE && !finish_table(ddl, change->object)) return false;

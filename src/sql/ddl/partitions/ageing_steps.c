@@ -81,7 +81,8 @@ static bool make(struct ddl *ddl, void *ctx)
     const struct step *step = ctx;
     const struct relation *parent = ddl_object(ddl, step->oid);
     struct period gap;
-    if (parent == NULL || !table_makes_partitions(parent) || !ageing_find_gap(&ddl->txn->names, parent, step->key, &gap))
+    if (parent == NULL || !table_makes_partitions(parent) ||
+        !ageing_find_gap(&ddl->txn->names, parent, step->key, &gap))
         return true;
     /* The lock fails as stale if the parent has changed since the gap was found. */
     return catalog_lock_beside_writers(ddl->txn, parent, ddl->err) && ageing_add_partition(ddl, parent->oid, gap);

@@ -3,7 +3,7 @@
  *
  * Purpose:   each step decides by the newest definitions, which it locks. So it does no harm if two nodes take it, or if the options
  *            have just changed. It waits for open writers without making new ones queue, as DDL with CONCURRENTLY does.
- * Threading: the fiber of a session with the node's rights, inside its transaction.
+ * Threading: a session's fiber, inside its transaction. No grant is checked.
  * Errors:    those of DDL. */
 #ifndef CAIRN_SQL_DDL_PARTITIONS_AGEING_STEPS_H
 #define CAIRN_SQL_DDL_PARTITIONS_AGEING_STEPS_H

@@ -40,7 +40,9 @@ bool placement_is_asked(PgQuery__Node *const *options, size_t count)
 bool ddl_check_table_options(struct ddl *ddl, PgQuery__Node *const *options, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        if (!placement_is_asked(options + i, 1) && !ageing_is_asked(options + i, 1) && !ddl_check_storage_options(ddl, options + i, 1)) return false;
+        if (!placement_is_asked(options + i, 1) && !ageing_is_asked(options + i, 1) &&
+            !ddl_check_storage_options(ddl, options + i, 1))
+            return false;
     return true;
 }
 
@@ -357,8 +359,9 @@ static const struct relation *find_neighbour(struct ddl *ddl, const struct relat
 {
     const struct placement *wanted = &parent->partitioning->handed_down;
     const struct relation *table;
-    for (uint32_t after = 0; (wanted->group_oid != 0 || wanted->member_id != 0) &&
-                             (table = schema_next_linked(&ddl->txn->names, link_of_id(LINK_PLACED, 0), &after)) != NULL;)
+    for (uint32_t after = 0;
+         (wanted->group_oid != 0 || wanted->member_id != 0) &&
+         (table = schema_next_linked(&ddl->txn->names, link_of_id(LINK_PLACED, 0), &after)) != NULL;)
         if (is_laid_out_as(&table->placement, wanted) &&
             (wanted->group_oid != 0 ? table->placement.group_oid == wanted->group_oid
                                     : partition_parent_oid(table) == parent->oid))
@@ -368,8 +371,10 @@ static const struct relation *find_neighbour(struct ddl *ddl, const struct relat
 
 bool placement_inherit(struct ddl *ddl, uint32_t partition_oid)
 {
-    const struct relation *current = ddl_object(ddl, partition_oid), *parent = partition_parent(&ddl->txn->names, current);
-    if (parent == NULL || parent->partitioning->handed_down.kind == PLACED_IN_DATABASE) return placement_check(ddl, current);
+    const struct relation *current = ddl_object(ddl, partition_oid),
+                          *parent = partition_parent(&ddl->txn->names, current);
+    if (parent == NULL || parent->partitioning->handed_down.kind == PLACED_IN_DATABASE)
+        return placement_check(ddl, current);
     struct relation *table = ddl_edit(ddl, partition_oid);
     if (table == NULL) return false;
     struct placement inherited = parent->partitioning->handed_down;

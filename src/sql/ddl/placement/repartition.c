@@ -163,7 +163,8 @@ bool repartition_table(struct ddl *ddl, const struct relation *found, const PgQu
                        bool is_whole_statement)
 {
     struct repartition change = {found->oid, options, resets};
-    if (!ddl_check_administrator(ddl) || (resets && !repartition_check_reset(ddl, options->items, options->n_items))) return false;
+    if (!ddl_check_administrator(ddl) || (resets && !repartition_check_reset(ddl, options->items, options->n_items)))
+        return false;
     if (resets && found->placement.kind == PLACED_IN_DATABASE && found->move.storage_id == 0) return true;
     if (is_whole_statement && ddl->txn->run->alone) return move_online(ddl, &change);
     struct relation *table = ddl_edit(ddl, found->oid);

@@ -406,7 +406,8 @@ bool create_table(struct ddl *ddl, const PgQuery__CreateStmt *node)
     bool by_region = regions_are_asked(node->options, node->n_options);
     if (by_region && !regions_begin_table(ddl, table, node)) return false;
     if (!by_region && node->partspec != NULL &&
-        !(partition_check_options(ddl, node->options, node->n_options) && partition_read_key(ddl, table, node->partspec)))
+        !(partition_check_options(ddl, node->options, node->n_options) &&
+          partition_read_key(ddl, table, node->partspec)))
         return false;
     if (!ddl_store(ddl, table)) return false;
     for (size_t i = 0; i < node->n_table_elts; i++)

@@ -216,9 +216,10 @@ enum expiry_outcome expiry_step(struct sql_txn *txn, struct expiry_target target
     }
     if (cursor->found_at != cursor->found.n || !cursor->found_all) return EXPIRY_GOES_ON;
     if (cursor->walk_again_ns == 0)
-        cursor->walk_again_ns = now_ns + (cursor->stayed == 0 ? 0
-                                                              : MIN(WALK_AGAIN_NS + cursor->stayed * WALK_AGAIN_PER_ROW_NS,
-                                                                    WALK_AGAIN_MAX_NS));
+        cursor->walk_again_ns = now_ns +
+                                (cursor->stayed == 0
+                                     ? 0
+                                     : MIN(WALK_AGAIN_NS + cursor->stayed * WALK_AGAIN_PER_ROW_NS, WALK_AGAIN_MAX_NS));
     return EXPIRY_CAUGHT_UP;
 }
 

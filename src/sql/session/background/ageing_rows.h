@@ -25,9 +25,9 @@ struct expiry_cursor {
     size_t found_at;
     bool found_all;
     size_t batch_rows;
-    uint64_t stayed;         /* rows of this walk */
-    char cause[256];         /* why the last of them did */
-    uint64_t walk_again_ns;  /* until then, only newer rows are tried */
+    uint64_t stayed;        /* rows of this walk */
+    char cause[256];        /* why the last of them did */
+    uint64_t walk_again_ns; /* until then, only newer rows are tried */
 };
 
 enum expiry_outcome {

@@ -22,18 +22,18 @@
 #include "sql/session/embedded.h"
 #include "sql/session/job_session.h"
 
-#define PERIOD_NS        NS_PER_S
-#define DISCOVERY_NS     (2 * NS_PER_S)
+#define PERIOD_NS         NS_PER_S
+#define DISCOVERY_NS      (2 * NS_PER_S)
 #define DISCOVERY_EACH_NS (50 * NS_PER_MS) /* more, for each database */
-#define DISCOVERY_MAX_NS (30 * NS_PER_S)
-#define TURN_NS          NS_PER_S          /* of one table's partitions, and again of its rows */
-#define SHORT_REST_NS    (20 * NS_PER_MS)  /* a shorter one can't tell whether the node is busy */
-#define REST_MAX_NS      (10 * NS_PER_S)
-#define INSERT_WAITS_NS  (3 * NS_PER_S)    /* for the locks that its partition needs */
-#define LEAP_MIN_US      (5 * SECOND_US)
-#define SAME_LEAP_US     (30 * SECOND_US)
-#define LOCK_TIMEOUT     "200ms"
-#define STEP_TIMEOUT     "60s"
+#define DISCOVERY_MAX_NS  (30 * NS_PER_S)
+#define TURN_NS           NS_PER_S         /* of one table's partitions, and again of its rows */
+#define SHORT_REST_NS     (20 * NS_PER_MS) /* a shorter one can't tell whether the node is busy */
+#define REST_MAX_NS       (10 * NS_PER_S)
+#define INSERT_WAITS_NS   (3 * NS_PER_S) /* for the locks that its partition needs */
+#define LEAP_MIN_US       (5 * SECOND_US)
+#define SAME_LEAP_US      (30 * SECOND_US)
+#define LOCK_TIMEOUT      "200ms"
+#define STEP_TIMEOUT      "60s"
 
 enum { BUSY_REST_FACTOR = 24, UNKNOWN_OUTCOMES_MAX = 3 };
 
@@ -50,8 +50,8 @@ struct upkeep {
     uint64_t discovery_due_ns;
     bool has_led;         /* when it last woke */
     bool is_report_empty; /* as far as this node has led since it has looked */
-    struct map cursors; /* struct expiry_cursor, of the targets that have due rows left */
-    struct map turns;   /* by database and table: with which of its targets the table's next turn begins */
+    struct map cursors;   /* struct expiry_cursor, of the targets that have due rows left */
+    struct map turns;     /* by database and table: with which of its targets the table's next turn begins */
     uint64_t unrested_ns;
     struct {
         int64_t wall_us; /* 0: it has not been read */
@@ -103,6 +103,9 @@ static bool drop_partition(void *ctx, struct sql_error *err)
 /* Making a partition twice does no harm, so an unknown outcome is tried again. It must not reach the client as its own. */
 bool ageing_upkeep_make_now(struct sql_txn *txn, uint32_t parent_oid, int64_t key, struct sql_error *err)
 {
+    /* If this transaction has made or altered the parent, no other one can change that. */
+    if (schema_object(&txn->names, parent_oid) != schema_view_object(txn->catalog.base, parent_oid))
+        return ageing_make_partition(txn, parent_oid, key, err);
     struct sql_session *session = job_session_new(txn->engine, 0);
     struct partition_step step = {sql_session_txn(session), parent_oid, key};
     uint64_t until_ns = sql_txn_clock_ns(txn) + INSERT_WAITS_NS;
@@ -256,7 +259,8 @@ static const char *expire_target(struct upkeep *u, struct expiry_target target, 
     enum expiry_outcome outcome = EXPIRY_GOES_ON;
     struct sql_error err = {0};
     if (cursor == NULL) cursor = mem_zalloc(sizeof *cursor);
-    for (uint64_t began_ns; outcome == EXPIRY_GOES_ON && (began_ns = env_now_ns(u->engine->env)) < until_ns && may_go_on(u);) {
+    for (uint64_t began_ns;
+         outcome == EXPIRY_GOES_ON && (began_ns = env_now_ns(u->engine->env)) < until_ns && may_go_on(u);) {
         outcome = expiry_step(u->txn, target, current_leap(u), cursor, &err);
         rest(u, began_ns);
     }
@@ -294,7 +298,8 @@ static const char *expire_rows(struct upkeep *u, uint32_t oid)
     bool was_cut = false;
     for (size_t i = 0; i < count; i++) {
         bool is_cut;
-        const char *own = expire_target(u, BUF_ITEMS(targets, struct expiry_target)[(first + i) % count], until_ns, &is_cut);
+        const char *own = expire_target(u, BUF_ITEMS(targets, struct expiry_target)[(first + i) % count], until_ns,
+                                        &is_cut);
         if (is_cut && !was_cut) map_set(&u->turns, id, (void *)(uintptr_t)((first + MAX(i, 1)) % count + count));
         was_cut |= is_cut;
         u->sweep.is_behind |= is_cut && own != NULL;
@@ -328,7 +333,8 @@ static void keep_table(struct upkeep *u, uint32_t oid)
     if (ageing_pause_of(u->txn, table) == AGEING_RUNS && ageing_removal_time(table, now_us, leap) != now_us) {
         since_us = leap.at_us - leap.size_us;
         cause = arena_printf(&u->arena,
-                             "the clock has jumped ahead by %" PRId64 " s, and for up to an hour data ages as if it had not. "
+                             "the clock has jumped ahead by %" PRId64
+                             " s, and for up to an hour data ages as if it had not. "
                              "To accept the new time, run ALTER TABLE ... RESET (ageing_paused)",
                              leap.size_us / SECOND_US);
     }
@@ -351,7 +357,8 @@ static void keep_database(struct upkeep *u)
     u->txn = sql_session_txn(session);
     bool ok = open_session(session, u->database->oid, u->database->name, &err) &&
               embedded_run(u->txn, refresh, u->txn, &err);
-    for (uint32_t after = 0; ok && (table = schema_next_linked(&u->txn->names, link_of_id(LINK_AGEING, 0), &after)) != NULL;)
+    for (uint32_t after = 0;
+         ok && (table = schema_next_linked(&u->txn->names, link_of_id(LINK_AGEING, 0), &after)) != NULL;)
         keep_table(u, table->oid);
     for (size_t i = 0; !ok && i < u->stored.delay_count; i++)
         if (u->stored.delays[i].database_oid == u->database->oid) add_delay(u, u->stored.delays[i]);
@@ -389,7 +396,8 @@ static void discover_databases(struct upkeep *u)
 static bool delays_differ(const struct ageing_report *a, const struct ageing_report *b)
 {
     for (size_t i = 0; i < a->delay_count; i++) {
-        const struct ageing_delay *own = &a->delays[i], *other = ageing_report_find(b, own->database_oid, own->table_oid);
+        const struct ageing_delay *own = &a->delays[i],
+                                  *other = ageing_report_find(b, own->database_oid, own->table_oid);
         if (other == NULL || own->since_us != other->since_us || strcmp(own->table, other->table) != 0 ||
             strcmp(own->cause, other->cause) != 0)
             return true;
@@ -446,12 +454,13 @@ static void run(void *engine)
     struct error stopping;
     u.sweep.session = data_session_open(u.data, PRINCIPAL_NODE);
     data_set_frees_space(u.sweep.session, true);
-    while (data_sleep(u.sweep.session, u.sweep.is_behind ? NS_PER_MS : sweeper_period_ns(u.data, PERIOD_NS), &stopping) ==
-           ST_OK) {
+    while (data_sleep(u.sweep.session, u.sweep.is_behind ? NS_PER_MS : sweeper_period_ns(u.data, PERIOD_NS),
+                      &stopping) == ST_OK) {
         u.is_report_empty &= u.has_led;
         u.sweep.is_behind = u.has_led = false;
         watch_clock(&u);
-        if (!gate_has_feature(data_gate(u.data), FEATURE_AGEING) || !database_find_default(u.data, &u.sweep.table)) continue;
+        if (!gate_has_feature(data_gate(u.data), FEATURE_AGEING) || !database_find_default(u.data, &u.sweep.table))
+            continue;
         if (u.clock.seen.size_us != 0 && !u.clock.is_stored && may_go_on(&u)) store_leap(&u);
         sweep_range(&u.sweep, BYTES_LIT(""), run_pass, &u);
     }

@@ -54,10 +54,12 @@ static void charge(struct visit *visit, struct storage_account *account, struct 
 /* By the table's own options, and by those of the tables above it. */
 static void note_ageing(struct visit *visit, const struct relation *table, struct stored_object *object)
 {
-    for (const struct relation *below = NULL; table != NULL; below = table, table = partition_parent(&visit->txn->names, table)) {
+    for (const struct relation *below = NULL; table != NULL;
+         below = table, table = partition_parent(&visit->txn->names, table)) {
         if (table->ageing == NULL) continue;
         int64_t drop_us = below != NULL ? ageing_drop_time(table, below) : TIMESTAMP_INFINITY;
-        if (drop_us != TIMESTAMP_INFINITY) object->ageing.drop_ms = (uint64_t)MAX(drop_us / 1000 + SQL_EPOCH_UNIX_US / 1000, 1);
+        if (drop_us != TIMESTAMP_INFINITY)
+            object->ageing.drop_ms = (uint64_t)MAX(drop_us / 1000 + SQL_EPOCH_UNIX_US / 1000, 1);
         if (table->ageing->ttl_number != 0)
             object->ageing.column = table->columns[relation_column_by_number(table, table->ageing->ttl_number)].name;
         object->ageing.is_paused |= ageing_pause_of(visit->txn, table) != AGEING_RUNS;

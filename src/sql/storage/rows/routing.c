@@ -107,14 +107,6 @@ static const struct relation *with_newest_partitions(struct sql_txn *txn, const 
                : parent;
 }
 
-/* Another transaction would wait for this one's own locks. */
-static const char *own_obstacle(const struct sql_txn *txn, const struct relation *parent)
-{
-    if (parent != schema_view_object(txn->catalog.base, parent->oid))
-        return "No partition is made for a row in a transaction that has changed the table's definition.";
-    return parent->followed ? "No partition is made for a row while a continuous view or a job follows the table." : NULL;
-}
-
 /* Has the row's partition made, and leaves *out NULL if it may not be. *out_refusal may then say why. */
 static bool make_partition(struct sql_txn *txn, const struct relation *parent, const struct value *row,
                            struct buf *scratch, const struct relation **out, const char **out_refusal,
@@ -126,7 +118,7 @@ static bool make_partition(struct sql_txn *txn, const struct relation *parent, c
     if (!catalog_refresh(txn, err)) return false;
     parent = with_newest_partitions(txn, parent);
     if ((*out = partition_for_row(&txn->names, parent, row, scratch)) != NULL ||
-        (*out_refusal = ageing_refusal(txn, parent, key)) != NULL || (*out_refusal = own_obstacle(txn, parent)) != NULL)
+        (*out_refusal = ageing_refusal(txn, parent, key)) != NULL)
         return true;
     if (!txn->engine->callbacks->make_partition(txn, parent->oid, key, err) || !catalog_refresh(txn, err)) return false;
     *out = partition_for_row(&txn->names, with_newest_partitions(txn, parent), row, scratch);
@@ -143,7 +135,8 @@ bool partition_route(struct sql_txn *txn, const struct relation *table, const st
         struct arena arena = {0};
         bool ok = with_key_values(txn, parent, row, &arena, &keyed, err);
         if (ok) *out = partition_for_row(&txn->names, parent, keyed, scratch);
-        if (*out == NULL && table_makes_partitions(parent)) ok = make_partition(txn, parent, keyed, scratch, out, &refusal, err);
+        if (*out == NULL && table_makes_partitions(parent))
+            ok = make_partition(txn, parent, keyed, scratch, out, &refusal, err);
         if (ok && *out == NULL) fail_no_partition(txn, parent, keyed, &arena, err);
         if (refusal != NULL) sql_hint(err, "%s", refusal);
         arena_deinit(&arena);

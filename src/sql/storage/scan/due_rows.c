@@ -67,7 +67,8 @@ bool due_rows_summarize(struct sql_txn *txn, const struct row_rule *rule, int64_
                         struct due_summary *out, struct sql_error *err)
 {
     struct summing summing = {{.oldest = TIMESTAMP_INFINITY}, count_max};
-    struct due_search search = {rule, NULL, {TIMESTAMP_MINUS_INFINITY, below}, .visit = add_to_summary, .ctx = &summing};
+    struct due_search search = {
+        rule, NULL, {TIMESTAMP_MINUS_INFINITY, below}, .visit = add_to_summary, .ctx = &summing};
     struct buf leaves = {0};
     bool ok = true;
     row_rule_list_leaves(&txn->names, rule, &leaves);

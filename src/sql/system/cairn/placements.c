@@ -50,7 +50,8 @@ static struct value *key_names(struct system_scan *scan, const struct relation *
 static const char *key_text(struct system_scan *scan, const struct relation *table)
 {
     struct value array;
-    scan->failed |= !array_make(&scan->context, TYPE_TEXT, key_names(scan, table), shown_placement(table)->key_count, &array);
+    scan->failed |= !array_make(&scan->context, TYPE_TEXT, key_names(scan, table), shown_placement(table)->key_count,
+                                &array);
     const char *text = scan->failed ? "{}" : value_describe(&scan->context, TYPE_TEXT_ARRAY, array);
     return arena_string(scan->context.arena, bytes_of(text + 1, strlen(text) - 2));
 }
@@ -131,7 +132,9 @@ bool cluster_placements_rows(struct system_scan *scan)
         const struct placement *placement = shown_placement(table);
         uint32_t rows_table = 0;
         if (placement->kind == PLACED_IN_DATABASE) continue;
-        enum status st = relation_is_partitioned(table) ? ST_OK : placement_find(txn->side, txn->database, placement, &rows_table, &txn->data_error);
+        enum status st = relation_is_partitioned(table)
+                             ? ST_OK
+                             : placement_find(txn->side, txn->database, placement, &rows_table, &txn->data_error);
         if (st == ST_NOT_FOUND) continue; /* it has just been dropped, or was left out of a restore */
         if (!sql_txn_ok(txn, st, scan->context.error)) return false;
         row_begin(scan);
