@@ -93,7 +93,8 @@ def main():
                     continue
                 before_s, cpu_s = cpu_s, steady.metric("process_cpu_seconds_total")
                 print(f"period {period}: {len(sent)} inserts, {run('SELECT partitions FROM cairn.ageing')} partitions, "
-                      f"{run('SELECT pg_database_size(current_database())')} bytes, {steady.disk_mib():.0f} MiB on disk, "
+                      f"{run('SELECT pg_database_size(current_database())')} bytes, "
+                      f"{steady.disk_mib():.0f} MiB on disk, "
                       f"{cpu_s - before_s:.2f} s of CPU time", flush=True)
                 cluster.wait_healthy()
                 next(faults)()
