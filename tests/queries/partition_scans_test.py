@@ -127,6 +127,7 @@ def main():
                     report(sql, expected, got)
                     differences += 1
         run(cairn, "RESET enable_seqscan")
+        run(cairn, "SET cairn.distribute = never")  # workers do not report how many rows they have read
         check_pruning(cairn)
         check_partition_without_order(cairn)
     sys.exit(differences != 0)
