@@ -11,16 +11,25 @@
 #include "sim/world/world_internal.h"
 #include "store/engine/twin_cache.h"
 
-enum { NODES = 3, CLIENTS = 32, CACHE_BLOCKS = 1024, BLOCK_ROWS = 4, KEYS = 30, WRITE_DELAYS_MAX = 50 };
+enum {
+    NODES = 3,
+    CLIENTS = 32,
+    CACHE_BLOCKS = 1024,
+    BLOCK_ROWS = 4,
+    KEYS = 30,
+    WRITE_DELAYS_MAX = 50,
+    STALL_DELAYS = 100
+};
 #define DELAY_NS (2 * NS_PER_MS)
 
 static struct {
     struct rig rig;
     struct twin_cache caches[NODES];
     struct console sql[CLIENTS], redis;
+    bool is_stalled; /* reads that begin now take STALL_DELAYS */
 } now;
 
-static void wait_for_disk(void *world) { world_block(world, DELAY_NS); }
+static void wait_for_disk(void *world) { world_block(world, now.is_stalled ? STALL_DELAYS * DELAY_NS : DELAY_NS); }
 
 static uint64_t delays_since(uint64_t began_ns) { return (world_now_ns(now.rig.w) - began_ns) / DELAY_NS; }
 
@@ -341,6 +350,36 @@ static void test_a_large_commit_reads_neighbours_by_ranges(void **state)
     assert_in_range(fetches() - before, 1, 18000 / 2);
 }
 
+/* The history shows that the locked rows are unchanged. They are needed only to be written, which is after the answer. */
+static void test_a_large_commit_is_prepared_without_its_rows(void **state)
+{
+    delays_of(now.sql, "CREATE TABLE young (id int PRIMARY KEY)", "CREATE TABLE");
+    delays_of(now.sql, "INSERT INTO young SELECT generate_series(1, 50000)", "INSERT 0 50000");
+    delays_of(now.sql, "BEGIN; DELETE FROM young WHERE id % 5 = 0", "DELETE 10000");
+    make_cold();
+    delays_of(now.sql, "COMMIT", "COMMIT");
+    printf("%d reads to commit 10,000 scattered rows\n", (int)disk_reads());
+    assert_in_range(disk_reads(), 0, 10000 / 10);
+    for (unsigned i = 0; i < 1000 && !all_have_applied(); i++) world_run(now.rig.w, 50 * DELAY_NS);
+}
+
+/* The APPEND is committed, and each replica waits for the old value. */
+static void test_a_cold_read_passes_an_entry_that_waits(void **state)
+{
+    static struct console writer;
+    console_init(&writer, now.rig.w, "10.9.1.1", sim_cluster_addresses(now.rig.c)[0]);
+    world_run(now.rig.w, NS_PER_MS);
+    delays_of(&writer, "SET {a}written x", "OK");
+    make_cold();
+    now.is_stalled = true;
+    console_send(&writer, "APPEND {a}written x", 1);
+    world_run(now.rig.w, 10 * DELAY_NS);
+    now.is_stalled = false;
+    assert_in_range(delays_of(&now.redis, "GET {a}100", "x"), 1, 3);
+    assert_false(writer.answered);
+    assert_string_equal(answer_of(&writer), "2");
+}
+
 static uint64_t entries_applied(unsigned node)
 {
     struct replica *r;
@@ -408,6 +447,8 @@ int main(void)
         cmocka_unit_test(test_small_writes_pass_a_commit_of_few_pieces),
         cmocka_unit_test(test_small_writes_pass_checks_of_keys),
         cmocka_unit_test(test_a_large_commit_reads_neighbours_by_ranges),
+        cmocka_unit_test(test_a_large_commit_is_prepared_without_its_rows),
+        cmocka_unit_test(test_a_cold_read_passes_an_entry_that_waits),
         cmocka_unit_test(test_a_restarted_replica_fetches_for_many_entries_at_once),
         cmocka_unit_test(test_the_replicas_agree),
     };

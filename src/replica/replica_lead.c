@@ -379,12 +379,16 @@ bool replica_read_leased(struct replica *r, const struct op *op, struct buf *out
     return read_leased(r, op, NULL, out, &began, &ended);
 }
 
+static bool may_read_at_once(const struct op *op)
+{
+    return !op_has(op->opcode, OP_USES_LOCKS) && !(op->flags & OP_BACKGROUND);
+}
+
 bool replica_read_now(struct replica *r, const struct op *op, struct consistency *c, struct buf *out)
 {
     uint64_t began, ended;
     c->generation = replica_generation(r);
-    if (op_has(op->opcode, OP_USES_LOCKS) || op->flags & OP_BACKGROUND || txn_leader_is_busy(r, op->opcode))
-        return false;
+    if (!may_read_at_once(op) || txn_leader_is_busy(r, op->opcode)) return false;
     if (c->generation == HOST_STRANDED || loss_unknown_to_gate(r, c)) return false;
     if (c->level.kind != LEVEL_STRONG && read_near(r, op, c, out)) return true;
     follow_session(r, c);
@@ -408,6 +412,15 @@ bool replica_vouches(struct replica *r, hlc_t *out_ts)
     return r->counters.expires == 0 || hlc_ms(*out_ts) + CLOCK_BOUND_MS >= clock_guard_wall_ms(r->host->options.clock);
 }
 
+/* Leadership has been confirmed, so the read may see what one under the lease would: the applied rows. Nobody knows of the entries
+ * after them, and one of those may wait long for the disk. */
+static bool passes_unapplied(const struct replica *r, const struct replica_request *q)
+{
+    struct op op;
+    return !q->own && op_decode(q->op, &op) && may_read_at_once(&op) && caught_up(r) &&
+           applied_enough(r, q->consistency.after);
+}
+
 /* q->tries counts rounds of fetching; q->deadline_ns holds the index that must be applied first (0: not confirmed yet). */
 void replica_serve_reads(struct replica *r, const struct raft_read *reads, size_t count)
 {
@@ -418,7 +431,7 @@ void replica_serve_reads(struct replica *r, const struct raft_read *reads, size_
             replica_refuse_read(r, q);
             continue;
         }
-        q->deadline_ns = reads[i].index + 1;
+        q->deadline_ns = (reads[i].index > r->applied && passes_unapplied(r, q) ? r->applied : reads[i].index) + 1;
     }
 }
 

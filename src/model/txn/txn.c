@@ -225,6 +225,18 @@ struct bytes txn_step_items(const struct op *op, struct op_view *view, uint32_t 
     return items;
 }
 
+struct bytes txn_step_items_read(const struct op *op, struct op_view *view, struct bytes items, struct buf *room)
+{
+    struct reader body = reader_of(op->body);
+    struct txn_run run = {0};
+    if (op->opcode == TXN_OP_RESOLVE || !txn_header_get(&body, &run.header) || !(run.header.flags & TXN_FLAG_SORTED))
+        return items;
+    kv_run_init(&run.kv, op, view, NULL, NULL);
+    (void)txn_sorted_items_to_read(&run, items, room);
+    kv_run_deinit(&run.kv);
+    return buf_view(room);
+}
+
 void txn_name_heads(struct bytes items, const struct op_view *view, op_reads_each each, void *ctx)
 {
     struct txn_item item;

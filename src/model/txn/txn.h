@@ -27,6 +27,8 @@ uint64_t txn_bulk_attempt(const struct op *op);
 /* The items of a PREPARE or COMMIT, or those that a RESOLVE will write if `earlier` others of its attempt come first. The latter are
  * borrowed from the view, and `each` is told the rows that lead to them. Empty if one of those is not in memory. */
 struct bytes txn_step_items(const struct op *op, struct op_view *view, uint32_t earlier, op_reads_each each, void *ctx);
+/* Those of a large commit's step whose heads it would read now: a sorted PREPARE mostly reads none. The view needs `scan` and `counters`. */
+struct bytes txn_step_items_read(const struct op *op, struct op_view *view, struct bytes items, struct buf *room);
 void txn_name_heads(struct bytes items, const struct op_view *view, op_reads_each each, void *ctx);
 static inline bool txn_item_reads_head(enum txn_item_kind kind)
 {

@@ -206,26 +206,16 @@ static enum status validate_items(struct txn_run *run, struct bytes items)
     return st;
 }
 
-/* The items of a sorted piece whose heads have to be read. A plain write can only fail on a salted key, and these tables have none. */
-static struct bytes items_to_read(struct txn_run *run, struct bytes items, bool probed_unchanged)
-{
-    struct buf *left = kv_temp(&run->kv);
-    struct txn_item item;
-    for (struct reader in = reader_of(items); txn_item_get(&in, &item);) {
-        if (item.kind == ITEM_INSERT) item.value.n = 0; /* only its key is validated */
-        if (item.kind != ITEM_PUT && item.kind != ITEM_DELETE && !(probed_unchanged && txn_sorted_probe_covers(&item)))
-            txn_item_put(&item, left);
-    }
-    return buf_view(left);
-}
-
 static enum status validate_in_bulk(struct txn_run *run, struct bytes items)
 {
     struct heads_view heads;
-    bool unchanged = false;
-    enum status st = run->header.flags & TXN_FLAG_SORTED ? txn_sorted_probe(run, items, &unchanged) : ST_OK;
+    enum status st = ST_OK;
+    if (run->header.flags & TXN_FLAG_SORTED) {
+        struct buf *to_read = kv_temp(&run->kv);
+        st = txn_sorted_items_to_read(run, items, to_read);
+        items = buf_view(to_read);
+    }
     if (st != ST_OK) return st;
-    if (run->header.flags & TXN_FLAG_SORTED) items = items_to_read(run, items, unchanged);
     heads_view_init(&heads, run->kv.view, false);
     st = load_heads(&heads, items, false);
     run->kv.view = &heads.view;

@@ -50,8 +50,6 @@ static bool read_under_lock(const struct txn_item *item, struct txn_held *out)
     return item->kind == ITEM_VERSION && item->number > 1 && txn_item_held(item, out) && out->mode >= LOCK_SHARE;
 }
 
-bool txn_sorted_probe_covers(const struct txn_item *item) { return read_under_lock(item, &(struct txn_held){0}); }
-
 struct probe {
     hlc_t since;
     size_t rows_left; /* beyond these, reading the heads costs less */
@@ -125,7 +123,8 @@ enum status txn_probe_listed_keys(struct txn_run *run, struct reader keys, size_
     return st;
 }
 
-enum status txn_sorted_probe(struct txn_run *run, struct bytes items, bool *out_unchanged)
+/* Whether the history shows that all keys that a piece has read under a lock are unchanged. False says nothing. */
+static enum status probe_piece(struct txn_run *run, struct bytes items, bool *out_unchanged)
 {
     hlc_t since = UINT64_MAX;
     size_t count = 0;
@@ -141,6 +140,20 @@ enum status txn_sorted_probe(struct txn_run *run, struct bytes items, bool *out_
         since = MIN(since, held.since);
     }
     return txn_probe_keys(run, first, last, count, since, out_unchanged);
+}
+
+/* A plain write can only fail on a salted key, and these tables have none. */
+enum status txn_sorted_items_to_read(struct txn_run *run, struct bytes items, struct buf *out)
+{
+    struct txn_item item;
+    bool unchanged;
+    enum status st = probe_piece(run, items, &unchanged);
+    for (struct reader in = reader_of(items); txn_item_get(&in, &item);) {
+        if (item.kind == ITEM_INSERT) item.value.n = 0; /* only its key is validated */
+        bool is_covered = unchanged && read_under_lock(&item, &(struct txn_held){0});
+        if (item.kind != ITEM_PUT && item.kind != ITEM_DELETE && !is_covered) txn_item_put(&item, out);
+    }
+    return st;
 }
 
 /* ---- writing ---- */

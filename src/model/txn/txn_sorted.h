@@ -12,10 +12,9 @@
 #include "model/txn/txn_directory.h"
 
 struct txn_run;
-/* Whether the history shows that all keys that a piece has read under a lock are unchanged. False says nothing. */
-enum status txn_sorted_probe(struct txn_run *run, struct bytes items, bool *out_unchanged);
-/* Whether that answer covers an item. */
-bool txn_sorted_probe_covers(const struct txn_item *item);
+/* Appends the items of a piece that can be validated only by their heads. If the history can't be read, the status says why, and the
+ * keys that it would have vouched for are among them. */
+enum status txn_sorted_items_to_read(struct txn_run *run, struct bytes items, struct buf *out);
 /* Writes the first items of a piece, a bounded amount, and leaves the others in *items. `flags` are the record's. */
 enum status txn_sorted_apply(struct txn_run *run, struct txn_record *record, struct bytes *items, hlc_t commit_ts);
 

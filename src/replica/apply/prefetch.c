@@ -9,8 +9,8 @@
  * It is only about time. A row read here is the newest one, as of no entry, and no read replaces what was written meanwhile; so an
  * entry that is cut from the log later, or a row that changes, does no harm.
  *
- * The steps of a large commit fetch their rows only if those are cold (replica/fetch/cold_rows.h). A follower does so at the PREPARE,
- * long before they are written. A RESOLVE is looked at when it is next, as only then is its piece known.
+ * The steps of a large commit fetch their rows only if those are cold (replica/fetch/cold_rows.h). A RESOLVE is looked at when it is
+ * next, as only then is its piece known.
  *
  * By the time an entry is committed its rows have left the processor's caches again. So a turn loads those of the entries that
  * the next few replicas will apply, together (prefetch_warm), where apply would wait for one after another.
@@ -36,9 +36,9 @@ struct plan {
     struct link link; /* in queues.prefetches, by rising index */
     struct replica *r;
     uint64_t index, term;
-    struct entry *e;        /* NULL: it will not be looked at again */
-    struct fetch_set *rows; /* NULL: nothing was missing */
-    enum cold_stage stage;  /* of a step of a large commit */
+    struct entry *e;           /* NULL: it will not be looked at again */
+    struct fetch_set *rows;    /* NULL: nothing was missing */
+    struct cold_search search; /* of a step of a large commit */
     unsigned looks;
     bool is_fetching;
     bool awaited; /* apply has stopped for it */
@@ -169,10 +169,9 @@ static void look_at(struct plan *p)
     struct look look = {.plan = p};
     struct op op;
     bool is_bulk = entry_is_bulk_step(p->e, &op);
-    struct cold_search search = {p->stage, p->rows};
-    if (is_bulk) look.names_more = !cold_rows_name(p->r, &op, 0, &search, &look.missing);
+    p->search.rows = p->rows;
+    if (is_bulk) look.names_more = !cold_rows_name(p->r, &op, 0, &p->search, &look.missing);
     else look_at_ops(&look);
-    p->stage = search.stage;
     if (++p->looks == (is_bulk ? COLD_ROWS_LOOKS_MAX : 2) || !look.names_more) drop_entry(p);
     if (look.missing.count != 0) fetch(p, is_bulk ? LANE_BULK : LANE_APPLY, &look.missing);
     p->r->host->stats.prefetches += look.missing.count;
@@ -280,7 +279,7 @@ struct fetch_set *prefetch_rows_of(struct replica *r, const struct entry *e)
 bool prefetch_allows_scan(struct replica *r, const struct entry *e)
 {
     const struct plan *p = plan_of(r, e);
-    return p != NULL && p->stage == COLD_SCANNABLE;
+    return p != NULL && p->search.stage == COLD_SCANNABLE;
 }
 
 size_t prefetch_warm(struct host *h, const struct list *busy)

@@ -6,17 +6,20 @@
 #include "model/txn/txn_new_key.h"
 #include "replica/host/host_internal.h"
 
-#define SAMPLES      32u
-#define MANY_ROWS    128u  /* an op that runs on the loop and names fewer holds up its partition only for a few reads */
-#define SAMPLE_STEP  16u   /* among the rows of such an op */
-#define RUN_KEYS     1024u /* of a piece, for which one range is read */
-#define PROBED_KEYS  16u   /* at the start of each run */
-#define ROWS_PER_KEY 4u    /* in a range of neighbours, at most */
+#define SAMPLES           32u
+#define MANY_ROWS         128u /* an op that runs on the loop and names fewer holds up its partition only for a few reads */
+#define SAMPLE_STEP       16u          /* among the rows of such an op */
+#define RUN_KEYS          1024u        /* of a piece, for which one range is read */
+#define PROBED_KEYS       16u          /* at the start of each run */
+#define ROWS_PER_KEY      4u           /* in a range of neighbours, at most */
+#define HISTORY_BYTES     (256u << 10) /* of one read */
+#define HISTORY_READS_MAX 4u           /* for a piece; if those are not enough, its heads are read instead */
 
 struct look {
     struct rows *rows;
     struct row_names *names;
     struct buf samples; /* lp each */
+    bool may_name_history;
 };
 
 /* ---- a step of a large commit, which a worker runs on the engine ---- */
@@ -108,16 +111,31 @@ static enum cold_stage next_stage(const struct cold_search *search, struct rows 
     return search->stage == COLD_PROBING ? COLD_READING : COLD_SCANNABLE;
 }
 
+static enum status scan_or_name(void *ctx, struct bytes lo, struct bytes hi, bool reverse,
+                                bool (*each)(void *each_ctx, struct bytes row, struct bytes value), void *each_ctx)
+{
+    struct look *look = ctx;
+    enum status st = rows_scan(look->rows, lo, hi, reverse, each, each_ctx);
+    if (st == ST_NOT_READY && look->may_name_history) row_names_add_range(look->names, lo, hi, reverse, HISTORY_BYTES);
+    return st;
+}
+
 static bool name_piece(struct look *look, const struct op *op, struct op_view *view, uint32_t earlier,
                        struct cold_search *search)
 {
+    struct buf room = {0};
     view->get = get_or_name;
+    view->scan = scan_or_name;
+    look->may_name_history = search->stage == COLD_UNSEEN && search->history_reads < HISTORY_READS_MAX;
     struct bytes items = txn_step_items(op, view, earlier, ignore_hint, NULL);
     if (look->names->count != 0) return false;
-    search->stage = next_stage(search, look->rows, view, items);
+    items = txn_step_items_read(op, view, items, &room);
+    if (look->names->count != 0) search->history_reads++;
+    else search->stage = next_stage(search, look->rows, view, items);
     if (search->stage == COLD_PROBING) name_runs(items, view, PROBED_KEYS, look->names);
     if (search->stage == COLD_READING) name_runs(items, view, RUN_KEYS, look->names);
     if (search->stage == COLD_KEYS_NAMED) txn_name_heads(items, view, name_row, look->names);
+    buf_deinit(&room);
     return search->stage >= COLD_SCANNABLE || look->names->count == 0;
 }
 
@@ -156,7 +174,8 @@ bool cold_rows_name(struct replica *r, const struct op *op, uint32_t earlier, st
                     struct row_names *out)
 {
     struct look look = {r->host->rows, out};
-    struct op_view view = {.ctx = &look, .table = r->table, .by = r->by, .lo = &r->lo, .hi = &r->hi};
+    struct op_view view = {
+        .ctx = &look, .table = r->table, .by = r->by, .lo = &r->lo, .hi = &r->hi, .counters = &r->counters};
     ASSERT(out->count == 0);
     if (txn_bulk_attempt(op) != 0) return name_piece(&look, op, &view, earlier, search);
     name_op(&look, op, &view, r->counters.retention_ms != 0);

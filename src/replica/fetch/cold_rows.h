@@ -7,6 +7,7 @@
  *            The keys of a large commit are mostly neighbours, and fetching them one by one would cost more than all its other work.
  *            So a cold piece has a few short runs of its keys probed. If hardly any other rows lie between them, its ranges are read
  *            into the engine's caches instead, where its scan finds them.
+ *            Only heads that the step will read are named. For a PREPARE those are few, if the history vouches for its locked keys.
  * Threading: the store's shard. */
 #ifndef CAIRN_REPLICA_COLD_ROWS_H
 #define CAIRN_REPLICA_COLD_ROWS_H
@@ -14,8 +15,8 @@
 #include "replica/replica.h"
 #include "store/rows/fetch_set.h"
 
-#define COLD_ROWS_LOOKS_MAX \
-    10u /* calls for one op: two name ranges, and the others rows of the transactions' directory */
+/* Calls for one op. Two name ranges of heads, and the others history or rows of the transactions' directory. */
+#define COLD_ROWS_LOOKS_MAX 10u
 
 enum cold_stage {
     COLD_UNSEEN,     /* the piece has not been sampled */
@@ -29,6 +30,7 @@ enum cold_stage {
 struct cold_search {
     enum cold_stage stage;
     struct fetch_set *rows;
+    unsigned history_reads;
 };
 
 /* `earlier`: how many RESOLVEs of the same transaction will be applied before this one. False: the names are those of rows that have

@@ -24,7 +24,8 @@ enum {
     LANE_KEYS_MAX = 256,       /* under way, in a lane other than the bulk lane */
     BULK_REQUEST_NAMES = 256,  /* more than these, added at once, make a request's set a bulk set */
     BULK_APPLY_NAMES = 1024,
-    RUN_BYTES_MAX = 1 << 20,
+    RUN_BYTES_MIN = 1 << 20,
+    RUN_ROW_BYTES = 2048, /* longer rows hardly share blocks, so their keys are better fetched alone */
     NAMES_PER_TASK = 1024,
     COPY_BYTES_MAX = 8 << 20,
     NAMED_ROW_BYTES = 256, /* what a row is expected to take */
@@ -105,7 +106,7 @@ bool row_names_add_range(struct row_names *names, struct bytes lo, struct bytes 
 bool row_names_add_run(struct row_names *names, struct bytes lo, struct bytes hi, uint32_t rows_max)
 {
     ASSERT(rows_max != 0);
-    return add_name(names, (struct name){NAME_RANGE, lo, hi, RUN_BYTES_MAX, rows_max});
+    return add_name(names, (struct name){NAME_RANGE, lo, hi, MAX(RUN_BYTES_MIN, rows_max * RUN_ROW_BYTES), rows_max});
 }
 
 void row_names_deinit(struct row_names *names)
