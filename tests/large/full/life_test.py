@@ -166,9 +166,11 @@ class Life:
     def settle(self):
         """Waits until, for some seconds, nothing is missing or moving."""
         def is_calm():
-            health = self.cluster.nodes[0].status()["health"]
+            status = self.cluster.nodes[0].status()
             problems = ("leaderless", "under_replicated", "replicas_stopped", "catching_up")
-            return not (any(health[name] for name in problems) or json.loads(self.cairn("moves", "--json"))["moves"]
+            return not (any(status["health"][name] for name in problems)
+                        or any(partition.get("joins") for partition in status["partitions"])
+                        or json.loads(self.cairn("moves", "--json"))["moves"]
                         or any(node.metric("cairn_file_chunks_degraded") for node in self.cluster.nodes))
 
         began = calm_since = time.monotonic()
