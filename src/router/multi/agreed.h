@@ -17,7 +17,7 @@
 
 #define AGREED_REQUESTS_MAX 65536u
 #define AGREED_SEATS_IDLE   1024u
-#define AGREED_IDLE_BYTES   (64u << 20)
+#define AGREED_IDLE_BYTES   (2u << 20) /* no budget counts these, and a forgotten value costs only one more round */
 
 struct agreed;
 struct agreed *agreed_new(struct gate *g);

@@ -220,7 +220,7 @@ class Life:
             self.start(second)
             self.settle()
         self.expect_at_most("bytes sent for the returning node, over those that it missed",
-                            self.costs["it returns"]["MiB sent"] / (MISSED_SHARE * self.size_mib), 2)
+                            second.metric("cairn_peer_received_bytes_total") / 2**20 / (MISSED_SHARE * self.size_mib), 2)
         with self.step("a node is replaced"):
             self.stop(third)
             shutil.rmtree(third.directory)
