@@ -26,10 +26,10 @@ static struct {
     struct rig rig;
     struct twin_cache caches[NODES];
     struct console sql[CLIENTS], redis;
-    bool is_stalled; /* reads that begin now take STALL_DELAYS */
-} now;
+    uint64_t read_ns; /* of a read that begins now */
+} now = {.read_ns = DELAY_NS};
 
-static void wait_for_disk(void *world) { world_block(world, now.is_stalled ? STALL_DELAYS * DELAY_NS : DELAY_NS); }
+static void wait_for_disk(void *world) { world_block(world, now.read_ns); }
 
 static uint64_t delays_since(uint64_t began_ns) { return (world_now_ns(now.rig.w) - began_ns) / DELAY_NS; }
 
@@ -363,6 +363,40 @@ static void test_a_large_commit_is_prepared_without_its_rows(void **state)
     for (unsigned i = 0; i < 1000 && !all_have_applied(); i++) world_run(now.rig.w, 50 * DELAY_NS);
 }
 
+/* Meanwhile reads are quick, so that nothing else holds a step up. */
+static void set_compactions_behind(bool behind)
+{
+    for (unsigned i = 0; i < NODES; i++) engine_twin_set_behind(host_of(&now.rig, i)->engine, behind);
+    now.read_ns = behind ? NS_PER_US : DELAY_NS;
+}
+
+static uint64_t steps_applied(void)
+{
+    uint64_t steps = 0;
+    for (unsigned i = 0; i < NODES; i++) steps += host_of(&now.rig, i)->stats.applied_off;
+    return steps;
+}
+
+/* Only the leader goes on, by a step a second. */
+static void test_a_large_commit_waits_for_compactions(void **state)
+{
+    set_compactions_behind(true);
+    delays_of(now.sql, "DELETE FROM young WHERE id % 5 = 1", "DELETE 10000");
+    world_run(now.rig.w, NS_PER_S / 2);
+    uint64_t before = steps_applied();
+    world_run(now.rig.w, 4 * NS_PER_S);
+    uint64_t steps = steps_applied() - before;
+    uint64_t write_delays = delays_of(&now.sql[1], "UPDATE small SET n = n + 1 WHERE id = 1", "UPDATE 1");
+    delays_of(now.sql, "SELECT count(*) FROM young", "30000");
+    set_compactions_behind(false);
+    for (unsigned i = 0; i < 1000 && !all_have_applied(); i++) world_run(now.rig.w, 50 * DELAY_NS);
+    printf("%d steps in four seconds, of %d\n", (int)steps, (int)(steps_applied() - before));
+    assert_in_range(steps, 3, 4);
+    assert_true(steps_applied() - before > 4 * NODES);
+    assert_in_range(write_delays, 0, WRITE_DELAYS_MAX);
+    assert_true(all_have_applied());
+}
+
 /* The APPEND is committed, and each replica waits for the old value. */
 static void test_a_cold_read_passes_an_entry_that_waits(void **state)
 {
@@ -371,10 +405,10 @@ static void test_a_cold_read_passes_an_entry_that_waits(void **state)
     world_run(now.rig.w, NS_PER_MS);
     delays_of(&writer, "SET {a}written x", "OK");
     make_cold();
-    now.is_stalled = true;
+    now.read_ns = 100 * DELAY_NS;
     console_send(&writer, "APPEND {a}written x", 1);
     world_run(now.rig.w, 10 * DELAY_NS);
-    now.is_stalled = false;
+    now.read_ns = DELAY_NS;
     assert_in_range(delays_of(&now.redis, "GET {a}100", "x"), 1, 3);
     assert_false(writer.answered);
     assert_string_equal(answer_of(&writer), "2");
@@ -448,6 +482,7 @@ int main(void)
         cmocka_unit_test(test_small_writes_pass_checks_of_keys),
         cmocka_unit_test(test_a_large_commit_reads_neighbours_by_ranges),
         cmocka_unit_test(test_a_large_commit_is_prepared_without_its_rows),
+        cmocka_unit_test(test_a_large_commit_waits_for_compactions),
         cmocka_unit_test(test_a_cold_read_passes_an_entry_that_waits),
         cmocka_unit_test(test_a_restarted_replica_fetches_for_many_entries_at_once),
         cmocka_unit_test(test_the_replicas_agree),

@@ -682,6 +682,13 @@ static bool applied_entry(struct replica *r, const struct entry *e, enum status 
     return true;
 }
 
+/* A leader has done so before it proposed the step (replica/fetch/write_fetch.c). */
+static bool follower_waits_for_compactions(const struct replica *r, const struct entry *e)
+{
+    struct op op;
+    return !replica_leads(r) && entry_is_bulk_step(e, &op) && op.opcode == TXN_OP_RESOLVE && ingest_must_wait(r);
+}
+
 static bool apply_entry(struct replica *r, const struct entry *e)
 {
     enum status st = ST_OK;
@@ -700,6 +707,7 @@ static bool apply_entry(struct replica *r, const struct entry *e)
     case ENTRY_OPS:
         if (entry_run_bytes(e) >= r->host->limits.put_bytes_per_turn)
             st = ingest_must_wait(r) ? ST_BUSY : ST_TOO_LARGE; /* the host's tick wakes it */
+        else if (follower_waits_for_compactions(r, e)) st = ST_BUSY;
         else st = e->size > r->host->limits.put_bytes_per_turn ? run_large(r, e) : apply_ops(r, e);
         break;
     case ENTRY_SCRUB:

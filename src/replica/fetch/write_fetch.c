@@ -9,19 +9,24 @@
  *
  * The steps of large commits also take turns here. Each keeps a worker busy for milliseconds, and a read or a write may have to wait for
  * all entries that are in the log before it. So a partition has only two steps there, one being applied and one being replicated. While
- * reads wait, it lets the log run empty, because its time stands still until then (replica_lead.c). */
+ * reads wait, it lets the log run empty, because its time stands still until then (replica_lead.c).
+ *
+ * RESOLVEs write faster than an engine compacts. If they went on until it refuses writes, all replicas of the store would stop. So
+ * each waits here while compactions are behind, though not for ever: clients alone may keep them so. */
 #include "replica/fetch/write_fetch.h"
 
 #include "base/mem.h"
 #include "model/txn/txn.h"
+#include "replica/apply/ingest.h"
 #include "replica/fetch/cold_rows.h"
 #include "replica/fetch/survey.h"
 #include "replica/host/host_internal.h"
 
-#define WRITES_MAX   256u        /* of a store; further ones are proposed at once */
-#define BYTES_MAX    (64u << 20) /* of their ops; likewise */
-#define OP_BYTES_MIN 1024u       /* a shorter op names few rows, unless it is a RESOLVE */
-#define STEPS_MAX    2u          /* of large commits, in the log of one partition */
+#define WRITES_MAX         256u        /* of a store; further ones are proposed at once */
+#define BYTES_MAX          (64u << 20) /* of their ops; likewise */
+#define OP_BYTES_MIN       1024u       /* a shorter op names few rows, unless it is a RESOLVE */
+#define STEPS_MAX          2u          /* of large commits, in the log of one partition */
+#define COMPACTION_WAIT_NS NS_PER_S    /* of each RESOLVE, at most */
 
 /*   FETCHING ──► FETCHED ──► SUBMITTED ──► freed when the write is answered */
 enum write_state { WRITE_FETCHING, WRITE_FETCHED, WRITE_SUBMITTED };
@@ -37,6 +42,7 @@ struct write_fetch {
     bool is_step;      /* of a large commit */
     struct cold_search search;
     enum write_state state;
+    uint64_t first_ns;   /* when it found nothing else in its way; 0: not yet */
     unsigned looks_left; /* 0: all of its rows have been named */
 };
 
@@ -102,10 +108,18 @@ static bool has_room_for_step(struct replica *r)
     return steps == 0 || (steps < STEPS_MAX && list_empty(&queues(r)->reads));
 }
 
-static bool may_submit(const struct write_fetch *w)
+static bool waits_for_compactions(struct write_fetch *w)
+{
+    struct host *h = w->replica->host;
+    if (w->resolves == 0) return false;
+    if (w->first_ns == 0) w->first_ns = host_now(h);
+    return host_now(h) < w->first_ns + COMPACTION_WAIT_NS && ingest_must_wait(w->replica);
+}
+
+static bool may_submit(struct write_fetch *w)
 {
     return w->state == WRITE_FETCHED && count_earlier(w, WRITE_FETCHED) == 0 &&
-           (!w->is_step || has_room_for_step(w->replica));
+           (!w->is_step || has_room_for_step(w->replica)) && (w->replica->dropped || !waits_for_compactions(w));
 }
 
 static struct write_fetch *next_to_submit(struct host *h)
@@ -113,6 +127,17 @@ static struct write_fetch *next_to_submit(struct host *h)
     for (struct link *k = list_first(&h->write_fetch.all); k != NULL; k = list_next(&h->write_fetch.all, k))
         if (may_submit(write_at(k))) return write_at(k);
     return NULL;
+}
+
+void write_fetch_submit_due(struct host *h)
+{
+    for (struct write_fetch *w; (w = next_to_submit(h)) != NULL;) {
+        w->state = WRITE_SUBMITTED;
+        w->request->working = false;
+        w->request->done = on_answer;
+        enum status st = w->replica->dropped ? ST_NOT_LEADER : replica_submit(w->replica, w->request);
+        if (st != ST_OK) end_write(w, st, false, (struct bytes){0});
+    }
 }
 
 static void look_again(struct write_fetch *w)
@@ -138,13 +163,7 @@ static void on_fetched(void *ctx)
     }
     if (w->is_step && !w->replica->dropped && !w->replica->installing) replica_run_reads(w->replica);
     w->state = WRITE_FETCHED;
-    while ((w = next_to_submit(h)) != NULL) {
-        w->state = WRITE_SUBMITTED;
-        w->request->working = false;
-        w->request->done = on_answer;
-        enum status st = w->replica->dropped ? ST_NOT_LEADER : replica_submit(w->replica, w->request);
-        if (st != ST_OK) end_write(w, st, false, (struct bytes){0});
-    }
+    write_fetch_submit_due(h);
 }
 
 static bool has_room(const struct host *h, size_t op_bytes)

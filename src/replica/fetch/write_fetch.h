@@ -11,6 +11,7 @@
 
 /* True: the request is accepted, and will be submitted again. */
 bool write_fetch_holds_back(struct replica *r, struct replica_request *q);
+void write_fetch_submit_due(struct host *h); /* at each tick */
 void write_fetch_refuse_all(struct host *h);
 
 /* An OP_EVALUATE op has just ended with ST_NOT_READY on `view`. The replica is woken when more of its rows are there. */

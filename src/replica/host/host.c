@@ -541,6 +541,7 @@ static void tick(struct host *h)
     pace_tick(&h->copies.out, now);
     pace_tick(&h->copies.in, now);
     host_background_tick(h, now);
+    write_fetch_submit_due(h);
     request_tick(h, now);
     uint64_t question_ns = near_tick(h, now);
     next = MIN(next, question_ns);
@@ -554,7 +555,7 @@ static void tick(struct host *h)
     h->ticks.quiet = !h->ticks.woken && h->copies.count == 0 && !h->engine_busy && list_empty(&h->drop.waiting) &&
                      h->stats.admission_waiting == 0 && h->split_waits.parked_count == 0 &&
                      list_empty(&h->near.asking) && list_empty(&h->background.held) && !catch_up_waits(h) &&
-                     log_sync_started_ns(h->log) == 0;
+                     h->write_fetch.count == 0 && log_sync_started_ns(h->log) == 0;
     h->ticks.woken = false;
     bool overdue = due_first(h) != NULL && due_first(h)->due.ns <= now;
     tick_after(h, h->ticks.quiet || overdue ? MIN(MAX(next, now + NS_PER_MS) - now, QUIET_NS) : h->ticks.interval_ns);
