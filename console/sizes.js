@@ -52,14 +52,28 @@ async function buckets(parent, load) {
   }
 }
 
+async function coldData() {
+  const { objects } = await (await request('/api/sizes', {})).json();
+  const { cold_bytes: stored, cold_waiting_bytes: waiting } = cluster.status.files;
+  return card('Cold data', `the cold store holds ${bytes(stored)}, and ${bytes(waiting)} are on their way`,
+    sizeTable(['Local', 'Cold'], objects.filter(each => each.cold_bytes).map(each => ({
+      name: `${each.kind} ${each.name}`, size: each.bytes, cells: [bytes(each.bytes - each.cold_bytes), bytes(each.cold_bytes)],
+    })), 'This project has none.'));
+}
+
 export function sizesPage(root) {
-  const [ofSql, ofBuckets, ofDocuments] = [h('div'), h('div'), h('div')];
+  const [ofSql, ofBuckets, ofCold, ofDocuments] = [h('div'), h('div'), h('div'), h('div')];
   const loadBuckets = loader(ofBuckets);
-  root.append(ofSql, ofBuckets, ofDocuments);
+  root.append(ofSql, ofBuckets, ofCold, ofDocuments);
   loader(ofSql)(databases);
   buckets(ofBuckets, loadBuckets).catch(error => loadBuckets(() => Promise.reject(error)));
-  let hasAsked = false;
-  return () => { // asking would create the table of documents
+  let [hasAsked, showsCold] = [false, false];
+  return () => {
+    if (!showsCold && (cluster.status.files?.cold_bytes || cluster.status.files?.cold_waiting_bytes)) {
+      showsCold = true;
+      loader(ofCold)(coldData);
+    }
+    // Asking would create the table of documents.
     if (hasAsked || !cluster.status.tables.some(each => each.name === '_documents')) return;
     hasAsked = true;
     loader(ofDocuments)(documentDatabases);

@@ -195,4 +195,15 @@ enum status backup_restore_at(struct backup_run *run, struct restore_time *time,
 /* Tells the user if the storage can restore a later moment than this one. */
 void backup_note_newer(struct backup_run *run, hlc_t moment);
 
+/* ---- the cold store ---- */
+
+/* Of the place's account, the endpoint and the region count. `region` is the cluster's, and may be NULL. */
+enum status backup_set_cold(struct backup_run *run, const struct backup_place *place, const char *region);
+enum status backup_remove_cold(struct backup_run *run, bool *out_existed);
+/* Gives each node's answer to cold-check, or why there is none. */
+enum status backup_check_cold(struct backup_run *run,
+                              void (*each)(void *ctx, const char *address, struct bytes answer,
+                                           const struct error *failure),
+                              void *ctx);
+
 #endif

@@ -18,11 +18,17 @@
 
 #define UNFOLLOWED_TEXT "it is a multi-master or round-robin table, or has primary replication or a salted key"
 
+/* Even an empty cluster has these rows of the table of files: the nodes' reports, and its own cold store. */
+static inline bool describes_cluster(struct bytes key)
+{
+    return key.n != 0 && (key.p[0] == ROW_REPORT || key.p[0] == ROW_COLD_PLACE);
+}
+
 /* Where chunks lie means nothing in another cluster, so these rows of the table of files are followed and not copied. */
 static inline bool describes_chunks(struct bytes key)
 {
     uint8_t kind = key.n != 0 ? key.p[0] : 0;
-    return kind == ROW_CHUNK || kind == ROW_TICKET || kind == ROW_CONVERSION || kind == ROW_REPORT;
+    return kind == ROW_CHUNK || kind == ROW_TICKET || kind == ROW_CONVERSION || describes_cluster(key);
 }
 
 /* ---- run.c ---- */

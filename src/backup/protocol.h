@@ -15,6 +15,9 @@
  *   set-schedule     a schedule (schedule/policy.h)                warnings of the store's rules, each with its terminating zero
  *   check-schedule   -: fails unless this node can run the schedule  -
  *   remove-schedule  -                                             whether there was one u8
+ *   cold-set         place: location, endpoint, S3's region, the cluster's region  -
+ *   cold-check       -                                             the cold store, and why this node can't use it, in JSON
+ *   cold-remove      -                                             whether there was one u8, why objects are left in it as text
  *   record-window    place: location, endpoint; the other numbers of struct backup_window  -
  *   record-findings  the same, the settled ms that `verified` gave, and the numbers of struct backup_older and backup_holes  -
  *   record-tables    place, and the highest id of a table in its newest backup  -
@@ -50,7 +53,7 @@
  *                     each with its terminating zero
  *   import     table, kind and argument of the source, salt, records
  *   insert     table, key lp, value                                -
- *   put-chunk  blob id, index, data slots, parity slots, bytes     -
+ *   put-chunk  blob id, index, the two bytes of its layout, bytes  -
  *   adopt      blob ids                                            -
  *   imported   table: what nodes have cached of it is out of date  -
  *   reserve-projects  a policy: its projects get records with their ids  -

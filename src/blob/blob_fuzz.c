@@ -1,6 +1,7 @@
 /* blob_fuzz.c - any bytes as each row and message of the files: refused, or the same when written again.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "blob/chunk/calls.h"
+#include "blob/cold/cold_place.h"
 #include "blob/files/manifest.h"
 #include "blob/files/scope.h"
 
@@ -31,6 +32,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     buf_clear(&again);
     buf_put_bytes(&again, input);
     buf_put_u8(&again, 0);
+    struct cold_object object;
+    struct cold_place place;
+    if (cold_name_parse((const char *)again.p, &object)) ASSERT(strlen((const char *)again.p) == COLD_NAME_BYTES - 1);
+    if (cold_place_decode(input, &place)) ASSERT(strlen(place.address.location) < size);
     /* No name leads out of its project. */
     for (uint32_t project = 0; project < 2; project++) {
         struct buf key = {0};

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "blob/chunk/calls.h"
 #include "blob/chunk/fragment_store.h"
+#include "blob/cold/cold.h"
 #include "blob/keeper/keeper.h"
 #include "blob/rows.h"
 #include "blob/service_configure.h"
@@ -54,6 +55,8 @@ struct blob_service *blob_service_new(const struct blob_options *options)
     turns_init(&s->storing, STORING_MAX);
     turns_init(&s->serving, SERVING_MAX);
     turns_init(&s->spare.turn, 1);
+    list_init(&s->cached_packs);
+    s->cold = cold_state_new();
     return s;
 }
 
@@ -94,6 +97,7 @@ void blob_service_free(struct blob_service *s)
     if (s == NULL) return;
     ASSERT(s->calls.count == 0);
     keeper_free(s->keeper);
+    cold_state_free(s->cold);
     fragment_store_free(s->store);
     env_worker_free(s->compute);
     for (size_t at = 0; map_each(&s->peers, &at, &node, &peer);) mem_free(peer);

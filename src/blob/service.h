@@ -8,6 +8,7 @@
 #define CAIRN_BLOB_SERVICE_H
 
 #include "base/json.h"
+#include "blob/cold/cold_client.h"
 #include "mesh/mesh.h"
 
 struct blob_client;
@@ -41,6 +42,7 @@ struct blob_options {
     const struct policy_judge *judge; /* of buckets' policies; NULL where no front end can set one */
     /* Adds an event to the open transaction, if the rules ask for it (files/events.h). NULL likewise. */
     enum status (*notify)(struct blob_client *c, const char *rules, const struct file_event *event);
+    struct cold_client cold;
 };
 
 struct blob_service *blob_service_new(const struct blob_options *options);
@@ -68,6 +70,11 @@ struct blob_report {
     uint64_t fragments, fragment_bytes, volume_bytes;
     uint64_t
         checked_percent; /* how far the slowest node is in checking its share of the chunks since the nodes last changed */
+    uint64_t cold_chunks, cold_bytes;
+    uint64_t cold_waiting_bytes; /* of files that are on their way to the cold store, or back */
+    uint64_t cold_overdue;       /* blobs and partitions of topics that have waited for that for over an hour */
+    uint64_t cold_missing;       /* objects that the store has lost */
+    uint64_t cold_failing_nodes; /* that can't use the store */
 };
 /* Shard 0. False: there are no files. */
 bool blob_service_report(const struct blob_service *s, struct blob_report *out);

@@ -5,8 +5,11 @@
 #include "base/hash.h"
 #include "base/mem_reuse.h"
 #include "blob/chunk/chunk.h"
+#include "blob/chunk/content.h"
+#include "blob/cold/cold.h"
 #include "blob/rows.h"
 #include "blob/service_internal.h"
+#include "router/gate/gate.h"
 
 #define TICKET_LIFETIME_MS (7ull * 24 * 3600 * 1000)
 
@@ -30,7 +33,7 @@ enum status chunk_export(struct blob_client *c, struct chunk_id id, struct buf *
     mem_reuse_request();
     if (st == ST_OK) buf_reserve(out, row.size);
     /* A conversion to another layout drops all fragments that the row named. */
-    while (st == ST_OK && !layout_equal(row.layout, tried.layout)) {
+    while (st == ST_OK && (!layout_equal(row.layout, tried.layout) || row.object.id != tried.object.id)) {
         tried = row;
         out->n = start;
         reading = chunk_append_range(c->service->shared, &row, 0, row.size, out, &c->err);
@@ -42,8 +45,18 @@ enum status chunk_export(struct blob_client *c, struct chunk_id id, struct buf *
     return st;
 }
 
+static enum status convert_blob(struct blob_client *c, struct blob_id id, struct layout wanted)
+{
+    struct buf extents = {0};
+    extent_put(&extents, &(struct extent){.chunk_bytes = CHUNK_BYTES_MAX, .blob = id});
+    enum status st = content_convert(c, buf_view(&extents), wanted);
+    buf_deinit(&extents);
+    return st;
+}
+
 struct chunk_import {
     struct chunk_id id;
+    bool waits; /* for a cold store, so it gets a conversion row */
     bool exists;
     bool stored;
     struct chunk_row row;
@@ -65,6 +78,9 @@ static enum status import_body(struct blob_client *c, void *ctx)
         return blob_put(c, bytes_of(key, TICKET_KEY_BYTES), bytes_of(ticket, sizeof ticket));
     }
     struct buf value = {0};
+    st = import->waits ? convert_blob(c, import->id.blob, layout_with_cold(import->row.layout, true))
+                       : cold_confirm(c, &import->row);
+    if (st != ST_OK) return st;
     chunk_key(import->id, key);
     chunk_row_encode(&import->row, &value);
     st = blob_put(c, bytes_of(key, sizeof key), buf_view(&value));
@@ -78,7 +94,11 @@ enum status chunk_import(struct blob_client *c, struct chunk_id id, struct layou
     struct buf stripe = {0};
     if (!layout_valid(layout) || data.n == 0 || data.n > CHUNK_BYTES_MAX)
         return error_set(&c->err, ST_INVALID, "the chunk's size or redundancy is not valid");
-    enum status st = blob_transact(c, BLOB_LATEST, import_body, &import);
+    enum status st = !layout.is_cold ? ST_OK
+                                     : gate_require_version(data_gate(data_of(c->session)), FEATURE_COLD_DATA,
+                                                            "restoring cold data", &c->err);
+    if (st == ST_OK) st = cold_resolve(c->service, &layout, &import.waits, &c->err);
+    if (st == ST_OK) st = blob_transact(c, BLOB_LATEST, import_body, &import);
     if (st != ST_OK || import.exists) return st;
     buf_reserve(&stripe, chunk_stripe_bytes(layout, data.n));
     buf_put_bytes(&stripe, data);
@@ -115,8 +135,6 @@ enum status chunk_find(struct blob_client *c, struct chunk_id id)
     return get_row(c, id, DATA_NO_LOCK, &row);
 }
 
-static enum status skip_row(struct blob_client *c, void *ctx, const struct data_row *row, bool *stop) { return ST_OK; }
-
 /* The collector deletes chunks only while it has this lock. */
 static enum status lock_ticket(struct blob_client *c, struct blob_id id, uint8_t out_key[TICKET_KEY_BYTES],
                                struct data_value *out)
@@ -126,19 +144,50 @@ static enum status lock_ticket(struct blob_client *c, struct blob_id id, uint8_t
     return blob_get(c, bytes_of(out_key, TICKET_KEY_BYTES), DATA_EXCLUSIVE, out);
 }
 
-enum status blob_adopt_copy(struct blob_client *c, struct blob_id id, uint32_t chunks)
+struct sides {
+    bool has_cold, has_local;
+};
+
+static enum status note_side(struct blob_client *c, void *ctx, const struct data_row *row, bool *stop)
 {
+    struct sides *sides = ctx;
+    struct chunk_row chunk;
+    if (!chunk_row_decode(row->value, &chunk)) return blob_corrupt(c, row->key);
+    *(chunk.layout.is_cold ? &sides->has_cold : &sides->has_local) = true;
+    return ST_OK;
+}
+
+/* A conversion that is under way may be one in the other direction. */
+static enum status follow_side(struct blob_client *c, struct blob_id id, struct layout wanted, struct sides sides)
+{
+    uint8_t key[CONVERSION_KEY_BYTES];
+    struct data_value found;
+    struct layout pending;
+    conversion_key(id, key);
+    enum status st = blob_get(c, bytes_of(key, sizeof key), DATA_NO_LOCK, &found);
+    if (st != ST_OK) return st;
+    if (found.found && conversion_decode(bytes_of(key, sizeof key), found.value, &id, &pending))
+        sides = (struct sides){pending.is_cold, !pending.is_cold};
+    return (wanted.is_cold ? sides.has_local : sides.has_cold) ? convert_blob(c, id, wanted) : ST_OK;
+}
+
+enum status blob_adopt_copy(struct blob_client *c, struct blob_id id, uint32_t chunks, struct layout layout)
+{
+    struct sides sides = {0};
     uint8_t key[TICKET_KEY_BYTES], first[CHUNK_KEY_BYTES];
     struct data_value ticket;
     struct buf end = {0};
     enum status st = lock_ticket(c, id, key, &ticket);
-    if (st != ST_OK || !ticket.found) return st;
+    if (st != ST_OK) return st;
+    bool has_ticket = ticket.found;
     chunk_key((struct chunk_id){id, 0}, first);
-    struct blob_scan scan = {blob_prefix_range(bytes_of(first, 1 + sizeof id), &end), 0, true, skip_row};
+    struct blob_scan scan = {blob_prefix_range(bytes_of(first, 1 + sizeof id), &end), 0, false, note_side, &sides};
     st = blob_scan(c, &scan);
     buf_deinit(&end);
-    if (st == ST_OK && scan.count != chunks) return error_set(&c->err, ST_CONFLICT, "a blob was freed as it came back");
-    return st == ST_OK ? blob_delete(c, bytes_of(key, sizeof key)) : st;
+    if (st == ST_OK && has_ticket && scan.count != chunks)
+        return error_set(&c->err, ST_CONFLICT, "a blob was freed as it came back");
+    if (st == ST_OK) st = follow_side(c, id, layout, sides);
+    return st == ST_OK && has_ticket ? blob_delete(c, bytes_of(key, sizeof key)) : st;
 }
 
 enum status blob_release_copy(struct blob_client *c, struct blob_id id)

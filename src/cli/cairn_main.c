@@ -8,6 +8,7 @@
 #include "base/mutation.h"
 #include "base/release.h"
 #include "cli/backup/backup.h"
+#include "cli/backup/cold.h"
 #include "cli/backup/standby.h"
 #include "cli/cli.h"
 #include "cli/cluster/debug.h"
@@ -128,6 +129,9 @@ static const struct cli_command commands[] = {
      "A standby serves reads, and refuses writes. promote leaves a mark in the place that makes the old primary read-only.\n"
      "For a planned switch, which loses nothing, demote the primary first.",
      standby_main, standby_help},
+    {"cold", "set --to PLACE | show | remove", "names the S3 store that old files and old records of topics move to",
+     "A bucket's lifecycle transitions, and a topic's remote.storage.enable, say what moves. It reads as before.",
+     cold_main, cold_help},
     {"checkpoint", "[list]  [--address HOST:PORT]", "makes or lists checkpoints, which are copies of one node",
      "A checkpoint is a directory of hard links in DATA/checkpoints/. Copy it to other storage to "
      "keep it safe.",
@@ -221,7 +225,7 @@ static const struct {
     {"Work with data", {"query", "table", "load", "fs", "bucket", "topic", "job", "branch"}},
     {"Set up a cluster", {"serve", "init", "cert", "user", "settings", "upgrade"}},
     {"Find out what is wrong", {"alerts", "top", "hot", "locks", "sizes", "check", "debug"}},
-    {"Add and remove nodes, and move data", {"node", "moves", "rebalance", "partition"}},
+    {"Add and remove nodes, and move data", {"node", "moves", "rebalance", "partition", "cold"}},
     {"Back up and recover", {"backup", "standby", "undo", "checkpoint", "restore", "recover"}},
     {"Learn about Cairn", {"demo", "sim", "bench", "version", "help"}},
 };

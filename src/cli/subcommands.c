@@ -118,6 +118,11 @@ const struct cli_subcommand cli_subcommands[] = {
      "'cairn help serve' explains the settings."},
     {"settings reset", "NAME [--this-node]", "removes a stored value", "this-node"},
 
+    {"cold set", "--to PLACE …", "tries the store, marks it as this cluster's, and lets data move there",
+     "to s3-endpoint region"},
+    {"cold show", "", "shows the store, what it holds, and whether each node can use it", ""},
+    {"cold remove", "", "gives up a store that holds no data any more", ""},
+
     {"standby start", "--from PLACE …", "makes an empty cluster follow the primary's backups and archive",
      "from key-file s3-endpoint"},
     {"standby show", "", "shows the cluster's role, and how far a standby is behind", ""},

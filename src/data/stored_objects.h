@@ -32,6 +32,7 @@ struct stored_object {
     const char *database, *name, *part_of; /* each may be NULL. An index is a part of its table or collection */
     uint32_t database_oid;                 /* of a SQL database; else 0 */
     const char *project;
+    uint64_t cold_bytes; /* the part of `bytes` that lies in the cold store, or is on its way there */
 };
 
 struct stored_objects {

@@ -12,6 +12,7 @@
 
 #include "base/buf_array.h"
 #include "base/diag.h"
+#include "blob/attached/pack.h"
 #include "blob/files/tree.h"
 #include "blob/rows.h"
 #include "data/access/database_grants.h"
@@ -227,6 +228,9 @@ static void note_bucket(void *names, const char *name, const struct bucket *buck
     buf_put(names, name, strlen(name) + 1);
 }
 
+/* A cluster that was restored without one has its cold data on the nodes. */
+static bool has_cold_store(const struct meter *m) { return packs_have_a_store(data_servers(m->data)->files); }
+
 static enum status measure_buckets(struct meter *m)
 {
     struct blob_client client;
@@ -238,10 +242,11 @@ static enum status measure_buckets(struct meter *m)
     enum status st = bucket_list(&client, note_bucket, &names);
     for (size_t at = 0; st == ST_OK && at < names.n; at += strlen((const char *)names.p + at) + 1) {
         const char *name = (const char *)names.p + at;
-        uint64_t bytes;
+        struct stored_object bucket = {STORED_BUCKET, .name = name};
         if (!choose_writers(m, (struct access_object){ON_FILES, name})) continue;
-        st = bucket_stored_bytes(&client, name, &bytes);
-        if (st == ST_OK) charge(m, (struct stored_object){STORED_BUCKET, bytes, .name = name});
+        st = bucket_stored_bytes(&client, name, &bucket.bytes, &bucket.cold_bytes);
+        if (bucket.cold_bytes != 0 && !has_cold_store(m)) bucket.cold_bytes = 0;
+        if (st == ST_OK) charge(m, bucket);
     }
     m->err = client.err;
     buf_deinit(&names);
@@ -255,13 +260,18 @@ static bool measure_topic(void *meter, const struct topic *topic)
 {
     struct meter *m = meter;
     if (!choose_writers(m, (struct access_object){ON_TOPIC, topic->name})) return true;
-    uint64_t bytes = 0;
+    uint64_t bytes = 0, cold_bytes = 0;
+    bool may_be_cold = has_cold_store(m);
     for (uint32_t partition = 0; partition < topic->partition_count; partition++) {
         struct topic_head head;
-        if (topic_log_head(&(struct topic_log){m->session, topic, partition}, &head, &m->err) != ST_OK) return false;
+        struct topic_log log = {m->session, topic, partition};
+        uint64_t cold = 0;
+        if (topic_log_head(&log, &head, &m->err) != ST_OK) return false;
+        if (may_be_cold && topic_log_cold_bytes(&log, &cold, &m->err) != ST_OK) return false;
         bytes += head.bytes;
+        cold_bytes += MIN(cold, head.bytes);
     }
-    charge(m, (struct stored_object){STORED_TOPIC, bytes, .name = topic->name});
+    charge(m, (struct stored_object){STORED_TOPIC, bytes, .name = topic->name, .cold_bytes = cold_bytes});
     return true;
 }
 

@@ -95,9 +95,10 @@ struct node_options {
     char redis_sentinel_name[64];
     char backup_places
         [1024]; /* the directories and S3 endpoints that backups may use from this node, separated by commas */
-    char password_dir[1024];        /* holds the files that subscriptions may take their passwords from */
-    char extension_dir[1024];       /* holds the control files and scripts of extensions */
-    struct storage *backup_storage; /* the simulator's; NULL: real ones */
+    char password_dir[1024];               /* holds the files that subscriptions may take their passwords from */
+    char extension_dir[1024];              /* holds the control files and scripts of extensions */
+    struct storage *backup_storage;        /* the simulator's; NULL: real ones */
+    const struct cold_client *cold_client; /* likewise */
     /* From now on the directory may be written to: it is not one that must be left as it is. Once. May be NULL. */
     void (*writes_directory)(void *ctx);
     /* All partitions of the default table have a leader and this node can serve. Once. May be NULL. */

@@ -278,10 +278,11 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
     blobs.limits.reserve_bytes += n->options.limits.log.reserve_bytes;
     blobs.judge = &s3_judge;
     blobs.notify = s3_notify;
-    s->blobs = blob_service_new(&blobs);
     s->outside = bucket_reader_new(s->loop);
     s->backups = backup_service_new(
         &(struct backup_service_options){n->options.backup_places, n->options.backup_storage, users_count, s});
+    blobs.cold = n->options.cold_client != NULL ? *n->options.cold_client : backup_cold_client(s->backups);
+    s->blobs = blob_service_new(&blobs);
     s->salvage = salvage_new(s);
     enum status st = shard_open_port(s, err);
     if (st != ST_OK) return st;

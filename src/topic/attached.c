@@ -110,16 +110,25 @@ enum status log_load_records(const struct topic_log *log, struct stored_batch *s
 
 /* ---- freeing ---- */
 
-enum status log_release_attached(const struct topic_log *log, int64_t from, int64_t to, struct error *err)
+enum status log_release_attached(const struct topic_log *log, enum log_row_kind kind, int64_t from, int64_t to,
+                                 struct error *err)
 {
     uint8_t key[RELEASED_END_AT + LOG_KEY_BYTES] = {TOPIC_ROW_RELEASED};
     struct log_key lo, hi;
     ASSERT(txn_active(log->session) && from < to);
     if (MUTATION("attachment_never_released")) return ST_OK;
     put_be64(key + 1, data_wall_ms(data_of(log->session)));
-    memcpy(key + RELEASED_END_AT, log_key_of(&hi, log, LOG_BATCH, to).p, LOG_KEY_BYTES);
-    return data_put(log->session, log->topic->table, bytes_of(key, sizeof key), log_key_of(&lo, log, LOG_BATCH, from),
-                    err);
+    memcpy(key + RELEASED_END_AT, log_key_of(&hi, log, kind, to).p, LOG_KEY_BYTES);
+    return data_put(log->session, log->topic->table, bytes_of(key, sizeof key), log_key_of(&lo, log, kind, from), err);
+}
+
+/* The key of the row that an attachment belongs to. Anything else is returned as it is. */
+static struct bytes row_of_name(struct bytes name, struct log_key *space)
+{
+    if (name.n != LOG_KEY_BYTES || name.p[LOG_KEY_KIND_AT] != LOG_PACK) return name;
+    memcpy(space->bytes, name.p, name.n);
+    space->bytes[LOG_KEY_KIND_AT] = LOG_BATCH;
+    return bytes_of(space->bytes, LOG_KEY_BYTES);
 }
 
 enum status topics_free_attached(const struct sweep *sweep, struct data_range keys, hlc_t since, struct error *err)
@@ -128,7 +137,9 @@ enum status topics_free_attached(const struct sweep *sweep, struct data_range ke
     bool exist;
     enum status st = pass_on(&c, attachments_exist(&c, keys, &exist), err);
     if (st != ST_OK || !exist) return st;
-    st = data_check_past_is_gone(sweep->session, sweep->table, keys, since, err);
+    struct log_key lo, hi;
+    struct data_range rows = {row_of_name(keys.lo, &lo), row_of_name(keys.hi, &hi)};
+    st = data_check_past_is_gone(sweep->session, sweep->table, rows, since, err);
     return st == ST_OK ? pass_on(&c, attachments_remove(&c, keys), err) : st;
 }
 
@@ -180,20 +191,20 @@ static enum status choose_named(void *ctx, const struct bytes *names, size_t cou
 {
     const struct copied_rows *rows = ctx;
     enum status st = ST_OK;
-    struct log_key *heads = mem_zalloc(count * sizeof *heads);
+    struct log_key *heads = mem_zalloc(2 * count * sizeof *heads); /* and then room for the keys of packs */
     struct bytes *keys = mem_alloc(2 * count * sizeof *keys);
     struct data_value *values = mem_alloc(2 * count * sizeof *values);
     for (size_t i = 0; i < count; i++) {
         if (names[i].n != LOG_KEY_BYTES) st = topic_corrupt(err);
         else memcpy(heads[i].bytes, names[i].p, LOG_KEY_KIND_AT);
         heads[i].bytes[LOG_KEY_KIND_AT] = LOG_HEAD;
-        keys[i] = names[i];
+        keys[i] = row_of_name(names[i], &heads[count + i]);
         keys[count + i] = bytes_of(heads[i].bytes, LOG_KEY_BYTES);
     }
     if (st == ST_OK) st = data_get(rows->session, rows->table, keys, 2 * count, DATA_NO_LOCK, 0, values, err);
     for (size_t i = 0; st == ST_OK && i < count; i++)
         wanted[i] = values[count + i].found && values[i].found && values[i].value.n != 0 &&
-                    values[i].value.p[0] == ATTACHED_FORMAT;
+                    values[i].value.p[0] == (names[i].p[LOG_KEY_KIND_AT] == LOG_PACK ? PACKED_FORMAT : ATTACHED_FORMAT);
     mem_free(values);
     mem_free(keys);
     mem_free(heads);

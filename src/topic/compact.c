@@ -241,6 +241,7 @@ static enum status replace_batch(struct data_session *s, void *ctx, struct error
     struct data_value value;
     struct stored_batch now;
     enum status st = log_lock_head(c->log, &head, err);
+    if (st == ST_OK) st = log_refuse_packs(c->log, err); /* an older record of the key may lie in one */
     if (st == ST_OK) st = data_get(s, c->log->topic->table, &row.key, 1, DATA_NO_LOCK, DATA_LATEST, &value, err);
     if (st != ST_OK || !value.found) return st;
     row.value = value.value;
@@ -252,7 +253,7 @@ static enum status replace_batch(struct data_session *s, void *ctx, struct error
     if (now.end > head.compacted) head.compacted_bytes += (uint64_t)saved_bytes(c); /* the round may be cut short */
     head.oldest_ms = 0;
     st = batch->count != 0 ? log_put_batch(c->log, &c->rewritten, err) : log_delete_batch(c->log, c->stored, err);
-    if (st == ST_OK && now.is_attached) st = log_release_attached(c->log, now.end - 1, now.end, err);
+    if (st == ST_OK && now.is_attached) st = log_release_attached(c->log, LOG_BATCH, now.end - 1, now.end, err);
     return st == ST_OK ? log_put_head(c->log, &head, err) : st;
 }
 
@@ -312,6 +313,8 @@ enum status log_compact_once(const struct topic_log *log, uint64_t now_ms, struc
     c.held = topic_stable_end(&c.head);
     if (st == ST_OK && !MUTATION("compaction_ignores_holds")) st = topic_hold_lowest(log, &c.held, err);
     if (st != ST_OK || !is_due(log->topic, &c.head, c.held, now_ms)) return st;
+    st = log_refuse_packs(log, err);
+    if (st != ST_OK) return st;
     c.noted = first_dirty(&c.head);
     c.dirty_bytes = (int64_t)dirty_bytes(&c.head);
     c.tombstones_ms = c.head.tombstones_ms;

@@ -8,7 +8,7 @@
 
 #include "base/buf_array.h"
 #include "base/mem.h"
-#include "topic/topic_log.h"
+#include "topic/topic_internal.h"
 
 /* A group's offsets in one topic. */
 struct subscription {
@@ -68,7 +68,9 @@ static enum status add_partition(const struct topic_log *log, const struct topic
 {
     int64_t next = MAX(committed, head->start), batch_end;
     uint64_t appended_ms;
-    if (head->has_transactions) {
+    struct packed_state packed = {0};
+    if (head->has_transactions && log_read_packed(log, 1, &packed, err) != ST_OK) return err->status;
+    if (head->has_transactions && next >= packed.end) {
         struct skipping skipping = {next};
         struct topic_log headers = {log->session, log->topic, log->partition, needs_no_records};
         enum status st = topic_log_read_stable(&headers, next, topic_stable_end(head), head->aborts_end, skip_batch,
@@ -97,7 +99,7 @@ static enum status measure(struct data_session *s, const struct position *positi
     for (const struct position *at = positions; at < positions + count; at++) {
         if (at->topic_id != topic.id || at->partition >= topic.partition_count || at->offset < 0) continue;
         offsets[current] = at->offset;
-        logs[current++] = (struct topic_log){s, &topic, at->partition};
+        logs[current++] = (struct topic_log){s, &topic, at->partition, .spares_cold = true};
     }
     st = current != 0 ? topic_log_heads(logs, current, heads, err) : ST_NOT_FOUND;
     for (size_t i = 0; st == ST_OK && i < current; i++) st = add_partition(&logs[i], &heads[i], offsets[i], lag, err);

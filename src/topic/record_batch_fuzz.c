@@ -40,6 +40,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct stored_batch stored;
     if (log_decode_batch(&(struct data_row){bytes_of(key.bytes, LOG_KEY_BYTES), bytes_of(data, size)}, &stored))
         ASSERT(stored.encoded.n == BATCH_HEADER_BYTES + stored.batch.records.n);
+    struct log_pack pack;
+    memset(key.bytes + LOG_KEY_BYTES - 4, 0xff, 4);
+    if (log_decode_pack(&(struct data_row){bytes_of(key.bytes, LOG_KEY_BYTES), bytes_of(data, size)}, &pack))
+        ASSERT(pack.first_offset < pack.end);
+    for (struct reader content = reader_of(bytes_of(data, size)); log_pack_next(&content, &stored);)
+        ASSERT(!stored.is_attached && stored.encoded.n < size);
     struct bytes input = bytes_of(data, size);
     struct buf encoded = {0};
     struct error err;

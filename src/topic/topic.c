@@ -232,7 +232,11 @@ static enum status change_rows(struct data_session *s, void *ctx, struct error *
     enum status st = read_definition(s, work->topic.table, work->name, DATA_UPDATE, &topic, err);
     if (st != ST_OK) return st;
     uint32_t old_count = topic.partition_count;
+    bool was_compacted = topic_setting_has(&topic.settings, TOPIC_CLEANUP_POLICY, "compact");
     st = work->change(work->ctx, &topic, err);
+    if (!was_compacted && topic_setting_has(&topic.settings, TOPIC_CLEANUP_POLICY, "compact"))
+        for (uint32_t i = 0; st == ST_OK && i < old_count; i++)
+            st = log_refuse_packs(&(struct topic_log){s, &topic, i}, err);
     return st == ST_OK ? write_definition(s, &topic, old_count, err) : st;
 }
 

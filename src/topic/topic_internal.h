@@ -11,16 +11,19 @@
 #include "topic/transaction_row.h"
 
 enum {
-    TOPIC_FORMAT = 1,   /* the first byte of every value, but for this: */
-    ATTACHED_FORMAT = 2 /* of a batch whose records are an attachment */
+    TOPIC_FORMAT = 1,    /* the first byte of every value, but for this: */
+    ATTACHED_FORMAT = 2, /* of a batch whose records are an attachment */
+    PACKED_FORMAT = 3    /* of a row that stands for many batches */
 };
 
 enum log_row_kind {
     LOG_BATCH = 'b', /* by the last offset that it had when it was appended */
+    LOG_PACK = 'c',  /* no row, but the name of a pack's attachment */
     LOG_HEAD = 'h',
     LOG_OPEN = 'o',     /* a transaction, by its producer's id */
     LOG_PRODUCER = 'p', /* by its id */
     LOG_HOLD = 'r',     /* see topic_hold.c */
+    LOG_PACKED = 's',   /* struct packed_state */
     LOG_ABORTED = 'x'   /* a transaction, by its marker's offset */
 };
 
@@ -117,11 +120,56 @@ enum status log_adopt_uploads(const struct topic_log *log, struct topic_append *
 /* The batch then borrows from `space`. ST_NOT_FOUND: there is no such attachment. */
 enum status log_load_records(const struct topic_log *log, struct stored_batch *stored, struct buf *space,
                              struct error *err);
-/* In the transaction after which no batch that log_scan would give is attached. */
-enum status log_release_attached(const struct topic_log *log, int64_t from, int64_t to, struct error *err);
+/* In the transaction after which no batch that log_scan would give is attached; or with LOG_PACK, packed. */
+enum status log_release_attached(const struct topic_log *log, enum log_row_kind kind, int64_t from, int64_t to,
+                                 struct error *err);
 /* For rows that nothing has led to since a time. ST_NOT_READY: they may still be read. */
 enum status topics_free_attached(const struct sweep *sweep, struct data_range keys, hlc_t since, struct error *err);
 enum status topics_free_released(struct sweep *sweep, struct error *err);
+
+/* ---- pack.c ---- */
+
+struct log_pack {
+    int64_t end, first_offset;
+    uint64_t first_ms, last_ms; /* when its first and its last batch were appended */
+    int64_t max_time_so_far_ms;
+    uint64_t bytes; /* of its batches, as the head counts them */
+    hlc_t first_version, last_version;
+};
+void log_encode_pack(const struct log_pack *pack, struct buf *out);
+bool log_decode_pack(const struct data_row *row, struct log_pack *out); /* false also for the row of a batch */
+void log_pack_put(struct buf *content, const struct stored_batch *stored);
+bool log_pack_next(struct reader *content,
+                   struct stored_batch *out); /* false at the end, or once the reader has failed */
+
+/* All zeros for a partition without packs. */
+struct packed_state {
+    int64_t end; /* of the last pack */
+    uint64_t bytes;
+    bool is_cold; /* false: all packs are back on the nodes, or on their way */
+};
+enum status log_read_packed(const struct topic_log *logs, size_t count, struct packed_state *out, struct error *err);
+enum status log_put_packed(const struct topic_log *log, const struct packed_state *state, struct error *err);
+enum status log_refuse_packs(const struct topic_log *log, struct error *err); /* ST_INVALID, for compaction */
+/* Its row, and those of the transactions that its markers have aborted. */
+enum status log_delete_pack(const struct topic_log *log, const struct log_pack *pack, struct error *err);
+
+/* As the arguments of topic_log_read. */
+struct pack_read {
+    int64_t offset, end;
+    bool (*each)(void *ctx, const struct stored_batch *stored);
+    void *ctx;
+    bool reads_ahead;
+    bool goes_on; /* result: `each` has not returned false */
+};
+/* ST_NOT_FOUND: there is no such attachment. */
+enum status log_read_pack(const struct topic_log *log, const struct log_pack *pack, struct pack_read *read,
+                          struct error *err);
+
+/* ---- packing.c ---- */
+
+bool log_may_need_packing(const struct topic *topic, const struct topic_head *head, const struct packed_state *state);
+enum status log_pack_once(const struct topic_log *log, uint64_t now_ms, bool *out_has_more, struct error *err);
 
 /* ---- compact.c ---- */
 

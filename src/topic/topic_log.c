@@ -9,7 +9,10 @@
  *
  * Kafka's readers take no snapshot. They read the head and then the batches below its end, all of which were committed with that head or
  * before it. Meanwhile retention may delete some, which must not pass for a gap that compaction has left. So a reader that meets a
- * gap reads the head again, and looks at its start. */
+ * gap reads the head again, and looks at its start.
+ *
+ * Batches may also be packed meanwhile (packing.c). The pack's row may then lie beyond the reader's end, or in a page that was read too
+ * early. So a reader that meets a gap first asks whether its offset has been packed. */
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/changes/wakeup.h"
@@ -169,6 +172,7 @@ bool log_decode_batch(const struct data_row *row, struct stored_batch *out)
     out->appended_ms = reader_u64(&in);
     out->kept_ms = reader_u64(&in);
     out->aborted_at = 0;
+    out->version = row->version;
     out->max_time_so_far_ms = (int64_t)reader_u64(&in);
     size_t attached_bytes = out->is_attached ? reader_u32(&in) : 0;
     out->encoded = reader_bytes(&in, reader_left(&in));
@@ -196,78 +200,187 @@ static enum status check_not_deleted(const struct topic_log *log, int64_t offset
 }
 
 /* An attachment is missing if this reader has taken so long that its row has been deleted or compacted, and its history is over. */
+static enum status explain_failure(const struct topic_log *log, int64_t offset, const struct error *cause,
+                                   struct error *err)
+{
+    if (cause->status != ST_NOT_FOUND) return error_set(err, cause->status, "%s", cause->text);
+    enum status st = check_not_deleted(log, offset, &(int64_t){0}, err);
+    return st == ST_OK ? error_set(err, ST_UNAVAILABLE, "%s", cause->text) : st;
+}
+
 static enum status load_if_needed(const struct topic_log *log, struct stored_batch *stored, int64_t offset,
                                   struct buf *space, struct error *err)
 {
     if (!stored->is_attached || (log->needs_records != NULL && !log->needs_records(log->needs_ctx, stored->encoded.n)))
         return ST_OK;
     struct error cause;
-    enum status st = log_load_records(log, stored, space, &cause);
-    if (st != ST_NOT_FOUND) return st == ST_OK ? ST_OK : error_set(err, st, "%s", cause.text);
-    st = check_not_deleted(log, offset, &(int64_t){0}, err);
-    return st == ST_OK ? error_set(err, ST_UNAVAILABLE, "%s", cause.text) : st;
+    return log_load_records(log, stored, space, &cause) == ST_OK ? ST_OK : explain_failure(log, offset, &cause, err);
+}
+
+/* Moves read->offset behind the pack. */
+static enum status read_pack(const struct topic_log *log, const struct log_pack *pack, struct pack_read *read,
+                             struct error *err)
+{
+    struct error cause;
+    if (pack->first_offset < read->end && log_read_pack(log, pack, read, &cause) != ST_OK)
+        return explain_failure(log, read->offset, &cause, err);
+    read->offset = pack->end;
+    return ST_OK;
+}
+
+/* The first row of a range of batches. Of a batch, only the numbers count. */
+struct first_row {
+    bool is_batch, is_pack;
+    struct stored_batch batch;
+    struct log_pack pack;
+};
+
+static enum status scan_first(const struct topic_log *log, int64_t from, int64_t to, struct first_row *out,
+                              struct error *err)
+{
+    struct data_cursor *cursor = log_scan(log, from, to, 1);
+    const struct data_row *rows;
+    size_t count;
+    *out = (struct first_row){0};
+    enum status st = data_next(cursor, &rows, &count, err);
+    if (st == ST_OK && count != 0) {
+        out->is_pack = log_decode_pack(rows, &out->pack);
+        out->is_batch = !out->is_pack && log_decode_batch(rows, &out->batch);
+        if (!out->is_pack && !out->is_batch) st = topic_corrupt(err);
+    }
+    data_cursor_close(cursor);
+    return st;
+}
+
+/* Finds the pack that has the batches from this offset on, if there is one. */
+static enum status find_pack(const struct topic_log *log, int64_t offset, struct first_row *out, struct error *err)
+{
+    struct packed_state state;
+    *out = (struct first_row){0};
+    enum status st = log_read_packed(log, 1, &state, err);
+    return st == ST_OK && state.end > offset ? scan_first(log, offset, state.end, out, err) : st;
+}
+
+/* Where the rows do not go on at read->offset. *out_was_packed: it has read on from a pack, and the scan must begin again. */
+static enum status bridge_gap(const struct topic_log *log, struct pack_read *read, int64_t *out_start,
+                              bool *out_was_packed, struct error *err)
+{
+    struct first_row first = {0};
+    enum status st = MUTATION("reader_misses_pack") ? ST_OK : find_pack(log, read->offset, &first, err);
+    if (st == ST_OK && !(first.is_pack && first.pack.first_offset <= read->offset))
+        st = check_not_deleted(log, read->offset, out_start, err);
+    *out_was_packed = st == ST_OK && first.is_pack;
+    return *out_was_packed ? read_pack(log, &first.pack, read, err) : st;
+}
+
+/* Returns with read->goes_on still set if the rest needs another scan. */
+static enum status read_rows(const struct topic_log *log, struct pack_read *read, struct buf *loaded, struct error *err)
+{
+    struct data_cursor *cursor = log_scan(log, read->offset, read->end, 0);
+    const struct data_row *rows;
+    size_t count;
+    enum status st = ST_OK;
+    bool was_packed = false;
+    while (read->goes_on && read->offset < read->end && !was_packed && st == ST_OK &&
+           (st = data_next(cursor, &rows, &count, err)) == ST_OK) {
+        int64_t start = -1; /* as read after this page */
+        if (count == 0) st = bridge_gap(log, read, &start, &was_packed, err);
+        if (count == 0 && !was_packed) read->goes_on = false;
+        for (const struct data_row *row = rows; read->goes_on && st == ST_OK && count != 0; row++, count--) {
+            struct stored_batch stored = {0};
+            struct log_pack pack;
+            bool is_pack = log_decode_pack(row, &pack);
+            if (!is_pack && !log_decode_batch(row, &stored)) st = topic_corrupt(err);
+            else if ((is_pack ? pack.first_offset : stored.batch.first_offset) > read->offset && start < 0)
+                st = bridge_gap(log, read, &start, &was_packed, err);
+            if (st != ST_OK || was_packed) break;
+            st = is_pack ? read_pack(log, &pack, read, err) : load_if_needed(log, &stored, read->offset, loaded, err);
+            if (st != ST_OK || is_pack) continue;
+            if (stored.batch.last_offset >= read->offset) read->goes_on = read->each(read->ctx, &stored);
+            read->offset = stored.end;
+        }
+    }
+    data_cursor_close(cursor);
+    return st;
 }
 
 enum status topic_log_read(const struct topic_log *log, int64_t offset, int64_t end,
                            bool (*each)(void *ctx, const struct stored_batch *stored), void *ctx, struct error *err)
 {
-    if (offset >= end) return ST_OK;
-    struct data_cursor *cursor = log_scan(log, offset, end, 0);
-    const struct data_row *rows;
-    size_t count;
-    enum status st = ST_OK;
-    bool goes_on = true;
+    struct pack_read read = {offset, end, each, ctx, .reads_ahead = !log->spares_cold, .goes_on = true};
     struct buf loaded = {0};
-    while (goes_on && offset < end && st == ST_OK && (st = data_next(cursor, &rows, &count, err)) == ST_OK) {
-        int64_t start = -1; /* as read after this page */
-        if (count == 0) st = check_not_deleted(log, offset, &start, err);
-        goes_on = count != 0;
-        for (const struct data_row *row = rows; goes_on && st == ST_OK && count != 0; row++, count--) {
-            struct stored_batch stored = {0};
-            if (!log_decode_batch(row, &stored)) st = topic_corrupt(err);
-            else if (stored.batch.first_offset > offset && start < 0) st = check_not_deleted(log, offset, &start, err);
-            if (st == ST_OK) st = load_if_needed(log, &stored, offset, &loaded, err);
-            if (st != ST_OK) break;
-            if (stored.batch.last_offset >= offset) goes_on = each(ctx, &stored);
-            offset = stored.end;
-        }
-    }
+    enum status st = ST_OK;
+    while (st == ST_OK && read.goes_on && read.offset < end) st = read_rows(log, &read, &loaded, err);
     buf_deinit(&loaded);
-    data_cursor_close(cursor);
     return st;
+}
+
+/* As scan_first, but it also finds a pack that the scan has missed, as topic_log_read does. */
+static enum status find_first(const struct topic_log *log, int64_t from, int64_t to, struct first_row *out,
+                              struct error *err)
+{
+    struct first_row again;
+    enum status st = scan_first(log, from, to, out, err);
+    int64_t found = out->is_pack ? out->pack.first_offset : out->is_batch ? out->batch.batch.first_offset : to;
+    if (st != ST_OK || found <= from) return st;
+    st = find_pack(log, from, &again, err);
+    if (again.is_pack && again.pack.first_offset < to) *out = again;
+    return st;
+}
+
+static bool keep_first(void *first, const struct stored_batch *stored)
+{
+    *(struct stored_batch *)first = *stored;
+    return false;
 }
 
 enum status topic_log_peek(const struct topic_log *log, int64_t offset, int64_t end, uint64_t *out_appended_ms,
                            int64_t *out_end, struct error *err)
 {
-    struct data_cursor *cursor = log_scan(log, offset, end, 1);
-    const struct data_row *rows;
-    struct stored_batch stored = {.end = end, .appended_ms = UINT64_MAX};
-    size_t count;
-    enum status st = data_next(cursor, &rows, &count, err);
-    if (st == ST_OK && count != 0 && !log_decode_batch(rows, &stored)) st = topic_corrupt(err);
-    data_cursor_close(cursor);
-    *out_appended_ms = stored.appended_ms;
-    *out_end = stored.end;
+    struct first_row first;
+    enum status st = find_first(log, offset, end, &first, err);
+    if (!first.is_batch) first.batch = (struct stored_batch){.end = end, .appended_ms = UINT64_MAX};
+    if (first.is_pack && log->spares_cold)
+        first.batch = (struct stored_batch){.end = MIN(first.pack.end, end), .appended_ms = first.pack.first_ms};
+    else if (first.is_pack && st == ST_OK)
+        st = read_pack(log, &first.pack, &(struct pack_read){offset, end, keep_first, &first.batch}, err);
+    *out_appended_ms = first.batch.appended_ms;
+    *out_end = first.batch.end;
     return st;
 }
 
-/* Only compaction writes a batch twice. So the versions of the rows are the times of their appends, and rise with the offsets. */
+struct version_search {
+    hlc_t time;
+    int64_t end;
+};
+
+static bool find_later_batch(void *ctx, const struct stored_batch *stored)
+{
+    struct version_search *search = ctx;
+    if (stored->version > search->time) search->end = MIN(search->end, stored->batch.first_offset);
+    return stored->version <= search->time;
+}
+
+/* Only compaction writes a batch twice, and a pack remembers the versions of the rows that it replaces. So the versions are the times
+ * of the appends, and rise with the offsets. */
 enum status topic_log_end_at(const struct topic_log *log, hlc_t time, int64_t start, int64_t *end, struct error *err)
 {
     enum status st = ST_OK;
     for (int64_t low = start, newest_end = *end; st == ST_OK && low < *end;) {
         int64_t middle = low + (*end - low) / 2;
-        struct data_cursor *cursor = log_scan(log, middle, newest_end, 1);
-        const struct data_row *rows;
-        struct stored_batch stored;
-        size_t count;
-        st = data_next(cursor, &rows, &count, err);
-        if (st == ST_OK && count == 0) *end = middle;
-        else if (st == ST_OK && !log_decode_batch(rows, &stored)) st = topic_corrupt(err);
-        else if (st == ST_OK && rows->version <= time) low = stored.end;
-        else if (st == ST_OK) *end = MIN(middle, stored.batch.first_offset);
-        data_cursor_close(cursor);
+        struct first_row first;
+        st = find_first(log, middle, newest_end, &first, err);
+        if (st != ST_OK) break;
+        if (first.is_pack && first.pack.first_version <= time && first.pack.last_version > time) {
+            struct version_search search = {time, *end};
+            st = read_pack(log, &first.pack, &(struct pack_read){0, INT64_MAX, find_later_batch, &search}, err);
+            *end = search.end;
+            break;
+        }
+        if (!first.is_pack && !first.is_batch) *end = middle;
+        else if ((first.is_pack ? first.pack.last_version : first.batch.version) <= time)
+            low = first.is_pack ? first.pack.end : first.batch.end;
+        else *end = MIN(middle, first.is_pack ? first.pack.first_offset : first.batch.batch.first_offset);
     }
     return st;
 }
@@ -311,16 +424,13 @@ static enum status bisect(const struct topic_log *log, int64_t time_ms, int64_t 
     enum status st = ST_OK;
     for (int64_t end = high; st == ST_OK && *low < high;) {
         int64_t middle = *low + (high - *low) / 2;
-        struct data_cursor *cursor = log_scan(log, middle, end, 1);
-        const struct data_row *rows;
-        struct stored_batch stored;
-        size_t count;
-        st = data_next(cursor, &rows, &count, err);
-        if (st == ST_OK && count == 0) high = middle;
-        else if (st == ST_OK && !log_decode_batch(rows, &stored)) st = topic_corrupt(err);
-        else if (st == ST_OK && stored.max_time_so_far_ms < time_ms) *low = stored.end;
-        else if (st == ST_OK) high = MIN(middle, stored.batch.first_offset);
-        data_cursor_close(cursor);
+        struct first_row first;
+        st = scan_first(log, middle, end, &first, err);
+        if (st != ST_OK) break;
+        if (!first.is_pack && !first.is_batch) high = middle;
+        else if ((first.is_pack ? first.pack.max_time_so_far_ms : first.batch.max_time_so_far_ms) < time_ms)
+            *low = first.is_pack ? first.pack.end : first.batch.end;
+        else high = MIN(middle, first.is_pack ? first.pack.first_offset : first.batch.batch.first_offset);
     }
     return st;
 }

@@ -21,6 +21,7 @@ struct topic_log {
     /* Optional, for reads. If it returns false, a large batch of that size comes without its bytes, which saves fetching them. */
     bool (*needs_records)(void *ctx, size_t encoded_bytes);
     void *needs_ctx;
+    bool spares_cold; /* no pack is fetched ahead, and topic_log_peek takes one for a single batch */
 };
 
 /* A producer's transaction that has records in the partition, and no marker yet. */
@@ -72,6 +73,7 @@ struct stored_batch {
     int64_t max_time_so_far_ms; /* of this batch and all earlier ones */
     int64_t aborted_at; /* only from topic_log_read_stable: the offset of the marker that has aborted it, or 0 */
     bool is_attached;   /* its records are not in its row. Until they are loaded, they and `encoded` have only a size */
+    hlc_t version;      /* of its row */
 };
 
 /* Whether an application is to see its records. */
@@ -83,6 +85,9 @@ static inline bool stored_batch_counts(const struct stored_batch *stored)
 /* Reads several heads at once. All logs have the same session. */
 enum status topic_log_heads(const struct topic_log *logs, size_t count, struct topic_head *out, struct error *err);
 enum status topic_log_head(const struct topic_log *log, struct topic_head *out, struct error *err);
+
+/* The part of the head's bytes that lies in the cold store, or is on its way there. */
+enum status topic_log_cold_bytes(const struct topic_log *log, uint64_t *out, struct error *err);
 
 /* Makes the wake-up due when the head of that version changes. Does not block. */
 void topic_log_await(const struct topic_log *log, hlc_t head_version, struct wakeup *wakeup);

@@ -28,12 +28,15 @@ enum topic_setting {
     TOPIC_TIMESTAMP_BEFORE_MAX_MS,
     TOPIC_TIMESTAMP_DIFFERENCE_MAX_MS,
     TOPIC_DOWNCONVERSION,
+    TOPIC_REMOTE_STORAGE, /* these four: see packing.c */
+    TOPIC_LOCAL_RETENTION_BYTES,
+    TOPIC_LOCAL_RETENTION_MS,
+    TOPIC_REMOTE_COPY_DISABLE,
     /* These can only have their defaults. */
     TOPIC_THROTTLED_FOLLOWERS,
     TOPIC_THROTTLED_LEADERS,
-    /* These tune Kafka's files and remote storage, and change nothing here. */
+    /* These tune Kafka's files, and change nothing here. */
     TOPIC_FORMAT_VERSION,
-    TOPIC_REMOTE_STORAGE,
     TOPIC_FILE_DELETE_DELAY_MS,
     TOPIC_FLUSH_MESSAGES,
     TOPIC_FLUSH_MS,
@@ -41,10 +44,7 @@ enum topic_setting {
     TOPIC_LZ4_LEVEL,
     TOPIC_ZSTD_LEVEL,
     TOPIC_INDEX_INTERVAL_BYTES,
-    TOPIC_LOCAL_RETENTION_BYTES,
-    TOPIC_LOCAL_RETENTION_MS,
     TOPIC_PREALLOCATE,
-    TOPIC_REMOTE_COPY_DISABLE,
     TOPIC_REMOTE_DELETE_ON_DISABLE,
     TOPIC_SEGMENT_INDEX_BYTES,
     TOPIC_SEGMENT_JITTER_MS,

@@ -7,8 +7,10 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "blob/attached/pack.h"
 #include "data/bulk/erase.h"
 #include "data/clock.h"
+#include "data/projects.h"
 #include "router/gate/gate.h"
 #include "topic/topic_hold.h"
 #include "topic/topic_internal.h"
@@ -20,8 +22,8 @@
 enum { TRIMMED_AT_ONCE = 1000 };
 
 struct chore {
-    bool (*is_due)(const struct topic *topic, const struct topic_head *head, uint64_t now_ms);
-    bool (*batch)(void *ctx, uint64_t now_ms); /* of a struct task */
+    bool (*is_due)(const struct topic *topic, const struct topic_head *head, uint64_t now_ms); /* NULL: it is packing */
+    bool (*batch)(void *ctx, uint64_t now_ms);                                                 /* of a struct task */
 };
 
 struct task {
@@ -64,6 +66,18 @@ static bool needs_trimming(const struct topic *topic, const struct topic_head *h
     return head->bytes != 0 && (known.oldest_ms == 0 || has_expired(topic, &known, now_ms));
 }
 
+static enum status forget_packs(const struct topic_log *log, int64_t trimmed, uint64_t bytes, struct error *err)
+{
+    struct packed_state state;
+    enum status st = log_read_packed(log, 1, &state, err);
+    if (st != ST_OK) return st;
+    ASSERT(bytes != 0);
+    state.bytes -= MIN(state.bytes, bytes);
+    st = log_put_packed(log, &state, err);
+    return st == ST_OK ? log_release_attached(log, LOG_PACK, 0, trimmed, err) : st;
+}
+
+/* A pack counts as one batch, which is as young as its last. */
 static enum status trim(struct data_session *s, void *ctx, struct error *err)
 {
     struct task *task = ctx;
@@ -76,9 +90,14 @@ static enum status trim(struct data_session *s, void *ctx, struct error *err)
     st = data_next(cursor, &rows, &count, err);
     task->has_more = st == ST_OK && count != 0;
     bool releases = false;
+    uint64_t packed_bytes = 0;
     for (size_t i = 0; st == ST_OK && task->has_more && i < count; i++) {
         struct stored_batch stored;
-        if (!log_decode_batch(&rows[i], &stored)) {
+        struct log_pack pack;
+        bool is_pack = log_decode_pack(&rows[i], &pack);
+        if (is_pack) {
+            stored = (struct stored_batch){.encoded.n = pack.bytes, .end = pack.end, .appended_ms = pack.last_ms};
+        } else if (!log_decode_batch(&rows[i], &stored)) {
             st = topic_corrupt(err);
             break;
         }
@@ -91,10 +110,12 @@ static enum status trim(struct data_session *s, void *ctx, struct error *err)
         head.trimmed = stored.end;
         releases = releases || stored.is_attached;
         head.start = MAX(head.start, stored.end);
-        st = log_delete_batch(task->log, &stored, err);
+        packed_bytes += is_pack ? pack.bytes : 0;
+        st = is_pack ? log_delete_pack(task->log, &pack, err) : log_delete_batch(task->log, &stored, err);
     }
     data_cursor_close(cursor);
-    if (st == ST_OK && releases) st = log_release_attached(task->log, 0, head.trimmed, err);
+    if (st == ST_OK && releases) st = log_release_attached(task->log, LOG_BATCH, 0, head.trimmed, err);
+    if (st == ST_OK && packed_bytes != 0) st = forget_packs(task->log, head.trimmed, packed_bytes, err);
     if (task->has_more) head.oldest_ms = 0;
     return st == ST_OK && !is_untouched(&head) ? log_put_head(task->log, &head, err) : st;
 }
@@ -107,7 +128,14 @@ static bool trim_batch(void *ctx, uint64_t now_ms)
     return succeeded(txn_run(task->log->session, TXN_READ_COMMITTED, trim, task, &err), &err) && task->has_more;
 }
 
-/* ---- compaction, and producers ---- */
+/* ---- packing, compaction, and producers ---- */
+
+static bool pack_batch(void *ctx, uint64_t now_ms)
+{
+    struct task *task = ctx;
+    struct error err;
+    return succeeded(log_pack_once(task->log, now_ms, &task->has_more, &err), &err) && task->has_more;
+}
 
 static bool compact_batch(void *ctx, uint64_t now_ms)
 {
@@ -155,12 +183,16 @@ static bool visit_topic(void *ctx, const struct topic *topic)
         count += may_be_led_here(&logs[count]);
     }
     bool was_read = succeeded(topic_log_heads(logs, count, heads, &err), &err);
+    struct packed_state *packed = model->chore->is_due == NULL ? mem_alloc((count + 1) * sizeof *packed) : NULL;
+    if (was_read && packed != NULL) was_read = succeeded(log_read_packed(logs, count, packed, &err), &err);
     for (size_t i = 0; was_read && i < count; i++) {
         struct task task = {model->chore, model->sweep, &logs[i]};
         struct log_key key;
-        if (heads[i].exists && model->chore->is_due(topic, &heads[i], data_wall_ms(data_of(s))))
+        if (heads[i].exists && (packed != NULL ? log_may_need_packing(topic, &heads[i], &packed[i])
+                                               : model->chore->is_due(topic, &heads[i], data_wall_ms(data_of(s)))))
             sweep_range(task.sweep, log_key_of(&key, task.log, LOG_BATCH, heads[i].trimmed), task.chore->batch, &task);
     }
+    mem_free(packed);
     mem_free(heads);
     mem_free(logs);
     return !data_stopping(data_of(s));
@@ -170,6 +202,12 @@ static void visit_topics(struct sweep *sweep, void *chore)
 {
     struct error err;
     succeeded(topic_each(sweep->session, visit_topic, &(struct task){chore, sweep}, &err), &err);
+}
+
+/* A cluster without a cold store has no packs to make or to bring back. */
+static void visit_for_packing(struct sweep *sweep, void *chore)
+{
+    if (packs_have_a_store(data_servers(data_of(sweep->session))->files)) visit_topics(sweep, chore);
 }
 
 /* One fiber does both, so that retention releases no faster than it frees. */
@@ -251,9 +289,10 @@ bool topic_find_table(struct data *d, uint32_t *out_table)
 void topic_upkeep_start(struct data *d)
 {
     static struct chore retention = {needs_trimming, trim_batch}, compaction = {log_may_need_compaction, compact_batch},
-                        producers = {may_have_producers, forget_batch};
+                        producers = {may_have_producers, forget_batch}, packing = {NULL, pack_batch};
     sweeper_start(d, (struct sweep_source){PERIOD_NS, topic_find_table, visit_for_retention, &retention});
     sweeper_start(d, (struct sweep_source){PERIOD_NS, topic_find_table, visit_topics, &compaction});
+    sweeper_start(d, (struct sweep_source){PERIOD_NS, topic_find_table, visit_for_packing, &packing});
     sweeper_start(d, (struct sweep_source){PRODUCERS_PERIOD_NS, topic_find_table, visit_producers, &producers});
     sweeper_start(d, (struct sweep_source){PERIOD_NS, topic_find_table, visit_open_transactions});
     sweeper_start(d, (struct sweep_source){PERIOD_NS, topic_find_table, erase_deleted_topics});

@@ -16,7 +16,7 @@ WITHOUT_RESULT = {"serve", "local", "run", "sim", "help", "fs cat",
                   "demo cap", "demo async", "demo distance", "demo regions"}
 # They take --json, but stay in the foreground, or need a second cluster or programs. Their own tests run them.
 ONLY_IN_HELP = {"backup archive", "backup schedule", "standby start", "standby demote", "job mapreduce", "job run",
-                "job replace"}
+                "job replace", "cold set"}
 # In this order. After "=>" stands a part of the output; with "!" the command fails, and prints nothing else.
 RUNS = """
 version => "version":"
@@ -35,6 +35,8 @@ alerts webhook none
 alerts long-transaction 1h
 alerts lag 1h
 alerts disk-free 1
+cold show => "place":null
+cold remove => "removed":false
 node list => "answers":true
 node ready => "ready":true
 import empty.rdb --check --skip-refused => "refused":[]

@@ -38,7 +38,7 @@ COMMANDS = [
     ("branch create trial", "CAIRN_USER=root~trial"), ("branch list", "of project default"),
     ("branch diff trial", ""), ("branch reset trial", "trial (ready)"), ("branch drop trial", ""),
     ("project create shop", "CAIRN_USER=app~shop"), ("project list", "shop"), ("project drop shop", ""),
-    ("sizes", "public.people"), ("standby show", "takes writes"),
+    ("sizes", "public.people"), ("standby show", "takes writes"), ("cold show", "no cold store"),
     ("checkpoint", "checkpoints"), ("backup create --to backups --quiet", ""),
     ("backup restore --from backups --table carts --as old_carts --quiet", ""),
     ("bench --requests 100 --clients 2 --route map --quiet", "100"),

@@ -78,7 +78,7 @@ void chunk_block_put(const struct chunk_block *chunk, struct buf *out)
     buf_put(out, &chunk->id.blob, sizeof chunk->id.blob);
     buf_put_varint(out, chunk->id.index);
     buf_put_u8(out, chunk->layout.data);
-    buf_put_u8(out, chunk->layout.parity);
+    buf_put_u8(out, layout_second_byte(chunk->layout));
 }
 
 struct chunk_block chunk_block_get(struct reader *in)
@@ -86,8 +86,8 @@ struct chunk_block chunk_block_get(struct reader *in)
     struct chunk_block chunk = {block_ref_get(in)};
     reader_take(in, &chunk.id.blob, sizeof chunk.id.blob);
     chunk.id.index = (uint32_t)reader_varint(in);
-    chunk.layout.data = reader_u8(in);
-    chunk.layout.parity = reader_u8(in);
+    uint8_t data_slots = reader_u8(in);
+    chunk.layout = layout_of_bytes(data_slots, reader_u8(in));
     in->failed = in->failed || !layout_valid(chunk.layout);
     return chunk;
 }

@@ -297,7 +297,8 @@ struct blob_id restored_blob(const struct restore_rules *rules, struct blob_id b
 
 struct layout restored_layout(const struct restore_rules *rules, struct layout layout)
 {
-    return layout_is_coded(layout) && layout_slots(layout) > rules->node_count ? LAYOUT_DEFAULT : layout;
+    bool fits = !layout_is_coded(layout) || layout_slots(layout) <= rules->node_count;
+    return fits ? layout : layout_with_cold(LAYOUT_DEFAULT, layout.is_cold);
 }
 
 /* ---- choosing ---- */
@@ -431,7 +432,7 @@ static bool is_in_the_way(const struct restore *r, const char *table, struct byt
     struct bytes rest;
     if (r->options->scope == RESTORE_BUCKET) return within_bucket(key, r->options->new_name, &rest);
     if (r->options->scope == RESTORE_DATABASE) return !is_registry_row(table, key);
-    return strcmp(table, FILES_TABLE) != 0 || key.n == 0 || key.p[0] != ROW_REPORT;
+    return strcmp(table, FILES_TABLE) != 0 || !describes_cluster(key);
 }
 
 static enum status find_obstacle(struct restore *r, const struct inventory_table *table, bool *out_found)

@@ -6,6 +6,7 @@
 #define CAIRN_BACKUP_SERVER_SERVER_H
 
 #include "blob/client.h"
+#include "blob/cold/cold_client.h"
 #include "data/access/access.h"
 
 struct storage;
@@ -20,6 +21,8 @@ struct backup_service_options {
 /* One for each shard. It starts no thread until a task comes. */
 struct backup_service *backup_service_new(const struct backup_service_options *options);
 void backup_service_free(struct backup_service *service); /* no request may be under way; NULL is fine */
+
+struct cold_client backup_cold_client(struct backup_service *service);
 
 /* The caller has checked that the principal is an administrator. Returns an HTTP status: 503 if the request should be repeated.
  * An error's text is in client->err. */

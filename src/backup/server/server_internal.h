@@ -81,6 +81,11 @@ enum status serve_set_schedule(struct served *r);
 enum status serve_check_schedule(struct served *r);
 enum status serve_remove_schedule(struct served *r);
 
+/* server_cold.c */
+enum status serve_cold_set(struct served *r);
+enum status serve_cold_check(struct served *r);
+enum status serve_cold_remove(struct served *r);
+
 /* server_archive.c */
 enum status serve_archive(struct served *r);
 enum status serve_end_archive(struct served *r);

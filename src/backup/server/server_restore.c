@@ -216,8 +216,8 @@ enum status serve_put_chunk(struct served *r)
     struct chunk_id id;
     reader_take(&r->in, &id.blob, sizeof id.blob);
     id.index = (uint32_t)reader_varint(&r->in);
-    struct layout layout = {.data = (uint8_t)reader_varint(&r->in)};
-    layout.parity = (uint8_t)reader_varint(&r->in);
+    uint8_t data_slots = (uint8_t)reader_varint(&r->in);
+    struct layout layout = layout_of_bytes(data_slots, (uint8_t)reader_varint(&r->in));
     return r->in.failed ? served_malformed(r) : chunk_import(r->files, id, layout, served_rest(r));
 }
 

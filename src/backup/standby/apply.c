@@ -40,6 +40,7 @@ struct changed_blob {
     struct blob_id id;
     uint32_t chunks; /* 0: it belongs to no file */
     size_t number;   /* of the change */
+    struct layout layout;
 };
 
 struct waiting_chunk {
@@ -105,6 +106,7 @@ static enum status take_blob(struct application *a, struct bytes content, const 
     reader_take(&in, &blob.id, sizeof blob.id);
     for (; reader_left(&in) != 0 && !in.failed; blob.chunks++) {
         struct waiting_chunk waiting = {chunk_block_get(&in), home};
+        blob.layout = waiting.chunk.layout;
         buf_put(&a->chunks, &waiting, sizeof waiting);
     }
     if (in.failed) return damaged(err);
@@ -126,12 +128,14 @@ static enum status write_blobs(struct application *a)
     struct blob_client client;
     enum status st = ST_OK;
     if (count == 0) return ST_OK;
+    struct restore_rules rules = {.node_count = standby_count_nodes(a->standby)};
     qsort(blobs, count, sizeof *blobs, compare_blobs);
     blob_client_join(&client, a->standby->files, a->standby->session);
     for (size_t i = 0; st == ST_OK && i < count; i++) {
         if (i + 1 < count && memcmp(&blobs[i].id, &blobs[i + 1].id, sizeof blobs[i].id) == 0) continue;
-        st = blobs[i].chunks != 0 ? blob_adopt_copy(&client, blobs[i].id, blobs[i].chunks)
-                                  : blob_release_copy(&client, blobs[i].id);
+        st = blobs[i].chunks != 0
+                 ? blob_adopt_copy(&client, blobs[i].id, blobs[i].chunks, restored_layout(&rules, blobs[i].layout))
+                 : blob_release_copy(&client, blobs[i].id);
     }
     return st == ST_OK ? ST_OK : error_set(&a->standby->err, st, "%s", client.err.text);
 }

@@ -126,7 +126,6 @@ static void put_notes(const struct inventory *primary, struct buf *out)
 
 /* ---- the cluster ---- */
 
-/* Nodes report their space to the table of files by themselves. */
 static enum status check_table_is_empty(struct backup_run *run, const struct inventory_table *table)
 {
     struct table_reader reader = {table, .keys_only = true};
@@ -141,7 +140,7 @@ static enum status check_table_is_empty(struct backup_run *run, const struct inv
         struct key_record record;
         st = table_reader_next(run, &reader, &records, &run->err);
         for (struct reader in = reader_of(records); key_record_get(&in, &record);)
-            is_used = is_used || !is_files || record.key.n == 0 || record.key.p[0] != ROW_REPORT;
+            is_used = is_used || !is_files || !describes_cluster(record.key);
     }
     table_reader_deinit(&reader);
     if (!is_used) return st;

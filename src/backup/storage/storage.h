@@ -110,4 +110,10 @@ struct s3_fetch {
 /* Any GET, whatever the storage's prefix. It replaces the content of `out`. ST_CONFLICT: a precondition has failed. */
 enum status storage_s3_fetch(struct storage *s, const struct s3_fetch *fetch, struct buf *out, struct error *err);
 
+/* Replaces the content of `out` by a range of an object. */
+enum status storage_s3_get_range(struct storage *s, struct storage_name name, uint64_t offset, size_t size,
+                                 struct buf *out, struct error *err);
+/* As `list`, for up to 1000 names of the folder that follow after.name, in order. None: there are no more. */
+enum status storage_s3_list_after(struct storage *s, struct storage_name after, struct buf *out, struct error *err);
+
 #endif

@@ -1,5 +1,6 @@
 /* storage_s3.c - backups in an S3 bucket, addressed by path or by host, and signed with version 4.
  * SPDX-License-Identifier: Apache-2.0 */
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "backup/storage/storage_s3_internal.h"
@@ -37,6 +38,20 @@ enum status storage_s3_fetch(struct storage *s, const struct s3_fetch *fetch, st
     http_escape(fetch->key, true, &call.path);
     buf_put_bytes(&call.params, fetch->params);
     return s3_send(s3_of(s), &call, out, err);
+}
+
+enum status storage_s3_get_range(struct storage *s, struct storage_name name, uint64_t offset, size_t size,
+                                 struct buf *out, struct error *err)
+{
+    enum { ERROR_BYTES_MAX = 16 << 10 };
+    char key[sizeof s3_of(s)->prefix + 256], range[80];
+    ASSERT(size != 0);
+    snprintf(key, sizeof key, "%s%s/%s", s3_of(s)->prefix, name.folder, name.name);
+    snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-%" PRIu64 "\r\n", offset, offset + size - 1);
+    buf_clear(out);
+    buf_reserve(out, size);
+    return storage_s3_fetch(s, &(struct s3_fetch){key, .headers = range, .answer_max = size + ERROR_BYTES_MAX}, out,
+                            err);
 }
 
 static enum status s3_put(struct storage *s, struct storage_name name, struct bytes data, struct error *err)
@@ -136,9 +151,9 @@ static enum status s3_remove_batch(struct storage *s, const char *folder, struct
 
 /* ---- listings ---- */
 
-/* Replaces `token`, which ends in a zero, by that of the next page; by nothing after the last. */
-static enum status list_page(struct s3_storage *s3, struct storage_name wanted, struct buf *token, struct buf *out,
-                             struct error *err)
+/* Replaces `token`, which ends in a zero, by that of the next page; by nothing after the last. `after` may be NULL. */
+static enum status list_page(struct s3_storage *s3, struct storage_name wanted, const char *after, struct buf *token,
+                             struct buf *out, struct error *err)
 {
     struct s3_call call = {"GET"};
     struct s3_element *root = NULL;
@@ -149,6 +164,10 @@ static enum status list_page(struct s3_storage *s3, struct storage_name wanted, 
     char prefix[sizeof s3->prefix + 256];
     snprintf(prefix, sizeof prefix, "%s%s/%s", s3->prefix, wanted.folder, wanted.name);
     pairs_put(&call.params, "prefix", prefix);
+    if (after != NULL && after[0] != 0 && token->n == 0) {
+        snprintf(prefix, sizeof prefix, "%s%s/%s", s3->prefix, wanted.folder, after);
+        pairs_put(&call.params, "start-after", prefix);
+    }
     buf_clear(token);
     enum status st = s3_send(s3, &call, &answer, err);
     if (st == ST_OK) st = s3_xml_parse(buf_view(&answer), "ListBucketResult", 0, &root, err);
@@ -171,9 +190,25 @@ static enum status s3_list(struct storage *s, struct storage_name prefix, struct
 {
     struct buf token = {0};
     enum status st;
-    do st = list_page(s3_of(s), prefix, &token, out, err);
+    do st = list_page(s3_of(s), prefix, NULL, &token, out, err);
     while (st == ST_OK && token.n != 0);
     buf_deinit(&token);
+    return st;
+}
+
+enum status storage_s3_list_after(struct storage *s, struct storage_name after, struct buf *out, struct error *err)
+{
+    struct buf token = {0};
+    size_t start = out->n;
+    enum status st;
+    do st = list_page(s3_of(s), (struct storage_name){after.folder, ""}, after.name, &token, out, err);
+    while (st == ST_OK && token.n != 0 && out->n == start);
+    buf_deinit(&token);
+    for (const char *last = after.name; st == ST_OK && start < out->n; start += strlen(last) + 1) {
+        if (strcmp((const char *)out->p + start, last) <= 0)
+            st = error_set(err, ST_IO, "%s: the service does not list objects in order", s->location);
+        last = (const char *)out->p + start;
+    }
     return st;
 }
 

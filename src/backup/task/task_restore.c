@@ -151,7 +151,7 @@ enum status task_restore_chunk(struct task *t)
     buf_put(&body, &chunk.id.blob, sizeof chunk.id.blob);
     buf_put_varint(&body, chunk.id.index);
     buf_put_varint(&body, chunk.layout.data);
-    buf_put_varint(&body, chunk.layout.parity);
+    buf_put_varint(&body, layout_second_byte(chunk.layout));
     enum status st = repository_get_block(t->run, &chunk.block, &body, t->err);
     if (st == ST_OK) st = run_call(t->run, "put-chunk", &body, NULL, t->err);
     buf_deinit(&body);

@@ -110,7 +110,7 @@ static enum status revive_chunk(struct blob_client *c, const struct revival *r, 
     *out_existed = found.found;
     old.pending = (struct holder){0};
     uint64_t left = extent->size - (uint64_t)index * extent->chunk_bytes;
-    struct chunk_row row = {old.layout, (uint32_t)MIN(left, extent->chunk_bytes), old.crc};
+    struct chunk_row row = {layout_with_cold(old.layout, false), (uint32_t)MIN(left, extent->chunk_bytes), old.crc};
     st = choose_holder(r, id, found.found, &row);
     /* In both cases it may have been written since the restore. Repair replaces the holders that it does not find. */
     if (st != ST_OK || row.holders[0].node == 0 || chunk_row_names(&old, row.holders[0])) return st;

@@ -9,11 +9,14 @@
 #include "base/mem.h"
 #include "blob/attached/attached_rows.h"
 #include "blob/attached/attachment.h"
+#include "blob/attached/pack.h"
 #include "blob/chunk/calls.h"
 #include "blob/chunk/chunk.h"
 #include "blob/chunk/owners.h"
+#include "blob/cold/cold.h"
 #include "blob/files/files_internal.h"
 #include "blob/service_internal.h"
+#include "data/access/project.h"
 #include "model/catalog/catalog_home.h"
 #include "router/gate/gate.h"
 
@@ -129,6 +132,11 @@ static bool may_attach(struct data *d, uint32_t id)
            !(has_files && data_table_is_down(d, files_id));
 }
 
+static struct layout layout_of(struct data *d, uint32_t table)
+{
+    return (struct layout){1, (uint8_t)(gate_table(data_gate(d), table)->is.replicas - 1)};
+}
+
 struct attachment_upload *attachment_upload_start(struct blob_service *service, uint32_t table, struct bytes content,
                                                   struct shared_buf *memory)
 {
@@ -136,9 +144,8 @@ struct attachment_upload *attachment_upload_start(struct blob_service *service, 
     struct data *d = s->options.data;
     if (content.n < (size_t)INLINE_FACTOR * s->options.limits.inline_bytes || rests(s) || !may_attach(d, table))
         return NULL;
-    struct layout layout = {1, (uint8_t)(gate_table(data_gate(d), table)->is.replicas - 1)};
     struct attachment_upload *upload = mem_alloc(sizeof *upload);
-    *upload = (struct attachment_upload){.service = s, .content = content, .layout = layout};
+    *upload = (struct attachment_upload){.service = s, .content = content, .layout = layout_of(d, table)};
     upload->memory = shared_buf_keep(memory, &upload->content);
     child_start(d, &upload->storing, store);
     return upload;
@@ -148,6 +155,113 @@ bool attachment_upload_wait(struct attachment_upload *upload)
 {
     child_wait(&upload->storing);
     return upload->is_stored;
+}
+
+/* ---- packs ---- */
+
+bool packs_have_a_store(struct blob_service *service)
+{
+    struct cold_place place;
+    struct error ignored;
+    return service->shared->in_use && cold_known_place(service, &place, &ignored) == ST_OK && place.id != 0;
+}
+
+bool pack_is_possible(struct blob_service *service, uint32_t table, struct pack_sizes *out)
+{
+    struct blob_service *s = service->shared;
+    struct cold_place place;
+    struct error ignored;
+    *out = (struct pack_sizes){s->options.limits.inline_bytes, s->options.limits.chunk_bytes};
+    return s->in_use && cold_known_place(s, &place, &ignored) == ST_OK && cold_place_is_open(s, &place) &&
+           may_attach(s->options.data, table);
+}
+
+void packs_note_overdue(struct blob_service *service)
+{
+    service->shared->packs_overdue_until_ns = service_now_ns(service) + 60 * NS_PER_S;
+}
+
+static enum status find_layout(struct blob_client *c, uint32_t table, bool is_cold, struct layout *out)
+{
+    struct data *d = c->service->shared->options.data;
+    if (gate_table(data_gate(d), table) == NULL) return error_set(&c->err, ST_NOT_FOUND, "the table has been dropped");
+    *out = layout_with_cold(layout_of(d, table), is_cold);
+    return ST_OK;
+}
+
+enum status pack_upload(struct blob_client *c, uint32_t table, struct bytes content, struct attachment_upload **out)
+{
+    struct blob_service *s = c->service->shared;
+    uint8_t key[TICKET_KEY_BYTES], value[TICKET_VALUE_BYTES];
+    struct attachment_upload *upload = mem_alloc(sizeof *upload);
+    *upload = (struct attachment_upload){.service = s, .content = content};
+    blob_random(c, &upload->blob, sizeof upload->blob);
+    blob_mark_attached(&upload->blob);
+    ticket_key(upload->blob, key);
+    ticket_encode((struct ticket){TICKET_UPLOADING, blob_wall_ms(c) + s->options.limits.upload_expiry_ns / NS_PER_MS},
+                  value);
+    data_set_frees_space(c->session, true);
+    enum status st = find_layout(c, table, true, &upload->layout);
+    if (st == ST_OK) st = blob_put(c, bytes_of(key, sizeof key), bytes_of(value, sizeof value));
+    upload->has_ticket = st == ST_OK;
+    for (size_t at = 0, chunk_bytes = s->options.limits.chunk_bytes; st == ST_OK && at < content.n; at += chunk_bytes) {
+        struct chunk_row row;
+        st = cold_store(s, (struct chunk_id){upload->blob, (uint32_t)(at / chunk_bytes)}, upload->layout,
+                        bytes_of(content.p + at, MIN(content.n - at, chunk_bytes)), &row, &c->err);
+        if (st == ST_OK) buf_put(&upload->chunks, &row, sizeof row);
+    }
+    upload->is_stored = st == ST_OK;
+    if (st == ST_OK) *out = upload;
+    else attachment_upload_end(upload, false);
+    return st;
+}
+
+struct moving {
+    struct layout layout;
+    bool is_branch;
+    struct buf from, next, end;
+    size_t count;
+};
+
+static enum status move_pack(struct blob_client *c, void *ctx, const struct data_row *row, bool *stop)
+{
+    struct moving *m = ctx;
+    struct bytes extents;
+    bool is_shared = false;
+    buf_clear(&m->next);
+    buf_put_bytes(&m->next, row->key);
+    buf_put_u8(&m->next, 0);
+    enum status st = attached_decode(c, row, &extents, &(struct extent){0});
+    if (st == ST_OK && m->is_branch) st = owners_are_several(c, extents, &is_shared);
+    return st == ST_OK && !is_shared ? content_convert(c, extents, m->layout) : st;
+}
+
+static enum status move_page(struct blob_client *c, void *ctx)
+{
+    struct moving *m = ctx;
+    struct blob_scan scan = {{buf_view(&m->from), buf_view(&m->end)}, ATTACHED_PAGE_ROWS, false, move_pack, m};
+    enum status st = blob_scan(c, &scan);
+    m->count = scan.count;
+    return st;
+}
+
+enum status packs_move(struct blob_client *c, uint32_t table, struct data_range names, bool to_cold)
+{
+    const struct project *project = policy_project(access_cluster_policy(data_access(data_of(c->session))),
+                                                   blob_project(c));
+    struct moving m = {.is_branch = project != NULL && project->branch.n != 0, .count = ATTACHED_PAGE_ROWS};
+    attached_key(blob_project(c), names.lo, &m.next);
+    attached_key(blob_project(c), names.hi, &m.end);
+    enum status st = find_layout(c, table, to_cold, &m.layout);
+    while (st == ST_OK && m.count == ATTACHED_PAGE_ROWS) {
+        buf_clear(&m.from);
+        buf_put_bytes(&m.from, buf_view(&m.next));
+        st = blob_transact(c, BLOB_LATEST, move_page, &m);
+    }
+    buf_deinit(&m.from);
+    buf_deinit(&m.next);
+    buf_deinit(&m.end);
+    return st;
 }
 
 /* ---- the end ---- */
@@ -208,7 +322,8 @@ static enum status put_rows(struct blob_client *c, struct bytes file_key, const 
         chunk_key((struct chunk_id){upload->blob, i}, key);
         buf_clear(&value);
         chunk_row_encode(BUF_ITEMS(upload->chunks, struct chunk_row) + i, &value);
-        st = blob_put(c, bytes_of(key, sizeof key), buf_view(&value));
+        st = cold_confirm(c, BUF_ITEMS(upload->chunks, struct chunk_row) + i);
+        if (st == ST_OK) st = blob_put(c, bytes_of(key, sizeof key), buf_view(&value));
     }
     buf_deinit(&value);
     ticket_key(upload->blob, key);

@@ -7,6 +7,7 @@
 #include "blob/chunk/calls.h"
 #include "blob/chunk/content.h"
 #include "blob/chunk/volume.h"
+#include "blob/cold/cold.h"
 #include "blob/service_internal.h"
 
 size_t chunk_stripe_bytes(struct layout layout, size_t chunk_bytes)
@@ -151,6 +152,7 @@ static enum status store(struct blob_service *service, struct chunk_id id, struc
 enum status chunk_store(struct blob_service *s, struct chunk_id id, struct layout layout, uint8_t *stripe,
                         size_t chunk_bytes, struct chunk_row *out, struct error *err)
 {
+    if (layout.is_cold) return cold_store(s, id, layout, bytes_of(stripe, chunk_bytes), out, err);
     return store(s, id, layout, stripe, chunk_bytes, NULL, out, err);
 }
 
@@ -158,6 +160,7 @@ enum status chunk_store_shared(struct blob_service *s, struct chunk_id id, struc
                                struct shared_buf *memory, struct chunk_row *out, struct error *err)
 {
     ASSERT(!layout_is_coded(layout));
+    if (layout.is_cold) return cold_store(s, id, layout, chunk, out, err);
     return store(s, id, layout, memory->buf.p + (chunk.p - memory->buf.p), chunk.n, memory, out, err);
 }
 
@@ -165,6 +168,7 @@ enum status chunk_store_shared(struct blob_service *s, struct chunk_id id, struc
 
 uint32_t chunk_read_max(const struct chunk_row *row, uint32_t offset)
 {
+    if (row->layout.is_cold) return row->size - offset;
     size_t fragment_bytes = layout_fragment_bytes(row->layout, row->size), within = offset % fragment_bytes;
     size_t to_window_end = CONTENT_WINDOW_BYTES - within % CONTENT_WINDOW_BYTES;
     return (uint32_t)MIN(MIN(fragment_bytes - within, to_window_end), row->size - offset);
@@ -289,6 +293,7 @@ enum status chunk_read(struct blob_service *s, const struct chunk_row *row, uint
                        struct buf *out, struct error *err)
 {
     ASSERT(size > 0 && offset < row->size && size <= chunk_read_max(row, offset));
+    if (row->layout.is_cold) return cold_read(s, row, (struct cold_range){offset, size}, out, err);
     uint32_t fragment_bytes = (uint32_t)layout_fragment_bytes(row->layout, row->size);
     struct reading r = {.service = s, .row = row, .offset = offset % fragment_bytes, .size = size};
     bool read = read_range(&r, offset / fragment_bytes, out);

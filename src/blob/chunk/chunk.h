@@ -17,7 +17,7 @@ uint32_t chunk_encode(struct blob_service *s, struct layout layout, uint8_t *str
 struct bytes chunk_fragment(struct layout layout, const uint8_t *stripe, size_t chunk_bytes, size_t slot);
 
 /* Encodes the stripe and returns once each slot is synced on a node of its own, or no node is left to try. Slots stay empty if
- * the layout's write quorum is reached without them. */
+ * the layout's write quorum is reached without them. With a cold layout, this is cold_store. */
 enum status chunk_store(struct blob_service *s, struct chunk_id id, struct layout layout, uint8_t *stripe,
                         size_t chunk_bytes, struct chunk_row *out, struct error *err);
 /* The same for replicas of a chunk that lies in `memory`. Once the quorum is reached, a node that lags is left to repair. */

@@ -18,6 +18,7 @@
  *   O blob                    How many files share the blob (owners.c)
  *   T blob                    A ticket: the blob is being uploaded, was deleted, or is being freed
  *   V blob                    A conversion: the layout that the blob's chunks are to get
+ *   S                         The place of cold data (cold/cold_place.c)
  *   R node                    The node's figures for `cairn status` (keeper/keeper.c) */
 #include "blob/chunk/chunk_row.h"
 
@@ -53,20 +54,27 @@ static struct holder take_holder(struct reader *r)
 
 /*   0   1   format
  *   1   1   data slots
- *   2   1   parity slots
+ *   2   1   parity slots, as layout_second_byte
  *   3   4   bytes of the chunk
  *   7   4   their CRC32C
  *   11  …   a holder for each slot, then the pending one: the node as a varint and, unless that is 0, 8 bytes of fragment id
+ *           In their place, a cold chunk has its key (21 bytes), and the ids of its place and of its object (8 bytes each)
  *       5   if the layout has a home: layout_put_home */
 void chunk_row_encode(const struct chunk_row *row, struct buf *out)
 {
     buf_put_u8(out, CHUNK_ROW_FORMAT);
     buf_put_u8(out, row->layout.data);
-    buf_put_u8(out, row->layout.parity);
+    buf_put_u8(out, layout_second_byte(row->layout));
     buf_put_u32(out, row->size);
     buf_put_u32(out, row->crc);
-    for (size_t slot = 0; slot < layout_slots(row->layout); slot++) put_holder(out, row->holders[slot]);
-    put_holder(out, row->pending);
+    if (row->layout.is_cold) {
+        chunk_key(row->object.chunk, buf_extend(out, CHUNK_KEY_BYTES));
+        buf_put_u64(out, row->object.place);
+        buf_put_u64(out, row->object.id);
+    } else {
+        for (size_t slot = 0; slot < layout_slots(row->layout); slot++) put_holder(out, row->holders[slot]);
+        put_holder(out, row->pending);
+    }
     if (layout_has_home(row->layout)) layout_put_home(row->layout, out);
 }
 
@@ -75,13 +83,19 @@ bool chunk_row_decode(struct bytes value, struct chunk_row *out)
     struct reader r = reader_of(value);
     struct chunk_row row = {0};
     if (reader_u8(&r) != CHUNK_ROW_FORMAT) return false;
-    row.layout.data = reader_u8(&r);
-    row.layout.parity = reader_u8(&r);
+    uint8_t data_slots = reader_u8(&r);
+    row.layout = layout_of_bytes(data_slots, reader_u8(&r));
     row.size = reader_u32(&r);
     row.crc = reader_u32(&r);
     if (!layout_valid(row.layout) || row.size == 0 || row.size > CHUNK_BYTES_MAX) return false;
-    for (size_t slot = 0; slot < layout_slots(row.layout); slot++) row.holders[slot] = take_holder(&r);
-    row.pending = take_holder(&r);
+    if (row.layout.is_cold) {
+        if (!chunk_key_decode(reader_bytes(&r, CHUNK_KEY_BYTES), &row.object.chunk)) return false;
+        row.object.place = reader_u64(&r);
+        row.object.id = reader_u64(&r);
+    } else {
+        for (size_t slot = 0; slot < layout_slots(row.layout); slot++) row.holders[slot] = take_holder(&r);
+        row.pending = take_holder(&r);
+    }
     if (reader_left(&r) != 0) layout_take_home(&r, &row.layout);
     if (!reader_done(&r)) return false;
     *out = row;
@@ -139,13 +153,13 @@ void conversion_key(struct blob_id id, uint8_t out[CONVERSION_KEY_BYTES])
 }
 
 /*   0   1   data slots
- *   1   1   parity slots
+ *   1   1   parity slots, as layout_second_byte
  *   2   8   a random id, which tells this row from an earlier or later one of the same blob
  *   10  5   if the layout has a home: layout_put_home */
 void conversion_encode(struct layout wanted, uint64_t random_id, struct buf *out)
 {
     buf_put_u8(out, wanted.data);
-    buf_put_u8(out, wanted.parity);
+    buf_put_u8(out, layout_second_byte(wanted));
     buf_put_u64(out, random_id);
     if (layout_has_home(wanted)) layout_put_home(wanted, out);
 }
@@ -153,7 +167,7 @@ void conversion_encode(struct layout wanted, uint64_t random_id, struct buf *out
 bool conversion_decode(struct bytes key, struct bytes value, struct blob_id *out_blob, struct layout *out_wanted)
 {
     if (key.n != CONVERSION_KEY_BYTES || key.p[0] != ROW_CONVERSION || value.n < CONVERSION_VALUE_BYTES) return false;
-    struct layout wanted = {value.p[0], value.p[1]};
+    struct layout wanted = layout_of_bytes(value.p[0], value.p[1]);
     struct reader rest = reader_of(bytes_of(value.p + CONVERSION_VALUE_BYTES, value.n - CONVERSION_VALUE_BYTES));
     if (reader_left(&rest) != 0) layout_take_home(&rest, &wanted);
     if (!layout_valid(wanted) || !reader_done(&rest)) return false;

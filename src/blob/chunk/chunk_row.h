@@ -20,6 +20,7 @@ enum blob_row {
     ROW_OWNERS = 'O',
     ROW_PART = 'P',
     ROW_REPORT = 'R',
+    ROW_COLD_PLACE = 'S',
     ROW_TICKET = 'T',
     ROW_CONVERSION = 'V',
 };
@@ -39,11 +40,18 @@ struct holder {
     uint64_t node, fragment;
 };
 
+/* Where a cold chunk lies. Each attempt to store it draws a new id. */
+struct cold_object {
+    struct chunk_id chunk;
+    uint64_t place, id;
+};
+
 struct chunk_row {
     struct layout layout;
     uint32_t size, crc; /* of the chunk's bytes */
     struct holder holders[LAYOUT_SLOTS_MAX];
-    struct holder pending; /* a fragment that a repair is writing: its node must not free it */
+    struct holder pending;     /* a fragment that a repair is writing: its node must not free it */
+    struct cold_object object; /* if the layout is cold; it then has no holders */
 };
 
 #define CHUNK_BYTES_MAX (4u << 20)

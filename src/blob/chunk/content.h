@@ -4,7 +4,8 @@
  * Purpose:    a file's content is a list of *extents*. A small extent holds its bytes itself; a larger one names a blob,
  *             whose chunks lie in the nodes' volume files. A new blob belongs to nobody, and is collected, unless a
  *             transaction adopts it.
- * Bounds:     a writer holds up to three chunks, a reader two windows of 1 MiB, however large the file.
+ * Bounds:     a writer holds up to three chunks, a reader two windows of 1 MiB, however large the file. A reader of
+ *             cold chunks holds up to ten of them, while its shard has memory for that (cold/cold.h).
  * Errors:     ST_UNAVAILABLE: too few nodes answer; ST_DISK_FULL; ST_CORRUPT: every copy of some bytes is damaged.
  * Threading:  a fiber. */
 #ifndef CAIRN_BLOB_CHUNK_CONTENT_H

@@ -1,12 +1,13 @@
-/* content_read.c - reads a range of a file's content, one window ahead of its consumer.
+/* content_read.c - reads a range of a file's content, ahead of its consumer: by one window, or by several if they are cold.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
 #include "blob/chunk/chunk.h"
 #include "blob/chunk/content.h"
+#include "blob/cold/cold.h"
 #include "blob/rows.h"
 #include "blob/service_internal.h"
 
-enum { ROWS_AHEAD = 16, ATTEMPTS_MAX = 4 };
+enum { ROWS_AHEAD = 16, ATTEMPTS_MAX = 4, PLAIN_WINDOWS = 2, WINDOWS_MAX = 10 };
 
 #define RETRY_NS (300 * NS_PER_MS)
 
@@ -59,8 +60,11 @@ static enum status pin_body(struct blob_client *c, void *ctx)
 struct window {
     struct child child;
     struct blob_service *service;
+    struct extent extent;
+    struct bytes unread; /* the extents from that one on */
     struct chunk_row row;
     uint32_t index, offset, size;
+    size_t cold_bytes; /* that it has taken of the shard's memory */
     struct buf data;
     enum status status;
     struct error err;
@@ -68,14 +72,16 @@ struct window {
 
 struct content_reader {
     struct blob_client *client;
-    enum status (*sink)(void *ctx, struct bytes data);
-    void *ctx;
-    struct bytes unread; /* the extents from the current one on */
     uint64_t pinned_ns;
+    /* What no window has asked for yet: `left` bytes, from `at` in this extent on. */
     struct extent extent;
+    struct bytes unread, later; /* the extents from that one on, and those after it */
+    uint64_t at, left;
     struct chunk_row rows[ROWS_AHEAD];
     uint32_t first_row, row_count;
-    struct window windows[2];
+    struct window windows[WINDOWS_MAX];
+    struct window *started[WINDOWS_MAX]; /* in order; then the idle ones, the latest first */
+    size_t started_count;
 };
 
 static void fetch(struct child *child)
@@ -88,90 +94,130 @@ static void fetch(struct child *child)
                                                                 &w->err);
 }
 
-/* Starts to read the extent at *at, and moves *at behind what it asks for. */
-static enum status start_window(struct content_reader *r, struct window *w, uint64_t *at, uint64_t end)
+static enum status find_chunk(struct content_reader *r, struct window *w)
 {
-    uint32_t index = (uint32_t)(*at / r->extent.chunk_bytes), last = (uint32_t)((end - 1) / r->extent.chunk_bytes);
+    uint64_t end = MIN(r->at + r->left, r->extent.size);
+    uint32_t index = (uint32_t)(r->at / r->extent.chunk_bytes), last = (uint32_t)((end - 1) / r->extent.chunk_bytes);
     if (index < r->first_row || index - r->first_row >= r->row_count) {
+        uint32_t count = MIN(last - index + 1, (uint32_t)ROWS_AHEAD);
+        enum status st = get_chunk_rows(r->client, &r->extent, index, count, r->rows);
         r->first_row = index;
-        r->row_count = MIN(last - index + 1, (uint32_t)ROWS_AHEAD);
-        enum status st = get_chunk_rows(r->client, &r->extent, index, r->row_count, r->rows);
+        r->row_count = st == ST_OK ? count : 0;
         if (st != ST_OK) return st;
     }
-    w->service = r->client->service->shared;
     w->row = r->rows[index - r->first_row];
     w->index = index;
-    w->offset = (uint32_t)(*at % r->extent.chunk_bytes);
-    w->size = (uint32_t)MIN(end - *at, chunk_read_max(&w->row, w->offset));
-    *at += w->size;
-    child_start(w->service->options.data, &w->child, fetch);
+    w->offset = (uint32_t)(r->at % r->extent.chunk_bytes);
+    w->size = (uint32_t)MIN(r->left, chunk_read_max(&w->row, w->offset));
     return ST_OK;
 }
 
-/* A failure may only mean that the fragments have been moved since the row was read, or that a node is restarting. */
+/* A cold window has a whole chunk, and may be one of many, while the shard has memory for that. Returns ST_BUSY if it must wait. */
+static enum status start_window(struct content_reader *r)
+{
+    struct window *w = r->started[r->started_count];
+    bool is_extra = r->started_count >= PLAIN_WINDOWS;
+    if (is_extra && !r->started[r->started_count - 1]->row.layout.is_cold) return ST_BUSY;
+    while (r->at >= r->extent.size) {
+        r->at -= r->extent.size;
+        r->unread = r->later;
+        r->row_count = 0;
+        bool has_more = extent_next(&r->later, &r->extent);
+        ASSERT(has_more);
+    }
+    *w = (struct window){.service = r->client->service->shared, r->extent, r->unread, .data = w->data};
+    if (r->extent.chunk_bytes == 0) {
+        w->offset = (uint32_t)r->at;
+        w->size = (uint32_t)MIN(r->left, r->extent.size - r->at);
+    } else {
+        enum status st = find_chunk(r, w);
+        if (st != ST_OK) return st;
+        if (w->row.layout.is_cold && cold_take_memory(w->service, w->size)) w->cold_bytes = w->size;
+        else if (is_extra) return ST_BUSY;
+        else w->size = (uint32_t)MIN(w->size, CONTENT_WINDOW_BYTES);
+        child_start(w->service->options.data, &w->child, fetch);
+    }
+    r->at += w->size;
+    r->left -= w->size;
+    r->started_count++;
+    return ST_OK;
+}
+
+static void end_first_window(struct content_reader *r)
+{
+    struct window *w = r->started[0];
+    child_wait(&w->child);
+    if (w->cold_bytes != 0) buf_deinit(&w->data);
+    cold_give_memory(w->service, w->cold_bytes);
+    memmove(r->started, r->started + 1, --r->started_count * sizeof *r->started);
+    r->started[r->started_count] = w;
+}
+
+/* A failure may only mean that the fragments have been moved since the row was read, or that a node is restarting. The client of the
+ * cold store has already repeated its request. */
 static enum status await_window(struct content_reader *r, struct window *w)
 {
     struct blob_client *c = r->client;
     child_wait(&w->child);
     for (size_t attempt = 1; w->status != ST_OK && attempt < ATTEMPTS_MAX; attempt++) {
+        uint64_t failed_object = w->row.object.id;
         enum status st = attempt > 1 ? data_sleep(c->session, RETRY_NS, &c->err) : ST_OK;
-        if (st == ST_OK) st = get_chunk_rows(c, &r->extent, w->index, 1, &w->row);
+        if (st == ST_OK) st = get_chunk_rows(c, &w->extent, w->index, 1, &w->row);
         if (st != ST_OK) return st;
         r->row_count = 0;
+        if (w->row.layout.is_cold && w->row.object.id == failed_object) break;
         fetch(&w->child);
     }
     return w->status == ST_OK ? ST_OK : error_set(&c->err, w->status, "%s", w->err.text);
 }
 
 /* A failure is not the reader's: at worst the content is freed, which a later read reports. */
-static void pin_if_due(struct content_reader *r)
+static void pin_if_due(struct content_reader *r, struct bytes unread)
 {
     struct blob_service *s = r->client->service->shared;
     if (service_now_ns(s) - r->pinned_ns < MIN(s->options.limits.free_after_ns, TICKET_PRESSED_NS) / 4) return;
     r->pinned_ns = service_now_ns(s);
     bool freed = data_set_frees_space(r->client->session,
                                       true); /* it replaces tickets, and reads go on on a full disk */
-    blob_transact(r->client, BLOB_LATEST, pin_body, &r->unread);
+    blob_transact(r->client, BLOB_LATEST, pin_body, &unread);
     data_set_frees_space(r->client->session, freed);
 }
 
-static enum status read_blob(struct content_reader *r, uint64_t at, uint64_t end)
+static enum status start_windows(struct content_reader *r)
 {
-    struct window *current = &r->windows[0], *next = &r->windows[1];
-    r->row_count = 0;
-    enum status st = start_window(r, current, &at, end);
-    for (bool more = true; st == ST_OK && more;) {
-        more = at < end;
-        if (more) st = start_window(r, next, &at, end);
-        if (st == ST_OK) st = await_window(r, current);
-        if (st == ST_OK) st = r->sink(r->ctx, buf_view(&current->data));
-        if (st == ST_OK) pin_if_due(r);
-        struct window *done = current;
-        current = next;
-        next = done;
+    while (r->left != 0 && r->started_count < WINDOWS_MAX) {
+        enum status st = start_window(r);
+        if (st != ST_OK) return st == ST_BUSY && r->started_count >= PLAIN_WINDOWS ? ST_OK : st;
     }
-    child_wait(&current->child);
-    child_wait(&next->child);
-    return st;
+    return ST_OK;
 }
 
 enum status content_stream(struct blob_client *c, struct bytes extents, uint64_t offset, uint64_t length,
                            enum status (*sink)(void *ctx, struct bytes data), void *ctx)
 {
-    struct content_reader r = {
-        .client = c, .sink = sink, .ctx = ctx, .unread = extents, .pinned_ns = service_now_ns(c->service)};
-    enum status st = ST_OK;
-    for (; st == ST_OK && length > 0 && extent_next(&extents, &r.extent); r.unread = extents) {
-        uint64_t skipped = MIN(offset, r.extent.size), n = MIN(length, r.extent.size - skipped);
-        offset -= skipped;
-        length -= n;
-        if (n == 0) continue;
-        st = r.extent.chunk_bytes != 0 ? read_blob(&r, skipped, skipped + n)
-                                       : sink(ctx, bytes_of(r.extent.data.p + skipped, (size_t)n));
+    struct bytes rest = extents;
+    struct extent first;
+    if (length == 0) return ST_OK;
+    if (extent_next(&rest, &first) && first.chunk_bytes == 0 && offset + length <= first.size)
+        return sink(ctx, bytes_of(first.data.p + offset, (size_t)length));
+    struct content_reader *r = mem_alloc(sizeof *r);
+    *r = (struct content_reader){c, service_now_ns(c->service), .later = extents, .at = offset, .left = length};
+    for (size_t i = 0; i < WINDOWS_MAX; i++) r->started[i] = &r->windows[i];
+    enum status st = start_windows(r);
+    while (st == ST_OK && r->started_count != 0) {
+        struct window *w = r->started[0];
+        bool is_inline = w->extent.chunk_bytes == 0;
+        st = await_window(r, w);
+        struct bytes data = is_inline ? bytes_of(w->extent.data.p + w->offset, w->size) : buf_view(&w->data);
+        for (size_t at = 0; st == ST_OK && at < data.n; at += CONTENT_WINDOW_BYTES)
+            st = sink(ctx, bytes_of(data.p + at, MIN(data.n - at, CONTENT_WINDOW_BYTES)));
+        if (st == ST_OK && !is_inline) pin_if_due(r, w->unread);
+        end_first_window(r);
+        if (st == ST_OK) st = start_windows(r);
     }
-    ASSERT(st != ST_OK || length == 0);
-    buf_deinit(&r.windows[0].data);
-    buf_deinit(&r.windows[1].data);
+    while (r->started_count != 0) end_first_window(r);
+    for (size_t i = 0; i < WINDOWS_MAX; i++) buf_deinit(&r->windows[i].data);
+    mem_free(r);
     return st;
 }
 

@@ -4,6 +4,7 @@
  * Purpose:    a chunk has data + parity *slots*, each holding one fragment, and any `data` of them give the chunk back.
  *             `replicas N` is the case data = 1, parity = N - 1, where every fragment is the chunk itself.
  *             With data > 1, slot i < data holds the i-th consecutive piece, the last one padded with zeros.
+ *             A *cold* chunk is one object in the cold store, and its slots are empty until it comes back.
  * Threading:  pure. */
 #ifndef CAIRN_BLOB_CHUNK_LAYOUT_H
 #define CAIRN_BLOB_CHUNK_LAYOUT_H
@@ -20,6 +21,7 @@ struct layout {
     /* Of a bucket with a home: */
     bool survives_region; /* else all fragments are at home */
     uint32_t home;        /* layout_region; 0: none */
+    bool is_cold;
 };
 
 #define LAYOUT_DEFAULT ((struct layout){1, 2})
@@ -28,7 +30,20 @@ static inline size_t layout_slots(struct layout l) { return (size_t)l.data + l.p
 static inline bool layout_is_coded(struct layout l) { return l.data > 1; }
 static inline bool layout_equal(struct layout a, struct layout b)
 {
-    return a.data == b.data && a.parity == b.parity && a.survives_region == b.survives_region && a.home == b.home;
+    return a.data == b.data && a.parity == b.parity && a.survives_region == b.survives_region && a.home == b.home &&
+           a.is_cold == b.is_cold;
+}
+static inline struct layout layout_with_cold(struct layout l, bool is_cold)
+{
+    l.is_cold = is_cold;
+    return l;
+}
+/* Rows and backups store a layout as two bytes: `data`, and `parity` with this bit if it is cold. */
+enum { LAYOUT_COLD_BIT = 0x80 };
+static inline uint8_t layout_second_byte(struct layout l) { return l.parity | (l.is_cold ? LAYOUT_COLD_BIT : 0); }
+static inline struct layout layout_of_bytes(uint8_t first, uint8_t second)
+{
+    return (struct layout){first, second & (LAYOUT_COLD_BIT - 1), .is_cold = (second & LAYOUT_COLD_BIT) != 0};
 }
 static inline bool layout_has_home(struct layout l) { return l.survives_region || l.home != 0; }
 uint32_t layout_region(const char *name); /* a hash of it, which is stored; 0 for the empty name alone */

@@ -2,12 +2,15 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A listing only proposes candidates. The transaction that removes one reads the rules and the version again, and decides from
- * those alone. So an overwrite, a new tag, a lock or a change of the rules that was acknowledged before always wins. */
+ * those alone. So an overwrite, a new tag, a lock or a change of the rules that was acknowledged before always wins.
+ *
+ * A transition only relabels the version, and writes the conversion rows of its blobs. The keeper moves the chunks. */
 #include "blob/files/expiry.h"
 
 #include <stdio.h>
 
 #include "base/mutation.h"
+#include "blob/cold/cold.h"
 #include "blob/files/files_internal.h"
 #include "blob/files/lock.h"
 #include "blob/service_internal.h"
@@ -20,6 +23,7 @@ struct pass {
     const char *name;
     struct bucket bucket;
     struct buf rules;
+    bool may_be_cold; /* the cluster has a cold store, which the bucket's home allows */
     uint64_t seen;
     char path[FILE_PATH_MAX + 1]; /* of the latest entry, … */
     struct version_id position;   /* … and its position or upload id */
@@ -43,11 +47,33 @@ static enum status read_rules(struct pass *p)
     return st;
 }
 
+static enum status find_cold_store(struct pass *p)
+{
+    struct layout layout = layout_with_cold(p->bucket.layout, true);
+    enum status st = cold_resolve(p->client->service, &layout, &(bool){false}, &p->client->err);
+    p->may_be_cold = layout.is_cold;
+    return st;
+}
+
 static bool is_due(const struct pass *p, const struct lifecycle_subject *subject, struct lifecycle_rule *out_rule)
 {
     uint64_t now_ms = blob_wall_ms(p->client);
     if (subject->kind == SUBJECT_NONCURRENT && lock_protects(&subject->file->version.lock, now_ms, false)) return false;
     return lifecycle_due_ms(buf_view(&p->rules), expiry_day_ms(p->client), subject, out_rule) <= now_ms;
+}
+
+/* Whether a transition gives the version another class. Content that fits into its manifest stays there. With `tags_unknown`,
+ * *out_needs_tags says that the answer does not count. */
+static bool changes_class(const struct pass *p, const struct lifecycle_subject *subject, enum storage_class *out,
+                          bool *out_needs_tags)
+{
+    const struct file *file = subject->file;
+    *out_needs_tags = false;
+    if (file->size <= p->client->service->options.limits.inline_bytes ||
+        !lifecycle_due_class(buf_view(&p->rules), expiry_day_ms(p->client), blob_wall_ms(p->client), subject, out,
+                             out_needs_tags))
+        return false;
+    return *out == CLASS_STANDARD ? file->is_cold : p->may_be_cold && (!file->is_cold || *out != file->storage_class);
 }
 
 static enum subject_kind kind_of(const struct file *file)
@@ -73,7 +99,24 @@ static enum status count_newer(struct blob_client *c, void *ctx, const struct da
     return ST_OK;
 }
 
-static enum status judge_version(struct pass *p, struct file_name name, const struct file *file, bool *out_due)
+static enum status change_class(struct pass *p, struct file_name name, struct file *file, uint64_t newer)
+{
+    struct lifecycle_subject subject = {kind_of(file), name.path, file, .newer = newer};
+    enum storage_class to;
+    bool was_cold = file->is_cold, may_move;
+    if (!changes_class(p, &subject, &to, &(bool){false})) return ST_OK;
+    enum status st = bucket_may_move_content(p->client, &p->bucket, file->extents, &may_move);
+    if (st != ST_OK || !may_move) return st;
+    file->storage_class = to;
+    file->is_cold = to != CLASS_STANDARD;
+    if (file->is_cold != was_cold)
+        st = content_convert(p->client, file->extents, layout_with_cold(p->bucket.layout, file->is_cold));
+    return st == ST_OK ? history_rewrite(p->client, name, file) : st;
+}
+
+/* Unless the version is due, *out_newer is as in struct lifecycle_subject. */
+static enum status judge_version(struct pass *p, struct file_name name, const struct file *file, bool *out_due,
+                                 uint64_t *out_newer)
 {
     struct lifecycle_subject subject = {kind_of(file), name.path, file};
     struct counting counting = {file->version.stamp};
@@ -85,7 +128,7 @@ static enum status judge_version(struct pass *p, struct file_name name, const st
     *out_due = others.count <= 1 && is_due(p, &subject, &rule);
     if (*out_due || subject.kind != SUBJECT_NONCURRENT) return st;
     st = history_scan_fronts(p->client, name, &newer);
-    subject.newer = counting.newer;
+    subject.newer = *out_newer = counting.newer;
     *out_due = is_due(p, &subject, &rule);
     return st;
 }
@@ -95,11 +138,13 @@ static enum status expire_version(struct pass *p, struct file_name name, const c
     struct file file;
     struct file_version marker;
     bool found, due = false;
+    uint64_t newer = 0;
     enum status st = history_find(p->client, name, id, DATA_EXCLUSIVE, &file, &found);
-    if (st == ST_OK && found) st = judge_version(p, name, &file, &due);
+    if (st == ST_OK && found) st = judge_version(p, name, &file, &due, &newer);
     if (st == ST_OK && found && (due || MUTATION("expiry_trusts_its_listing")))
         st = kind_of(&file) == SUBJECT_CURRENT ? history_delete(p->client, &p->bucket, name, &file, &marker)
                                                : history_remove(p->client, &p->bucket, name, &file, false);
+    else if (st == ST_OK && found) st = change_class(p, name, &file, newer);
     file_deinit(&file);
     return st;
 }
@@ -143,7 +188,10 @@ static void propose_version(struct pass *p, const struct file *front)
     struct lifecycle_subject subject = {kind_of(front), p->path, front, !front->version.is_deletion, p->noncurrent};
     struct version_id id = version_id_of(&front->version);
     struct lifecycle_rule rule;
-    if (is_due(p, &subject, &rule)) pairs_put(rule.tags.n != 0 ? &p->tagged : &p->candidates, p->path, id.text);
+    enum storage_class to;
+    bool needs_tags, changes = changes_class(p, &subject, &to, &needs_tags), expires = is_due(p, &subject, &rule);
+    if ((expires && rule.tags.n == 0) || (changes && !needs_tags)) pairs_put(&p->candidates, p->path, id.text);
+    else if (expires || needs_tags) pairs_put(&p->tagged, p->path, id.text);
 }
 
 static void end_path(struct pass *p)
@@ -184,11 +232,12 @@ static enum status sift_tagged(struct pass *p)
     for (struct pair candidate; st == ST_OK && pairs_next(&list, &candidate);) {
         struct file file;
         struct lifecycle_rule rule;
+        enum storage_class to;
         bool found;
         st = history_find(p->client, (struct file_name){p->name, candidate.name}, candidate.value, DATA_NO_LOCK, &file,
                           &found);
         struct lifecycle_subject subject = {kind_of(&file), candidate.name, &file, false, LIFECYCLE_KEPT_MAX};
-        if (st == ST_OK && found && is_due(p, &subject, &rule))
+        if (st == ST_OK && found && (is_due(p, &subject, &rule) || changes_class(p, &subject, &to, &(bool){false})))
             pairs_put(&p->candidates, candidate.name, candidate.value);
         file_deinit(&file);
         fiber_yield();
@@ -203,7 +252,7 @@ static bool find_prefix(struct bytes rules, bool of_uploads, char out[FILE_PATH_
     bool found = false;
     for (struct lifecycle_rule rule; lifecycle_next(&rules, &rule);) {
         bool expires = rule.days != 0 || rule.noncurrent_days != 0 ||
-                       (rule.flags & (RULE_HAS_DATE | RULE_EXPIRES_MARKERS)) != 0;
+                       (rule.flags & (RULE_HAS_DATE | RULE_EXPIRES_MARKERS | RULE_HAS_TRANSITIONS)) != 0;
         size_t shared = 0;
         if ((rule.flags & RULE_ENABLED) == 0 || !(of_uploads ? rule.upload_days != 0 : expires)) continue;
         for (; shared < MIN(rule.prefix.n, FILE_PATH_MAX) && (!found || out[shared] == (char)rule.prefix.p[shared]);
@@ -243,6 +292,7 @@ enum status expiry_pass(struct blob_client *c, const char *bucket, uint64_t *see
     struct pass p = {.client = c, .name = bucket};
     c->cause = CAUSE_LIFECYCLE;
     enum status st = read_rules(&p);
+    if (st == ST_OK) st = find_cold_store(&p);
     if (st == ST_OK) st = walk(&p, false);
     if (st == ST_OK) st = walk(&p, true);
     c->cause = CAUSE_PLAIN;

@@ -8,7 +8,7 @@
 #include "blob/files/lifecycle.h"
 
 uint64_t expiry_day_ms(const struct blob_client *c);
-/* Goes through the bucket once, and removes what is due. Adds the number of entries that it looked at to *seen. */
+/* Goes through the bucket once, and removes or moves what is due. Adds the number of entries that it looked at to *seen. */
 enum status expiry_pass(struct blob_client *c, const char *bucket, uint64_t *seen);
 
 #endif

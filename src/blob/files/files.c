@@ -230,6 +230,16 @@ enum status bucket_release(struct blob_client *c, const char *name, const struct
     return st;
 }
 
+enum status bucket_may_move_content(struct blob_client *c, const struct bucket *bucket, struct bytes extents, bool *out)
+{
+    bool is_shared = false;
+    enum status st = pairs_get(bucket->root.attributes, BUCKET_BRANCH) != NULL
+                         ? owners_are_several(c, extents, &is_shared)
+                         : ST_OK;
+    *out = !is_shared;
+    return st;
+}
+
 struct bucket_change {
     const char *name;
     struct bucket bucket;
@@ -451,12 +461,25 @@ enum status file_put(struct blob_client *c, struct file_name name, struct file *
     return blob_transact(c, BLOB_LATEST, put_file_body, &change);
 }
 
+static enum status bring_back(struct blob_client *c, const char *name, const struct file *file)
+{
+    struct bucket bucket;
+    bool may_move = false;
+    enum status st = bucket_get(c, name, &bucket);
+    if (st == ST_OK) st = bucket_may_move_content(c, &bucket, file->extents, &may_move);
+    if (st == ST_OK && may_move) st = content_convert(c, file->extents, bucket.layout);
+    file_deinit(&bucket.root);
+    return st;
+}
+
 static enum status edit_file_body(struct blob_client *c, void *ctx)
 {
     struct file_change *change = ctx;
     struct file file;
     enum status st = read_existing(c, change, DATA_UPDATE, &file);
+    bool was_cold = st == ST_OK && file.is_cold;
     if (st == ST_OK) st = change->editor.edit(change->editor.ctx, &file);
+    if (st == ST_OK && was_cold && !file.is_cold) st = bring_back(c, change->name.bucket, &file);
     if (st == ST_OK) st = history_rewrite(c, change->name, &file);
     if (st == ST_OK && c->cause != CAUSE_PLAIN)
         st = file_announce_in(c, (struct file_event){EFFECT_EDITED, change->name, &file});

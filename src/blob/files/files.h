@@ -74,7 +74,7 @@ enum status bucket_configure(struct blob_client *c, const char *name, const char
 enum status bucket_list(struct blob_client *c, void (*each)(void *ctx, const char *name, const struct bucket *b),
                         void *ctx);
 /* Of its files, their old versions, and the parts of unfinished uploads. It reads a row for each. */
-enum status bucket_stored_bytes(struct blob_client *c, const char *name, uint64_t *out);
+enum status bucket_stored_bytes(struct blob_client *c, const char *name, uint64_t *out, uint64_t *out_cold);
 /* BLOB_NOT_EMPTY while it has files, old versions or delete markers. Unfinished multipart uploads are aborted. */
 enum status bucket_drop(struct blob_client *c, const char *name);
 

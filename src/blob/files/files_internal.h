@@ -49,6 +49,9 @@ enum status bucket_decode(struct blob_client *c, struct bytes key, struct bytes 
 enum status bucket_name_is_taken(struct blob_client *c, const char *name); /* ST_EXISTS */
 /* Within a transaction: a file of the bucket no longer has this content. The bucket's row is read, unless it is `known`. */
 enum status bucket_release(struct blob_client *c, const char *name, const struct bucket *known, struct bytes extents);
+/* Within a transaction. A branch moves no content that it shares, to the cold store or back. */
+enum status bucket_may_move_content(struct blob_client *c, const struct bucket *bucket, struct bytes extents,
+                                    bool *out);
 enum status bucket_check(struct blob_client *c, const char *name); /* BLOB_NO_BUCKET */
 enum status bucket_write_row(struct blob_client *c, const char *name, const struct bucket *bucket);
 enum status bucket_write_new_row(struct blob_client *c, const char *name, struct bucket bucket); /* adds the defaults */

@@ -175,7 +175,7 @@ enum status history_put(struct blob_client *c, const struct bucket *bucket, stru
     if (st != ST_OK) return st;
     if (bucket_has_versions(bucket)) st = make_way(c, bucket, name, current, &file->version);
     else if (current != NULL) st = bucket_release(c, name.bucket, bucket, current->extents);
-    if (st == ST_OK) st = bucket_convert_late(c, bucket, file->extents);
+    if (st == ST_OK) st = bucket_convert_late(c, bucket, file->extents, file->is_cold);
     struct file stored = *file; /* a transaction that runs again must find the lock that was asked for */
     lock_apply_default(bucket, blob_wall_ms(c), &stored.version.lock);
     if (st == ST_OK) st = file_write_rows(c, name, &stored);

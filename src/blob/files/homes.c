@@ -180,14 +180,14 @@ enum status buckets_follow_homes(struct blob_client *c)
 
 /* ---- content ---- */
 
-enum status bucket_convert_late(struct blob_client *c, const struct bucket *bucket, struct bytes extents)
+enum status bucket_convert_late(struct blob_client *c, const struct bucket *bucket, struct bytes extents, bool is_cold)
 {
     uint64_t at_ms = rehomed_ms(bucket->root.attributes);
     struct extent e;
     size_t blobs = 0;
     for (struct bytes rest = extents; at_ms != 0 && extent_next(&rest, &e);) blobs += e.chunk_bytes != 0;
     bool may_be_older = blobs > 1 || blob_wall_ms(c) < at_ms + LONGEST_UPLOAD_MS;
-    return at_ms != 0 && may_be_older ? content_convert(c, extents, bucket->layout) : ST_OK;
+    return at_ms != 0 && may_be_older ? content_convert(c, extents, layout_with_cold(bucket->layout, is_cold)) : ST_OK;
 }
 
 struct converting {
@@ -206,7 +206,7 @@ static enum status convert_file(struct blob_client *c, void *ctx, const struct d
     buf_clear(&v->next);
     buf_put_bytes(&v->next, row->key);
     buf_put_u8(&v->next, 0);
-    return content_convert(c, file.extents, v->layout);
+    return content_convert(c, file.extents, layout_with_cold(v->layout, file.is_cold));
 }
 
 static enum status check_unchanged(struct blob_client *c, const struct converting *v, struct bytes attributes)

@@ -27,6 +27,6 @@ enum status buckets_follow_homes(struct blob_client *c);
 /* Has all content of the bucket converted, unless that was done since its home last changed. */
 enum status bucket_convert_content(struct blob_client *c, const char *name);
 /* Within the transaction that adds content, which may have been stored before the bucket's home changed. */
-enum status bucket_convert_late(struct blob_client *c, const struct bucket *bucket, struct bytes extents);
+enum status bucket_convert_late(struct blob_client *c, const struct bucket *bucket, struct bytes extents, bool is_cold);
 
 #endif

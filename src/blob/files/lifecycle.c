@@ -6,6 +6,29 @@
 
 #include "base/hex.h"
 
+void transition_put(struct buf *list, const struct transition *transition)
+{
+    buf_put_u8(list, transition->to);
+    buf_put_u8(list, transition->is_of_noncurrent);
+    buf_put_u8(list, transition->has_date);
+    buf_put_varint(list, transition->when);
+    buf_put_varint(list, transition->noncurrent_kept);
+}
+
+bool transition_next(struct bytes *list, struct transition *out)
+{
+    struct reader r = reader_of(*list);
+    out->to = reader_u8(&r);
+    out->is_of_noncurrent = reader_u8(&r) != 0;
+    out->has_date = reader_u8(&r) != 0;
+    out->when = reader_varint(&r);
+    out->noncurrent_kept = reader_varint(&r);
+    if (r.failed || (out->to >= STORAGE_CLASS_COUNT && out->to != TO_GLACIER && out->to != TO_DEEP_ARCHIVE))
+        return false;
+    *list = bytes_of(r.p, reader_left(&r));
+    return true;
+}
+
 void lifecycle_put(struct buf *rules, const struct lifecycle_rule *rule)
 {
     const uint64_t numbers[] = {rule->size_above,      rule->size_below,      rule->days,       rule->date_ms,
@@ -15,6 +38,7 @@ void lifecycle_put(struct buf *rules, const struct lifecycle_rule *rule)
     buf_put_lp(rules, rule->prefix);
     buf_put_lp(rules, rule->tags);
     for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) buf_put_varint(rules, numbers[i]);
+    if ((rule->flags & RULE_HAS_TRANSITIONS) != 0) buf_put_lp(rules, rule->transitions);
 }
 
 bool lifecycle_next(struct bytes *rules, struct lifecycle_rule *out)
@@ -28,6 +52,7 @@ bool lifecycle_next(struct bytes *rules, struct lifecycle_rule *out)
     out->prefix = reader_lp(&r);
     out->tags = reader_lp(&r);
     for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) *numbers[i] = reader_varint(&r);
+    out->transitions = (out->flags & RULE_HAS_TRANSITIONS) != 0 ? reader_lp(&r) : (struct bytes){0};
     if (r.failed) return false;
     *rules = bytes_of(r.p, reader_left(&r));
     return true;
@@ -111,4 +136,38 @@ uint64_t lifecycle_due_ms(struct bytes rules, uint64_t day_ms, const struct life
         *out_rule = rule;
     }
     return earliest_ms;
+}
+
+static uint64_t transition_due_ms(const struct transition *t, uint64_t day_ms, const struct lifecycle_subject *subject)
+{
+    const struct file *file = subject->file;
+    if (subject->kind != (t->is_of_noncurrent ? SUBJECT_NONCURRENT : SUBJECT_CURRENT) ||
+        (t->is_of_noncurrent && subject->newer < t->noncurrent_kept))
+        return LIFECYCLE_NEVER;
+    if (t->has_date) return t->when;
+    uint64_t since_ms = t->is_of_noncurrent ? file->version.replaced_ms : file->modified_ms;
+    return t->when == 0 ? since_ms : after_days(since_ms, t->when, day_ms);
+}
+
+/* Of two that came due together, one that keeps the content on the nodes wins. Clients would not read a file of the two archive
+ * classes, so it gets the class that S3 has for archives which can be read at once. */
+bool lifecycle_due_class(struct bytes rules, uint64_t day_ms, uint64_t now_ms, const struct lifecycle_subject *subject,
+                         enum storage_class *out, bool *out_needs_tags)
+{
+    uint64_t latest_ms = 0;
+    bool found = false;
+    *out_needs_tags = false;
+    for (struct lifecycle_rule rule; lifecycle_next(&rules, &rule);) {
+        if (rule.transitions.n == 0 || !applies(&rule, subject)) continue;
+        for (struct transition t; transition_next(&rule.transitions, &t);) {
+            uint64_t due_ms = transition_due_ms(&t, day_ms, subject);
+            if (due_ms > now_ms) continue;
+            *out_needs_tags = *out_needs_tags || rule.tags.n != 0;
+            if (found && (due_ms < latest_ms || (due_ms == latest_ms && t.to != CLASS_STANDARD))) continue;
+            *out = t.to < STORAGE_CLASS_COUNT ? (enum storage_class)t.to : CLASS_GLACIER_IR;
+            latest_ms = due_ms;
+            found = true;
+        }
+    }
+    return found;
 }

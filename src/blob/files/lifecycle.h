@@ -21,7 +21,22 @@ enum rule_flag {
     RULE_NAMES_MARKERS = 64,    /* ExpiredObjectDeleteMarker was given, … */
     RULE_EXPIRES_MARKERS = 128, /* … as true */
     RULE_HAS_AND = 256,         /* the Filter was given as an And */
+    RULE_HAS_TRANSITIONS = 512,
 };
+
+/* The class of a transition is an enum storage_class, or one of these. These numbers are stored. */
+enum { TO_GLACIER = 64, TO_DEEP_ARCHIVE };
+
+/* One to CLASS_STANDARD brings content back to the nodes, and any other sends it to the cold store. */
+struct transition {
+    uint8_t to;
+    bool is_of_noncurrent, has_date;
+    uint64_t when; /* a number of days, which may be 0, or a time in ms since 1970 */
+    uint64_t noncurrent_kept;
+};
+
+void transition_put(struct buf *list, const struct transition *transition);
+bool transition_next(struct bytes *list, struct transition *out); /* as lifecycle_next */
 
 /* A number of days that is 0 was not given. */
 struct lifecycle_rule {
@@ -32,6 +47,7 @@ struct lifecycle_rule {
     uint64_t days, date_ms;
     uint64_t noncurrent_days, noncurrent_kept;
     uint64_t upload_days;
+    struct bytes transitions; /* with RULE_HAS_TRANSITIONS */
 };
 
 void lifecycle_put(struct buf *rules, const struct lifecycle_rule *rule);
@@ -60,5 +76,10 @@ struct lifecycle_subject {
  * midnight. */
 uint64_t lifecycle_due_ms(struct bytes rules, uint64_t day_ms, const struct lifecycle_subject *subject,
                           struct lifecycle_rule *out_rule);
+
+/* Finds the class of the transition that came due last. False: none is due. With `tags_unknown`, *out may be that of a rule with tags,
+ * and *out_needs_tags says whether any such rule is due. */
+bool lifecycle_due_class(struct bytes rules, uint64_t day_ms, uint64_t now_ms, const struct lifecycle_subject *subject,
+                         enum storage_class *out, bool *out_needs_tags);
 
 #endif

@@ -8,11 +8,11 @@
  *   19  …   ETag, owner and group, each after its length as a varint
  *       35  in formats 2 and 4: stamp, salt, when it was replaced and the end of its retention (8 bytes each); whether it is a
  *           delete marker, its retention and its legal hold (a byte each)
- *       1   in formats 3 and 4: the storage class
+ *       1   in formats 3 and 4: the storage class, with COLD_BIT if the file is cold
  *       …   attributes and extents, each after its length as a varint
  *
  * Format 2 is written only in buckets with versioning. Formats 3 and 4 are written only for a storage class
- * other than the standard one. */
+ * other than the standard one, which a cold file never has. */
 #include "blob/files/manifest.h"
 
 #include <inttypes.h>
@@ -22,6 +22,7 @@
 #include "blob/chunk/content.h"
 
 enum { FORMAT_PLAIN = 1, FORMAT_VERSIONED = 2, FORMAT_CLASS_STEP = 2 /* is added to either */ };
+enum { COLD_BIT = 0x80 };
 
 struct version_id version_position(const struct file_version *v)
 {
@@ -75,6 +76,7 @@ static bool take_version(struct reader *r, struct file_version *out)
 void manifest_encode_front(const struct file *f, struct buf *out)
 {
     bool has_class = f->storage_class != CLASS_STANDARD;
+    ASSERT(has_class || !f->is_cold);
     buf_put_u8(out, (is_plain(&f->version) ? FORMAT_PLAIN : FORMAT_VERSIONED) + (has_class ? FORMAT_CLASS_STEP : 0));
     buf_put_u64(out, f->size);
     buf_put_u64(out, f->modified_ms);
@@ -83,7 +85,7 @@ void manifest_encode_front(const struct file *f, struct buf *out)
     buf_put_lp(out, bytes_str(f->owner));
     buf_put_lp(out, bytes_str(f->group));
     if (!is_plain(&f->version)) put_version(&f->version, out);
-    if (has_class) buf_put_u8(out, (uint8_t)f->storage_class);
+    if (has_class) buf_put_u8(out, (uint8_t)(f->storage_class | (f->is_cold ? COLD_BIT : 0)));
 }
 
 void manifest_encode(const struct file *f, struct buf *out)
@@ -102,11 +104,12 @@ static bool take_text(struct reader *r, char *out, size_t size)
     return strlen(out) == text.n;
 }
 
-static bool take_class(struct reader *r, enum storage_class *out)
+static bool take_class(struct reader *r, struct file *out)
 {
-    uint8_t number = reader_u8(r);
+    uint8_t stored = reader_u8(r), number = stored & (COLD_BIT - 1);
     if (r->failed || number == CLASS_STANDARD || number >= STORAGE_CLASS_COUNT) return false;
-    *out = (enum storage_class)number;
+    out->storage_class = (enum storage_class)number;
+    out->is_cold = (stored & COLD_BIT) != 0;
     return true;
 }
 
@@ -118,13 +121,14 @@ static bool take_front(struct reader *r, struct file *out)
     if (format != FORMAT_PLAIN && format != FORMAT_VERSIONED) return false;
     out->version = (struct file_version){0};
     out->storage_class = CLASS_STANDARD;
+    out->is_cold = false;
     out->size = reader_u64(r);
     out->modified_ms = reader_u64(r);
     out->mode = reader_u16(r);
     out->attributes = out->extents = (struct bytes){0};
     return take_text(r, out->etag, sizeof out->etag) && take_text(r, out->owner, sizeof out->owner) &&
            take_text(r, out->group, sizeof out->group) && (format == FORMAT_PLAIN || take_version(r, &out->version)) &&
-           (!has_class || take_class(r, &out->storage_class));
+           (!has_class || take_class(r, out));
 }
 
 bool manifest_decode_front(struct bytes value, struct file *out)

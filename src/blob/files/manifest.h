@@ -43,7 +43,7 @@ struct version_id version_position(const struct file_version *v);
 struct version_id version_id_of(const struct file_version *v);
 bool version_id_is_valid(const char *text);
 
-/* Only a label: a bucket's layout decides how content is stored. These numbers are stored. */
+/* Only a label: the bucket's layout and `is_cold` decide how content is stored. These numbers are stored. */
 enum storage_class {
     CLASS_STANDARD,
     CLASS_REDUCED_REDUNDANCY,
@@ -61,6 +61,7 @@ struct file {
     char owner[FILE_OWNER_MAX + 1], group[FILE_OWNER_MAX + 1]; /* "": none */
     struct file_version version;
     enum storage_class storage_class;
+    bool is_cold;            /* a lifecycle rule has sent its blobs to the cold store; they may still be on their way */
     struct bytes attributes; /* pairs (base/pairs.h) */
     struct bytes extents;    /* chunk/content.h */
     struct buf row;          /* of a file that was read: what the views point into */

@@ -229,7 +229,7 @@ enum status multipart_abort(struct blob_client *c, struct multipart upload)
 
 struct bucket_sum {
     const char *name;
-    uint64_t bytes;
+    uint64_t bytes, cold_bytes;
 };
 
 static enum status add_size(struct blob_client *c, void *sum, const struct data_row *row, bool *stop)
@@ -237,6 +237,7 @@ static enum status add_size(struct blob_client *c, void *sum, const struct data_
     struct file file;
     if (!manifest_decode_front(row->value, &file)) return blob_corrupt(c, row->key);
     ((struct bucket_sum *)sum)->bytes += file.size;
+    ((struct bucket_sum *)sum)->cold_bytes += file.is_cold ? file.size : 0;
     return ST_OK;
 }
 
@@ -253,16 +254,17 @@ static enum status sum_bucket(struct blob_client *c, void *ctx)
     struct file_name root = {sum->name, ""};
     struct blob_scan files = {.each = add_size, .ctx = sum}, versions = files;
     struct blob_scan uploads = {.keys_only = true, .each = add_parts, .ctx = sum};
-    sum->bytes = 0;
+    sum->bytes = sum->cold_bytes = 0;
     enum status st = scan_prefix(c, ROW_LISTING, root, "", &files);
     if (st == ST_OK) st = scan_prefix(c, ROW_HISTORY_LISTING, root, "", &versions);
     return st == ST_OK ? scan_prefix(c, ROW_MULTIPART, root, "", &uploads) : st;
 }
 
-enum status bucket_stored_bytes(struct blob_client *c, const char *name, uint64_t *out)
+enum status bucket_stored_bytes(struct blob_client *c, const char *name, uint64_t *out, uint64_t *out_cold)
 {
     struct bucket_sum sum = {name};
     enum status st = blob_transact(c, BLOB_SNAPSHOT, sum_bucket, &sum);
     if (st == ST_OK) *out = sum.bytes;
+    if (st == ST_OK) *out_cold = sum.cold_bytes;
     return st;
 }

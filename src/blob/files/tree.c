@@ -369,7 +369,9 @@ static enum status convert_added(struct blob_client *c, const struct appending *
 {
     struct bucket bucket;
     enum status st = bucket_get(c, a->name.bucket, &bucket);
-    if (st == ST_OK) st = bucket_convert_late(c, &bucket, a->added);
+    if (st == ST_OK)
+        st = a->after.is_cold ? content_convert(c, a->added, layout_with_cold(bucket.layout, true))
+                              : bucket_convert_late(c, &bucket, a->added, false);
     file_deinit(&bucket.root);
     return st;
 }
@@ -574,7 +576,7 @@ static enum status move_file(struct blob_client *c, struct renaming *r, const ch
     if (st == ST_OK) st = history_put(c, &r->target_bucket, target, NULL, &arriving);
     buf_deinit(&attributes);
     if (st == ST_OK && !layout_equal(r->from_bucket.layout, r->target_bucket.layout))
-        st = content_convert(c, file->extents, r->target_bucket.layout);
+        st = content_convert(c, file->extents, layout_with_cold(r->target_bucket.layout, file->is_cold));
     if (st == ST_OK) st = file_delete_rows(c, source);
     return st == ST_OK ? file_announce(c, &r->from_bucket, (struct file_event){EFFECT_REMOVED, source, file}) : st;
 }

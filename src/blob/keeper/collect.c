@@ -3,9 +3,11 @@
  *
  * Clocks only decide when a ticket has expired. A wrong clock can make an upload or a read fail, but can't free the blob of a
  * file: the commit that adopts a blob and the collector both change its ticket, and only one of them succeeds. */
+#include "base/buf_array.h"
 #include "base/mutation.h"
 #include "blob/chunk/calls.h"
 #include "blob/chunk/fragment_store.h"
+#include "blob/cold/cold.h"
 #include "blob/keeper/keeper_internal.h"
 #include "data/bulk/transfer.h"
 #include "data/changes/holds.h"
@@ -18,6 +20,7 @@ struct collection {
     size_t finished; /* by this transaction: so many of the first keys need nothing more */
     size_t chunks;
     struct buf holders; /* of the chunks that it deleted */
+    struct buf objects; /* struct cold_object: likewise */
 };
 
 static bool is_pressed(struct blob_client *c) { return fragment_store_is_pressed(service_store(c->service)); }
@@ -42,8 +45,9 @@ static enum status delete_chunk(struct blob_client *c, void *ctx, const struct d
 {
     struct collection *collection = ctx;
     struct chunk_row chunk;
-    if (chunk_row_decode(row->value, &chunk))
-        buf_put(&collection->holders, chunk.holders, layout_slots(chunk.layout) * sizeof *chunk.holders);
+    bool is_valid = chunk_row_decode(row->value, &chunk);
+    if (is_valid && chunk.layout.is_cold) buf_put(&collection->objects, &chunk.object, sizeof chunk.object);
+    else if (is_valid) buf_put(&collection->holders, chunk.holders, layout_slots(chunk.layout) * sizeof *chunk.holders);
     collection->chunks++;
     return blob_delete(c, row->key);
 }
@@ -76,6 +80,7 @@ static enum status collect_body(struct blob_client *c, void *ctx)
     bool expired[PAGE_ROWS] = {0}, whole = true;
     collection->finished = collection->chunks = 0;
     buf_clear(&collection->holders);
+    buf_clear(&collection->objects);
     enum status st = blob_get_many(c, collection->keys, collection->count, DATA_EXCLUSIVE, tickets);
     for (size_t i = 0; st == ST_OK && i < collection->count; i++)
         expired[i] = (tickets[i].found && is_due(c, tickets[i].value, tickets[i].version)) ||
@@ -133,10 +138,13 @@ static enum status collect_page(struct blob_client *c, const struct page *page)
         if (st != ST_OK) break;
         ASSERT(!txn_active(c->session)); /* blob invariant 4: the deletion of the rows is committed */
         drop_fragments(c->service, &collection.holders);
+        for (size_t i = 0; i < BUF_COUNT(collection.objects, struct cold_object); i++)
+            cold_drop(c->service, BUF_ITEMS(collection.objects, struct cold_object) + i);
         collection.count -= collection.finished;
         memmove(collection.keys, collection.keys + collection.finished, collection.count * sizeof *collection.keys);
     }
     buf_deinit(&collection.holders);
+    buf_deinit(&collection.objects);
     return st;
 }
 

@@ -10,12 +10,13 @@
 #include "base/mem.h"
 #include "blob/attached/saved.h"
 #include "blob/chunk/fragment_store.h"
+#include "blob/cold/cold.h"
 #include "blob/keeper/keeper_internal.h"
 #include "data/read_only.h"
 
 #define HOUR_NS (3600 * NS_PER_S)
 
-enum { REPORT_FORMAT = 1 };
+enum { REPORT_FORMAT = 1, FIGURES_OF_VERSION_6 = 11 };
 
 /* ---- shares ---- */
 
@@ -121,6 +122,12 @@ static const struct {
     {"fragment_bytes", offsetof(struct blob_report, fragment_bytes)},
     {"volume_bytes", offsetof(struct blob_report, volume_bytes)},
     {"checked_percent", offsetof(struct blob_report, checked_percent)},
+    {"cold_chunks", offsetof(struct blob_report, cold_chunks)},
+    {"cold_bytes", offsetof(struct blob_report, cold_bytes)},
+    {"cold_waiting_bytes", offsetof(struct blob_report, cold_waiting_bytes)},
+    {"cold_overdue", offsetof(struct blob_report, cold_overdue)},
+    {"cold_missing", offsetof(struct blob_report, cold_missing)},
+    {"cold_failing_nodes", offsetof(struct blob_report, cold_failing_nodes)},
 };
 
 static uint64_t figure_of(const struct blob_report *report, size_t i)
@@ -133,7 +140,8 @@ void blob_report_json(const struct blob_report *report, struct json *j)
     for (size_t i = 0; i < ARRAY_COUNT(figures); i++) json_put_u64(j, figures[i].name, figure_of(report, i));
 }
 
-/* Key: ROW_REPORT and the node's id, big-endian. Value: the format, the view (8 bytes), and `figures` in order as varints. */
+/* Key: ROW_REPORT and the node's id, big-endian. Value: the format, the view (8 bytes), and `figures` in order as varints.
+ * Those of cold data end with the last that is not zero. */
 static enum status publish_report(struct keeper *k, struct blob_client *c)
 {
     struct fragment_store_stats stats;
@@ -147,10 +155,16 @@ static enum status publish_report(struct keeper *k, struct blob_client *c)
     struct blob_report report = k->own;
     report.degraded += k->unconverted.degraded;
     report.misplaced += k->unconverted.misplaced;
+    report.cold_waiting_bytes = k->unconverted.cold_bytes;
+    report.cold_overdue = k->unconverted.cold_overdue +
+                          (service_now_ns(k->service) < k->service->packs_overdue_until_ns);
+    report.cold_failing_nodes = cold_problem(k->service) != NULL;
+    size_t count = ARRAY_COUNT(figures);
+    while (count > FIGURES_OF_VERSION_6 && figure_of(&report, count - 1) == 0) count--;
     put_be64(key + 1, service_self(k->service));
     buf_put_u8(&value, REPORT_FORMAT);
     buf_put_u64(&value, k->own_view);
-    for (size_t i = 0; i < ARRAY_COUNT(figures); i++) buf_put_varint(&value, figure_of(&report, i));
+    for (size_t i = 0; i < count; i++) buf_put_varint(&value, figure_of(&report, i));
     enum status st = ST_OK;
     if (!bytes_equal(buf_view(&value), buf_view(&k->published)))
         st = blob_put(c, bytes_of(key, sizeof key), buf_view(&value));
@@ -178,6 +192,7 @@ static enum status add_report(struct blob_client *c, void *ctx, const struct dat
     for (size_t i = 0; i < ARRAY_COUNT(figures); i++)
         put_u64((uint8_t *)&report + figures[i].offset, reader_varint(&r));
     if (!has_share(node)) report.chunks = report.degraded = report.unreadable = report.misplaced = 0;
+    if (!has_share(node)) report.cold_chunks = report.cold_bytes = 0;
     for (size_t i = 0; i < ARRAY_COUNT(figures); i++)
         put_u64((uint8_t *)&t->sum + figures[i].offset, figure_of(&t->sum, i) + figure_of(&report, i));
     if (!has_share(node) || view != t->view) return ST_OK;
@@ -220,13 +235,15 @@ static const struct {
 } kinds[TASK_COUNT] = {
     [TASK_COLLECT] = {"collect", keeper_collect, 60 * NS_PER_S},
     [TASK_REPAIR] = {"repair", keeper_repair, HOUR_NS},
-    [TASK_CONVERT] = {"convert", keeper_convert, 0},
+    [TASK_CONVERT] = {"convert", keeper_convert, 60 * NS_PER_S},
     [TASK_SWEEP] = {"sweep", keeper_sweep, HOUR_NS},
     [TASK_COMPACT] = {"compact", keeper_compact, 0},
     [TASK_SCRUB] = {"scrub", keeper_scrub, HOUR_NS * 24 * 7},
     [TASK_REPORT] = {"report", exchange_reports, 0},
     [TASK_EXPIRE] = {"expire", keeper_expire, HOUR_NS},
     [TASK_REHOME] = {"rehome", keeper_rehome, 60 * NS_PER_S},
+    [TASK_SWEEP_COLD] = {"sweep_cold", keeper_sweep_cold, HOUR_NS * 24},
+    [TASK_DROP_COLD] = {"drop_cold", keeper_drop_cold, 0},
 };
 
 enum status task_throttle(struct task *task, uint64_t bytes, uint64_t bytes_per_s)
@@ -234,7 +251,7 @@ enum status task_throttle(struct task *task, uint64_t bytes, uint64_t bytes_per_
     struct blob_service *s = task->keeper->service;
     uint64_t until_ns = service_now_ns(s) + bytes * NS_PER_S / bytes_per_s;
     for (uint64_t now_ns; !s->stopping && (now_ns = service_now_ns(s)) < until_ns;)
-        fiber_suspend_for(until_ns - now_ns);
+        fiber_suspend_for(MIN(until_ns - now_ns, NS_PER_S)); /* keeper_wake does not know the lanes of a task */
     return s->stopping ? ST_STOPPED : ST_OK;
 }
 
@@ -244,9 +261,9 @@ static void pause_after(struct task *task)
     struct keeper *k = task->keeper;
     struct blob_service *s = k->service;
     const struct blob_limits *limits = &s->options.limits;
-    uint64_t least_ns = task->kind == TASK_SCRUB    ? limits->scrub_pause_ns
-                        : task->kind == TASK_REPORT ? limits->pause_ns / 3
-                                                    : limits->pause_ns;
+    uint64_t least_ns = task->kind == TASK_SCRUB || task->kind == TASK_SWEEP_COLD ? limits->scrub_pause_ns
+                        : task->kind == TASK_REPORT                               ? limits->pause_ns / 3
+                                                                                  : limits->pause_ns;
     uint64_t pause_ns = MAX(least_ns, MIN(task->rest_ns, kinds[task->kind].rest_ns_max));
     uint64_t began_ns = service_now_ns(s);
     while (!s->stopping) {

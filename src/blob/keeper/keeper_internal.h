@@ -17,6 +17,8 @@ enum task_kind {
     TASK_REPORT,
     TASK_EXPIRE,
     TASK_REHOME,
+    TASK_SWEEP_COLD,
+    TASK_DROP_COLD,
     TASK_COUNT
 };
 
@@ -31,6 +33,7 @@ struct task {
 /* Chunks that wait for the layout of their file's new bucket: one that survives more losses, or any other. */
 struct backlog {
     uint64_t degraded, misplaced;
+    uint64_t cold_bytes, cold_overdue; /* as in struct blob_report */
 };
 
 struct keeper {
@@ -73,6 +76,15 @@ void page_end(struct page *page);
 enum status task_throttle(struct task *task, uint64_t bytes, uint64_t bytes_per_s);
 enum status task_throttle_repair(struct task *task, uint64_t bytes); /* at the rate of repair */
 
+/* A fragment that a node holds, or an object that the cold store does. */
+struct stored_piece {
+    struct chunk_id chunk;
+    struct holder holder; /* node 0: it is an object */
+    uint64_t object_id;
+    bool is_needed; /* result. False: no row names it, and none ever will */
+};
+enum status keeper_find_named(struct blob_client *c, struct stored_piece *pieces, size_t count); /* up to PAGE_ROWS */
+
 enum status keeper_collect(struct task *task);
 enum status keeper_repair(struct task *task);
 enum status keeper_convert(struct task *task);
@@ -81,6 +93,8 @@ enum status keeper_compact(struct task *task);
 enum status keeper_scrub(struct task *task);
 enum status keeper_expire(struct task *task);
 enum status keeper_rehome(struct task *task);
+enum status keeper_sweep_cold(struct task *task);
+enum status keeper_drop_cold(struct task *task);
 /* Looks at one chunk now, whichever share it is in. */
 enum status keeper_repair_chunk(struct task *task, struct chunk_id id);
 

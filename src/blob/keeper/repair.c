@@ -221,6 +221,7 @@ enum status keeper_repair_chunk(struct task *task, struct chunk_id id)
     enum status st = blob_get(&task->client, bytes_of(key, sizeof key), DATA_NO_LOCK, &found);
     if (st != ST_OK || !found.found) return st;
     if (!chunk_row_decode(found.value, &patient.row)) return blob_corrupt(&task->client, bytes_of(key, sizeof key));
+    if (patient.row.layout.is_cold) return ST_OK;
     probe(task->keeper->service, &patient, 1);
     treat(task, &patient, &findings);
     return ST_OK;
@@ -234,9 +235,14 @@ static void treat_page(struct task *task, const struct page *page, struct blob_r
     struct patient *patients = mem_zalloc(PAGE_ROWS * sizeof *patients);
     size_t count = 0;
     for (const struct data_row *row = page->rows; row < page->rows + page->count; row++) {
-        if (chunk_key_decode(row->key, &patients[count].id) && chunk_row_decode(row->value, &patients[count].row))
+        if (!chunk_key_decode(row->key, &patients[count].id) || !chunk_row_decode(row->value, &patients[count].row)) {
+            findings->unreadable++;
+        } else if (patients[count].row.layout.is_cold) { /* no node has any of it */
+            findings->cold_chunks++;
+            findings->cold_bytes += patients[count].row.size;
+        } else {
             count++;
-        else findings->unreadable++;
+        }
     }
     probe(s, patients, count);
     for (size_t i = 0; i < count && !s->stopping; i++) {
@@ -249,6 +255,8 @@ static void treat_page(struct task *task, const struct page *page, struct blob_r
 static void show_findings(struct keeper *k, const struct blob_report *findings, uint64_t checked_percent)
 {
     k->own.chunks = findings->chunks;
+    k->own.cold_chunks = findings->cold_chunks;
+    k->own.cold_bytes = findings->cold_bytes;
     k->own.degraded = findings->degraded;
     k->own.unreadable = findings->unreadable;
     k->own.misplaced = findings->misplaced;
@@ -279,6 +287,7 @@ enum status keeper_repair(struct task *task)
     if (findings.unreadable > k->own.unreadable)
         diag(DIAG_WARN, "files.unreadable chunks=%" PRIu64, findings.unreadable);
     show_findings(k, &findings, 100);
-    if (findings.misplaced == 0) task->rest_ns = findings.chunks * REST_PER_ROW_NS / (findings.degraded != 0 ? 20 : 1);
+    if (findings.misplaced == 0)
+        task->rest_ns = (findings.chunks + findings.cold_chunks) * REST_PER_ROW_NS / (findings.degraded != 0 ? 20 : 1);
     return ST_OK;
 }

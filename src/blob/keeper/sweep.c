@@ -9,14 +9,14 @@
 #define SCRUB_REST          50u /* times as long as it has read */
 #define SCRUB_BYTES_PER_S   ((uint64_t)32 << 20)
 
-/* Sets out[i] if the blob of records[i] is being converted. */
-static enum status find_conversions(struct blob_client *c, const struct volume_record *records, size_t count, bool *out)
+/* Sets out[i] if the blob of pieces[i] is being converted. */
+static enum status find_conversions(struct blob_client *c, const struct stored_piece *pieces, size_t count, bool *out)
 {
     uint8_t storage[PAGE_ROWS][CONVERSION_KEY_BYTES];
     struct bytes keys[PAGE_ROWS] = {{0}};
     struct data_value values[PAGE_ROWS];
     for (size_t i = 0; i < count; i++) {
-        conversion_key(records[i].chunk.blob, storage[i]);
+        conversion_key(pieces[i].chunk.blob, storage[i]);
         keys[i] = bytes_of(storage[i], CONVERSION_KEY_BYTES);
     }
     enum status st = blob_get_many(c, keys, count, DATA_NO_LOCK, values);
@@ -25,17 +25,25 @@ static enum status find_conversions(struct blob_client *c, const struct volume_r
     return st;
 }
 
+static bool is_named(const struct stored_piece *piece, struct bytes value)
+{
+    struct chunk_row row;
+    if (!chunk_row_decode(value, &row)) return true;
+    return piece->holder.node != 0 ? chunk_row_names(&row, piece->holder)
+                                   : row.layout.is_cold && row.object.id == piece->object_id;
+}
+
 /* A fragment is written under an upload's ticket or a conversion row, or after its chunk's row has named it as pending. So if
  * first those two are seen to be over, and then the row does not name the fragment, no row ever will (blob invariant 3). The
  * order matters. */
-static enum status drop_unnamed(struct blob_client *c, const struct volume_record *records, size_t count)
+enum status keeper_find_named(struct blob_client *c, struct stored_piece *pieces, size_t count)
 {
     uint8_t storage[PAGE_ROWS][CHUNK_KEY_BYTES];
     struct bytes keys[PAGE_ROWS] = {{0}};
     struct data_value values[PAGE_ROWS];
     bool uploading[PAGE_ROWS] = {0}, converting[PAGE_ROWS] = {0};
     for (size_t i = 0; i < count; i++) {
-        ticket_key(records[i].chunk.blob, storage[i]);
+        ticket_key(pieces[i].chunk.blob, storage[i]);
         keys[i] = bytes_of(storage[i], TICKET_KEY_BYTES);
     }
     enum status st = blob_get_many(c, keys, count, DATA_NO_LOCK, values);
@@ -44,18 +52,27 @@ static enum status drop_unnamed(struct blob_client *c, const struct volume_recor
         uploading[i] = values[i].found &&
                        (!ticket_decode(values[i].value, &ticket) || ticket.state == TICKET_UPLOADING) &&
                        !MUTATION("fragment_freed_under_upload");
-        chunk_key(records[i].chunk, storage[i]);
+        chunk_key(pieces[i].chunk, storage[i]);
         keys[i] = bytes_of(storage[i], CHUNK_KEY_BYTES);
     }
-    if (st == ST_OK) st = find_conversions(c, records, count, converting);
+    if (st == ST_OK) st = find_conversions(c, pieces, count, converting);
     if (st == ST_OK) st = blob_get_many(c, keys, count, DATA_NO_LOCK, values);
     for (size_t i = 0; st == ST_OK && i < count; i++) {
-        struct chunk_row row;
-        struct holder self = {service_self(c->service), records[i].fragment};
-        bool named = values[i].found && (!chunk_row_decode(values[i].value, &row) || chunk_row_names(&row, self));
-        if (!uploading[i] && !converting[i] && !named)
-            fragment_store_drop(service_store(c->service), records[i].fragment);
+        if (pieces[i].holder.node == 0 && MUTATION("cold_object_deleted_early")) converting[i] = false;
+        pieces[i].is_needed = uploading[i] || converting[i] ||
+                              (values[i].found && is_named(&pieces[i], values[i].value));
     }
+    return st;
+}
+
+static enum status drop_unnamed(struct blob_client *c, const struct volume_record *records, size_t count)
+{
+    struct stored_piece pieces[PAGE_ROWS];
+    for (size_t i = 0; i < count; i++)
+        pieces[i] = (struct stored_piece){records[i].chunk, {service_self(c->service), records[i].fragment}};
+    enum status st = keeper_find_named(c, pieces, count);
+    for (size_t i = 0; st == ST_OK && i < count; i++)
+        if (!pieces[i].is_needed) fragment_store_drop(service_store(c->service), records[i].fragment);
     return st;
 }
 

@@ -47,6 +47,15 @@ static void print_name(const char *before, const char *name)
     if (*name != 0) printf("%s%s", before, name);
 }
 
+static void print_cold(const json_t *object)
+{
+    char local[32], cold[32];
+    uint64_t bytes = (uint64_t)json_integer_value(json_object_get(object, "bytes"));
+    uint64_t cold_bytes = (uint64_t)json_integer_value(json_object_get(object, "cold_bytes"));
+    if (cold_bytes != 0)
+        printf(" (%s local, %s cold)", cli_bytes(bytes - cold_bytes, local), cli_bytes(cold_bytes, cold));
+}
+
 static void print_sizes(const json_t *answer)
 {
     const json_t *projects = json_object_get(answer, "projects"), *objects = json_object_get(answer, "objects");
@@ -67,6 +76,7 @@ static void print_sizes(const json_t *answer)
         print_name(" ", text_of(object, "name"));
         print_name(" of ", text_of(object, "part_of"));
         print_name(" in database ", text_of(object, "database"));
+        print_cold(object);
         printf("\n");
     }
     if (shown < count) printf("and %zu smaller ones, which --all lists\n", count - shown);

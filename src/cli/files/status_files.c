@@ -14,6 +14,10 @@ void status_print_files(const json_t *files)
            cli_thousands(remote_number(files, "chunks"), first),
            cli_bytes(remote_number(files, "fragment_bytes"), second),
            cli_bytes(remote_number(files, "volume_bytes"), third));
+    if (remote_number(files, "cold_bytes") + remote_number(files, "cold_waiting_bytes") != 0)
+        printf("  The cold store holds %s more, and %s are on their way\n",
+               cli_bytes(remote_number(files, "cold_bytes"), first),
+               cli_bytes(remote_number(files, "cold_waiting_bytes"), second));
     if (remote_number(files, "checked_percent") < 100)
         printf("  The nodes have changed: %" PRIu64 " %% of the chunks have been checked since\n",
                remote_number(files, "checked_percent"));

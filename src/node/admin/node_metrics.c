@@ -166,6 +166,9 @@ static const struct sum sums[] = {
      "chunks in the cluster that lack some of their redundancy"},
     {"cairn_file_chunks_unreadable", GAUGE, AT(files.unreadable), "chunks in the cluster with too few good fragments"},
     {"cairn_file_volume_bytes", GAUGE, AT(files.volume_bytes), "volume files of all reachable nodes"},
+    {"cairn_cold_bytes", GAUGE, AT(files.cold_bytes), "of files and topics in the cold store"},
+    {"cairn_cold_waiting_bytes", GAUGE, AT(files.cold_waiting_bytes), "on their way to the cold store, or back"},
+    {"cairn_cold_missing_objects", GAUGE, AT(files.cold_missing), "that the cold store has lost"},
     {"cairn_disk_stalls_total", COUNTER, AT(hosts.stalls), "syncs of the log that took over two seconds"},
 };
 

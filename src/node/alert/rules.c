@@ -80,6 +80,16 @@ const struct alert_rule alert_rules[ALERT_KINDS] = {
          "The standby is over a minute behind, so a promotion would lose the primary's recent writes.",
          "'cairn standby show' gives the cause if it lies here. Otherwise the primary's archive has stopped: look at the "
          "primary, and promote the standby if that is lost."},
+    [ALERT_COLD_STORE_FAILING] =
+        {"ColdStoreFailing", "critical", 2,
+         "A node can't use the cold store. Cold data may be unreadable, and old data stays on the nodes' disks.",
+         "'cairn cold show' gives each node's cause. Mend the store, the network, or the nodes' keys."},
+    [ALERT_COLD_DATA_MISSING] =
+        {"ColdDataMissing", "critical", 0, "The cold store has lost objects, so some files or records can't be read.",
+         "Stop whatever deletes them, such as a lifecycle rule of the store. Put them back, or restore the data from a backup."},
+    [ALERT_COLD_MOVES_LAGGING] =
+        {"ColdMovesLagging", "warning", 300, "Data has waited for over an hour to move to the cold store, or back.",
+         "'cairn cold show' says how much. Check the speed of the store and of the network, and 'cairn moves rate'."},
     [ALERT_JOB_FAILING] =
         {"JobFailing", "warning", 5,
          "A continuous view or a topology keeps failing, the last run of a schedule has failed, or a job has failed within five minutes.",
@@ -165,6 +175,10 @@ void alert_evaluate(const struct cluster_facts *facts, struct buf *out_findings)
     if (facts->backup_damaged) add(out_findings, ALERT_BACKUP_DAMAGED, 0, 0);
     if (facts->archive_lagging) add(out_findings, ALERT_ARCHIVE_LAGGING, 0, 0);
     if (facts->standby_lagging) add(out_findings, ALERT_STANDBY_LAGGING, 0, 0);
+    if (facts->cold_missing) add(out_findings, ALERT_COLD_DATA_MISSING, 0, 0);
+    if (facts->cold_failing)
+        add(out_findings, ALERT_COLD_STORE_FAILING, 0, facts->cold_lagging ? ALERT_BIT(ALERT_COLD_MOVES_LAGGING) : 0);
+    else if (facts->cold_lagging) add(out_findings, ALERT_COLD_MOVES_LAGGING, 0, 0);
     if (facts->hold_growing) add(out_findings, ALERT_HOLD_GROWING, 0, 0);
     for (enum alert_kind kind = 0; kind < ALERT_KINDS; kind++)
         if (facts->lagging_readers & ALERT_BIT(kind)) add(out_findings, kind, 0, 0);

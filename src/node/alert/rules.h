@@ -43,6 +43,9 @@ enum alert_kind {
     ALERT_PROJECT_FILLS_DISK,
     ALERT_STANDBY_LAGGING,
     ALERT_LATE_ROWS,
+    ALERT_COLD_STORE_FAILING,
+    ALERT_COLD_DATA_MISSING,
+    ALERT_COLD_MOVES_LAGGING,
     ALERT_KINDS,
 };
 #define ALERT_BIT(kind) (UINT64_C(1) << (kind))
@@ -67,6 +70,7 @@ struct cluster_facts {
     bool lost_writes;
     uint64_t lagging_readers; /* ALERT_BIT of each kind */
     bool backup_overdue, backup_failing, backup_damaged, archive_lagging, standby_lagging;
+    bool cold_failing, cold_missing, cold_lagging;
     bool jobs_failing;
     bool hold_growing;
     bool goal_unmet;

@@ -442,6 +442,11 @@ static void evaluate(struct alerts *alerts)
     gather_partitions(alerts, nodes, &facts);
     struct backup_health backups = node_backup_health(s);
     facts.standby_lagging = node_standby_is_lagging(s);
+    struct blob_report files = {0};
+    (void)blob_service_report(s->blobs, &files);
+    facts.cold_failing = files.cold_failing_nodes != 0;
+    facts.cold_missing = files.cold_missing != 0;
+    facts.cold_lagging = files.cold_overdue != 0;
     facts.backup_overdue = backups.is_overdue;
     facts.backup_failing = backups.is_failing;
     facts.backup_damaged = backups.is_damaged;

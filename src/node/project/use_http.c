@@ -148,6 +148,7 @@ static void answer_json(struct http_exchange *x, const struct stored_objects *ob
         json_put_text(&j, "name", object->name);
         json_put_text(&j, "part_of", object->part_of);
         json_put_u64(&j, "bytes", object->bytes);
+        if (object->cold_bytes != 0) json_put_u64(&j, "cold_bytes", object->cold_bytes);
         json_end_object(&j);
     }
     json_end_array(&j);

@@ -6,16 +6,24 @@
 
 #include "blob/files/lifecycle.h"
 #include "wire/http/http_text.h"
+#include "wire/s3/s3_internal.h"
 #include "wire/s3/s3_text.h"
 
 enum { RULES_MAX = 1000, RULES_BYTES_MAX = 128 * 1024, ID_BYTES_MAX = 255, TAGS_MAX = 10, TAG_BYTES_MAX = 1024 };
 #define DAY_MS ((uint64_t)24 * 3600 * 1000)
 
+enum { TRANSITIONS_MAX = 16 };
+
+static const char *class_name(uint8_t to)
+{
+    return to == TO_GLACIER ? "GLACIER" : to == TO_DEEP_ARCHIVE ? "DEEP_ARCHIVE" : s3_storage_classes[to];
+}
+
 /* ---- reading ---- */
 
 struct reading {
     struct lifecycle_rule rule;
-    struct buf tags;
+    struct buf tags, transitions;
     const char *code;
     struct error *err;
 };
@@ -113,15 +121,67 @@ static enum status read_days(struct reading *r, const struct s3_element *action,
     return st == ST_OK ? read_number(r, action, name, 1, INT32_MAX, out) : st;
 }
 
+static enum status read_class(struct reading *r, const struct s3_element *e, uint8_t *out)
+{
+    static const uint8_t classes[] = {CLASS_STANDARD,   CLASS_STANDARD_IA, CLASS_ONEZONE_IA, CLASS_INTELLIGENT_TIERING,
+                                      CLASS_GLACIER_IR, TO_GLACIER,        TO_DEEP_ARCHIVE};
+    const char *name = s3_xml_child_text(e, "StorageClass");
+    for (size_t i = 0; name != NULL && i < ARRAY_COUNT(classes); i++) {
+        *out = classes[i];
+        if (strcmp(name, class_name(*out)) == 0) return ST_OK;
+    }
+    return refuse(
+        r, "InvalidStorageClass",
+        "The StorageClass of a transition is STANDARD_IA, ONEZONE_IA, INTELLIGENT_TIERING, GLACIER_IR, GLACIER "
+        "or DEEP_ARCHIVE for the cold store, or STANDARD for the nodes.");
+}
+
+static enum status read_transition(struct reading *r, const struct s3_element *e, struct transition *out)
+{
+    const char *days = out->is_of_noncurrent ? "NoncurrentDays" : "Days", *date = s3_xml_child_text(e, "Date");
+    enum status st = s3_xml_check(
+        e, out->is_of_noncurrent ? "StorageClass NoncurrentDays NewerNoncurrentVersions" : "StorageClass Days Date", "",
+        r->err);
+    if (st == ST_OK) st = read_class(r, e, &out->to);
+    if (st != ST_OK) return st;
+    out->has_date = date != NULL;
+    if (out->has_date == (s3_xml_child(e, days) != NULL))
+        return refuse(r, "MalformedXML", "A %s needs %s%s.", e->name, days, out->is_of_noncurrent ? "" : " or a Date");
+    if (date != NULL && (!s3_parse_iso_time(date, &out->when) || out->when % DAY_MS != 0))
+        return refuse(r, "InvalidArgument", "A Date must be a midnight in UTC, in ISO 8601.");
+    st = read_number(r, e, days, 0, INT32_MAX, &out->when);
+    return st == ST_OK ? read_number(r, e, "NewerNoncurrentVersions", 0, LIFECYCLE_KEPT_MAX, &out->noncurrent_kept)
+                       : st;
+}
+
+static enum status read_transitions(struct reading *r, const struct s3_element *source)
+{
+    size_t count = 0;
+    buf_clear(&r->transitions);
+    for (const struct s3_element *e = source->first_child; e != NULL; e = e->next) {
+        struct transition transition = {.is_of_noncurrent = strcmp(e->name, "NoncurrentVersionTransition") == 0};
+        if (!transition.is_of_noncurrent && strcmp(e->name, "Transition") != 0) continue;
+        if (++count > TRANSITIONS_MAX)
+            return refuse(r, "InvalidRequest", "A rule has %d transitions at most.", TRANSITIONS_MAX);
+        enum status st = read_transition(r, e, &transition);
+        if (st != ST_OK) return st;
+        transition_put(&r->transitions, &transition);
+        r->rule.flags |= RULE_HAS_TRANSITIONS;
+    }
+    r->rule.transitions = buf_view(&r->transitions);
+    return ST_OK;
+}
+
 static enum status read_actions(struct reading *r, const struct s3_element *source)
 {
     struct lifecycle_rule *rule = &r->rule;
     const struct s3_element *current = s3_xml_child(source, "Expiration");
     const struct s3_element *old = s3_xml_child(source, "NoncurrentVersionExpiration");
     const struct s3_element *uploads = s3_xml_child(source, "AbortIncompleteMultipartUpload");
-    if (current == NULL && old == NULL && uploads == NULL)
+    enum status st = read_transitions(r, source);
+    if (st == ST_OK && current == NULL && old == NULL && uploads == NULL && rule->transitions.n == 0)
         return refuse(r, "InvalidRequest", "A rule needs an action.");
-    enum status st = current != NULL ? read_expiration(r, current) : ST_OK;
+    if (st == ST_OK && current != NULL) st = read_expiration(r, current);
     if (st == ST_OK && old != NULL)
         st = read_days(r, old, "NoncurrentDays", "NoncurrentDays NewerNoncurrentVersions", &rule->noncurrent_days);
     if (st == ST_OK && old != NULL)
@@ -138,11 +198,9 @@ static enum status read_rule(struct reading *r, const struct s3_element *source)
 {
     const char *id = s3_xml_child_text(source, "ID"), *status = s3_xml_child_text(source, "Status");
     const struct s3_element *filter = s3_xml_child(source, "Filter");
-    if (s3_xml_child(source, "Transition") != NULL || s3_xml_child(source, "NoncurrentVersionTransition") != NULL)
-        return refuse(r, "InvalidStorageClass", "Cairn does not support transitions: a storage class is only a label.");
     enum status st = s3_xml_check(
-        source, "ID Status Prefix Filter Expiration NoncurrentVersionExpiration AbortIncompleteMultipartUpload", "",
-        r->err);
+        source, "ID Status Prefix Filter Expiration NoncurrentVersionExpiration AbortIncompleteMultipartUpload",
+        "Transition NoncurrentVersionTransition", r->err);
     if (st != ST_OK) return st;
     if (status == NULL || !s3_is_among(status, "Enabled Disabled"))
         return refuse(r, "MalformedXML", "A rule's Status must be Enabled or Disabled.");
@@ -183,6 +241,7 @@ enum status s3_rules_parse(const struct s3_element *root, struct buf *out, const
                         RULES_MAX);
     }
     buf_deinit(&r.tags);
+    buf_deinit(&r.transitions);
     *out_code = r.code;
     return st;
 }
@@ -210,8 +269,22 @@ static void put_filter(const struct lifecycle_rule *rule, struct buf *xml)
     buf_deinit(&tags);
 }
 
+static void put_transitions(struct bytes list, struct buf *xml)
+{
+    for (struct transition t; transition_next(&list, &t);) {
+        const char *name = t.is_of_noncurrent ? "NoncurrentVersionTransition" : "Transition";
+        s3_xml_open(xml, name);
+        if (t.has_date) s3_xml_time(xml, "Date", t.when);
+        else s3_xml_number(xml, t.is_of_noncurrent ? "NoncurrentDays" : "Days", t.when);
+        if (t.noncurrent_kept != 0) s3_xml_number(xml, "NewerNoncurrentVersions", t.noncurrent_kept);
+        s3_xml_text(xml, "StorageClass", class_name(t.to));
+        s3_xml_close(xml, name);
+    }
+}
+
 static void put_actions(const struct lifecycle_rule *rule, struct buf *xml)
 {
+    put_transitions(rule->transitions, xml);
     if (rule->days != 0 || (rule->flags & (RULE_HAS_DATE | RULE_NAMES_MARKERS)) != 0) {
         s3_xml_open(xml, "Expiration");
         if (rule->days != 0) s3_xml_number(xml, "Days", rule->days);

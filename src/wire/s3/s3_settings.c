@@ -2,7 +2,10 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Each is an attribute of the bucket's row, which every request reads, so a change applies on all nodes at once. */
+#include "blob/cold/cold_place.h"
 #include "blob/files/expiry.h"
+#include "data/data.h"
+#include "router/gate/gate.h"
 #include "wire/http/http_text.h"
 #include "wire/s3/s3_cors.h"
 #include "wire/s3/s3_internal.h"
@@ -187,7 +190,7 @@ enum status s3_get_lifecycle(struct s3_request *r)
     struct buf rules = {0}, xml = {0};
     if (s3_setting(&r->target, BUCKET_LIFECYCLE) == NULL)
         return s3_fail(r, 404, "NoSuchLifecycleConfiguration", "The bucket has no lifecycle rules.");
-    /* Amazon's default, for which Terraform waits. It is about transitions, of which there are none. */
+    /* Amazon's default, for which Terraform waits. Here, files are moved from 64 KiB on. */
     http_transfer_header(r->transfer, "x-amz-transition-default-minimum-object-size", "all_storage_classes_128K");
     s3_xml_begin(&xml, "LifecycleConfiguration");
     s3_rules_put_xml(lifecycle_rules_of(&r->target.bucket, &rules), &xml);
@@ -209,6 +212,30 @@ static void parse_rules(void *arg)
     p->status = s3_rules_parse(p->root, &p->rules, &p->code, p->err);
 }
 
+/* A rule that is enabled must be able to do what it says. */
+static enum status check_transitions(struct s3_request *r, struct bytes rules)
+{
+    struct blob_client *c = &r->client;
+    struct cold_place place;
+    bool has_any = false, sends_away = false;
+    for (struct lifecycle_rule rule; lifecycle_next(&rules, &rule);)
+        for (struct transition t; transition_next(&rule.transitions, &t); has_any = true)
+            sends_away = sends_away || (t.to != CLASS_STANDARD && (rule.flags & RULE_ENABLED) != 0);
+    if (!has_any) return ST_OK;
+    if (gate_require_version(data_gate(data_of(c->session)), FEATURE_COLD_DATA, "transitions", &c->err) != ST_OK)
+        return s3_coded(r, c->err.status = ST_INVALID, "InvalidStorageClass");
+    enum status st = sends_away ? cold_place_read(c, &place) : ST_OK;
+    if (st != ST_OK || !sends_away) return st;
+    if (!cold_place_is_own(c->service, &place))
+        return s3_fail(
+            r, 400, "InvalidStorageClass",
+            "A transition needs a cold store, which the cluster's administrator names with 'cairn cold set'.");
+    if (cold_place_admits(&place, r->target.bucket.layout)) return ST_OK;
+    return s3_fail(
+        r, 400, "InvalidStorageClass",
+        "The cold store does not lie in this bucket's home region, or the bucket must survive the loss of a region.");
+}
+
 enum status s3_put_lifecycle(struct s3_request *r)
 {
     struct s3_element *root = NULL;
@@ -219,6 +246,7 @@ enum status s3_put_lifecycle(struct s3_request *r)
     blob_compute(&r->client, SIZE_MAX, parse_rules, &p); /* it compares each rule's ID with all before it */
     s3_xml_free(root);
     st = s3_coded(r, p.status, p.code);
+    if (st == ST_OK) st = check_transitions(r, buf_view(&p.rules));
     if (st == ST_OK) st = s3_save_setting(r, BUCKET_LIFECYCLE, lifecycle_text(buf_view(&p.rules), &hex));
     buf_deinit(&p.rules);
     buf_deinit(&hex);

@@ -133,6 +133,7 @@ static enum status relabel(void *ctx, struct file *file)
     enum status st = check_write_conditions(copy->request, file);
     file->attributes = buf_view(&copy->attributes);
     file->storage_class = s3_asked_storage_class(copy->request);
+    file->is_cold = false; /* it counts as new */
     file->modified_ms = blob_wall_ms(&copy->request->client);
     copy->result = *file;
     return st;

@@ -298,7 +298,7 @@ static void describe_file(struct description *d)
     uint32_t project;
     uint8_t kind = reader_u8(&d->in);
     if (kind == ROW_CHUNK || kind == ROW_PART || kind == ROW_TICKET || kind == ROW_OWNERS || kind == ROW_CONVERSION ||
-        kind == ROW_REPORT) {
+        kind == ROW_REPORT || kind == ROW_COLD_PLACE) {
         buf_put_text(&d->object, "chunks of files");
     } else if (bucket_key_split(reader_bytes(&whole, reader_left(&whole)), &project, &rest)) {
         struct data *data = data_of(d->context->txn->data);
