@@ -183,13 +183,14 @@ static bool visit_topic(void *ctx, const struct topic *topic)
         count += may_be_led_here(&logs[count]);
     }
     bool was_read = succeeded(topic_log_heads(logs, count, heads, &err), &err);
-    struct packed_state *packed = model->chore->is_due == NULL ? mem_alloc((count + 1) * sizeof *packed) : NULL;
+    const struct chore chore = *model->chore;
+    struct packed_state *packed = chore.is_due == NULL ? mem_alloc((count + 1) * sizeof *packed) : NULL;
     if (was_read && packed != NULL) was_read = succeeded(log_read_packed(logs, count, packed, &err), &err);
     for (size_t i = 0; was_read && i < count; i++) {
         struct task task = {model->chore, model->sweep, &logs[i]};
         struct log_key key;
-        if (heads[i].exists && (packed != NULL ? log_may_need_packing(topic, &heads[i], &packed[i])
-                                               : model->chore->is_due(topic, &heads[i], data_wall_ms(data_of(s)))))
+        if (heads[i].exists && (chore.is_due == NULL ? log_may_need_packing(topic, &heads[i], &packed[i])
+                                                     : chore.is_due(topic, &heads[i], data_wall_ms(data_of(s)))))
             sweep_range(task.sweep, log_key_of(&key, task.log, LOG_BATCH, heads[i].trimmed), task.chore->batch, &task);
     }
     mem_free(packed);
