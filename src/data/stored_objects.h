@@ -37,6 +37,7 @@ struct stored_object {
         uint64_t drop_ms;   /* when the partition is due to be dropped; 0: never */
         bool is_paused;
     } ageing;
+    uint64_t cold_bytes; /* the part of `bytes` that lies in the cold store, or is on its way there */
 };
 
 struct stored_objects {

@@ -159,6 +159,7 @@ static void answer_json(struct http_exchange *x, const struct stored_objects *ob
         json_put_text(&j, "part_of", object->part_of);
         json_put_u64(&j, "bytes", object->bytes);
         put_ageing(&j, object);
+        if (object->cold_bytes != 0) json_put_u64(&j, "cold_bytes", object->cold_bytes);
         json_end_object(&j);
     }
     json_end_array(&j);
