@@ -3,7 +3,7 @@
 # src/node/console/console.c declares.
 find_file(CHART_JS chart.min.js PATHS /usr/share/javascript/chart.js REQUIRED)
 file(GLOB console_files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/console/*.js ${PROJECT_SOURCE_DIR}/console/*.html
-     ${PROJECT_SOURCE_DIR}/console/*.css ${PROJECT_SOURCE_DIR}/console/*.svg)
+     ${PROJECT_SOURCE_DIR}/console/*.css ${PROJECT_SOURCE_DIR}/console/*.svg ${PROJECT_SOURCE_DIR}/console/reports/*.sql)
 list(APPEND console_files ${CHART_JS})
 list(LENGTH console_files console_count)
 

@@ -1,7 +1,8 @@
 // How well the cluster's data is backed up, and this node's checkpoints.
 // SPDX-License-Identifier: Apache-2.0
 import { get, post, request } from './api.js';
-import { card, failure, figure, fill, h, loader, notice, table } from './dom.js';
+import { ask } from './dialog.js';
+import { card, figure, h, loader, notice, table } from './dom.js';
 import { duration, moment } from './format.js';
 
 const command = text => h('code', {}, text);
@@ -71,16 +72,10 @@ async function checkpoints() {
 }
 
 export function backupsPage(root) {
-  const refusal = root.appendChild(h('div'));
   const [loadState, loadCheckpoints] = [loader(root.appendChild(h('div.stack'))), loader(root.appendChild(h('div')))];
   loadCheckpoints(checkpoints);
   const refresh = () => loadState(() => state(dismiss));
-
-  async function dismiss() {
-    if (!window.confirm('Dismiss all reminders of what was not restored? They do not come back.')) return;
-    await dismissReminders().then(() => fill(refusal), error => fill(refusal, failure(error)));
-    await refresh();
-  }
-
+  const dismiss = () => ask({ title: 'Dismiss all reminders', text: 'They say what was not restored, and do not come back.', verb: 'Dismiss all' },
+    dismissReminders).then(refresh);
   return refresh;
 }

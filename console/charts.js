@@ -3,7 +3,7 @@
 /* global Chart */
 import { cluster } from './cluster.js';
 import { h } from './dom.js';
-import { bytes, count, decimal, duration } from './format.js';
+import { bytes, count, decimal, duration, moment, zone } from './format.js';
 import { STEP_MS } from './history.js';
 
 const TICKS = 4;
@@ -33,12 +33,13 @@ function options(format) {
     elements: { point: { radius: context => isAlone(context) ? 2.5 : 0 }, line: { borderWidth: 1.5 } },
     color: () => color('muted'),
     scales: {
-      x: { type: 'linear', grid: { display: false, drawBorder: false }, ticks: { color: () => color('muted'), maxRotation: 0 } },
+      x: { type: 'linear', title: { display: true, text: zone, align: 'end', padding: 0, color: () => color('muted') },
+        grid: { display: false, drawBorder: false }, ticks: { color: () => color('muted'), maxRotation: 0 } },
       y: { min: 0, grid: { color: () => color('line'), drawBorder: false }, ticks: { callback: value => format(value), color: () => color('muted') } },
     },
     plugins: {
       legend: { align: 'end', labels: { boxWidth: 10, boxHeight: 2 } },
-      tooltip: { callbacks: { title: ([item]) => clock(item.parsed.x, 'medium'), label: item => `${item.dataset.label}: ${format(item.parsed.y)}` } },
+      tooltip: { callbacks: { title: ([item]) => moment(item.parsed.x), label: item => `${item.dataset.label}: ${format(item.parsed.y)}` } },
     },
   };
 }

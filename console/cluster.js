@@ -1,7 +1,8 @@
 // What the console knows of the cluster, and how it keeps that up to date.
 // SPDX-License-Identifier: Apache-2.0
-import { get, getOfCluster, post, visited } from './api.js';
+import { get, getOfCluster, loginRefusal, post, timely, visited } from './api.js';
 import { addHistory, historyPage, samples } from './history.js';
+import { pointerReleased } from './reading_place.js';
 
 const POLL_MS = 2000;
 const PROJECTS_MS = 6000;
@@ -9,8 +10,9 @@ const METADATA = { id: 0, name: 'metadata', replication: 'raft', consistency: 's
 
 export const cluster = {
   project: visited, // the name of the project that is shown, unless that is the default one
-  projects: null, // the last /api/projects, if the browser's login administers the cluster
-  status: null, // the last /status.json, or in a project the last /api/console/project
+  projects: null, // the last /api/projects, if the tab's login administers the cluster
+  login: null, // the last /api/console/project: the user, its rights, and the tables of its project
+  status: null, // the last /status.json, if the user may see it; in a project, the same as `login`
   error: null, // why it could not be renewed
   seenAt: 0,
   nodes: [], // the members
@@ -20,9 +22,18 @@ export const cluster = {
   samples: [], // of the last hour: { time, reads, writes, median, slow, nodes }; see history.js
 };
 
-/** Whether the user administers the project that is shown, or the cluster. */
-export const administers = () => cluster.project ? Boolean(cluster.status?.administers) : cluster.projects !== null;
+const RIGHTS = { monitor: 'monitors', read: 'reads', admin: 'administers' };
+
+/** Whether the user has this role in the project that is shown, or in the cluster. A node that can't tell is left to refuse. */
+export const hasRole = role => cluster.login?.[RIGHTS[role]] ?? true;
 export const overseesProjects = () => !cluster.project && cluster.projects?.length > 0;
+
+/** The names of a project's ancestors that still exist, and then its own. */
+export function lineageOf({ name, parent }) {
+  const above = cluster.projects.find(each => each.name === parent && each.state === 'open');
+  return [...above ? lineageOf(above) : parent ? [parent] : [], name];
+}
+
 export const isDown = node => node.state === 'down';
 export const isInternal = table => table.id === 0 || table.name.startsWith('_');
 
@@ -45,7 +56,7 @@ function takeStatus(status) {
   const tables = new Map([METADATA, ...status.tables].map(table => [table.id, { ...table, parts: [] }]));
   for (const partition of status.partitions) tables.get(partition.table)?.parts.push(partition);
   const nodes = status.nodes.filter(node => node.state !== 'removed');
-  Object.assign(cluster, { status, tables, nodes, error: null, seenAt: Date.now() });
+  Object.assign(cluster, { status, tables, nodes });
 }
 
 async function renewHistory() {
@@ -54,48 +65,61 @@ async function renewHistory() {
   Object.assign(cluster, { reporting: answers.length, samples: samples(answers.map(([node]) => node)) });
 }
 
-/** A project's login is refused the cluster's status. */
-async function renewProject() {
-  const status = await post('project', {});
-  const tables = new Map(status.tables.map(table => [table.id, table]));
-  if (status.project) Object.assign(cluster, { project: status.project, status, tables, nodes: status.nodes, error: null, seenAt: Date.now() });
+/** A node without a catalog can't say who has signed in, but has a status that says why. */
+async function renewLogin() {
+  try {
+    cluster.login = await post('project', {}, timely());
+    cluster.project = cluster.login.project;
+  } catch (error) {
+    if (cluster.project || error.status !== 503) throw error;
+  }
 }
 
 let projectsDueAt = 0;
 
 export async function renewProjects() {
   projectsDueAt = Date.now() + PROJECTS_MS;
-  try {
-    return cluster.projects = (await getOfCluster('/api/projects')).projects;
-  } catch (error) {
-    if (error.status === 403) [cluster.projects, projectsDueAt] = [null, Infinity];
-    throw error;
-  }
+  return cluster.projects = (await getOfCluster('/api/projects')).projects;
 }
 
-const renewProjectsIfDue = () => Date.now() >= projectsDueAt && renewProjects().catch(() => {});
+async function renewProjectsIfDue() {
+  if (!visited && (cluster.project || !hasRole('admin'))) cluster.projects = null;
+  else if (Date.now() >= projectsDueAt) await renewProjects().catch(() => {});
+}
 
-/** Never returns. Pauses while the page is hidden, and slows down if the node is slow to answer. */
+/** Returns whether the cluster's status is among what the user sees. */
+async function renewStatus() {
+  await renewLogin();
+  if (cluster.project || !hasRole('monitor')) {
+    const { login } = cluster;
+    await renewProjectsIfDue();
+    Object.assign(cluster, { status: cluster.project ? login : null, tables: new Map(login.tables.map(table => [table.id, table])), nodes: login.nodes });
+    return false;
+  }
+  const [status, alerts] = await Promise.all([get('/status.json'), get('/api/alerts/history'), renewProjectsIfDue()]);
+  takeStatus(status);
+  cluster.alerts = alerts;
+  return true;
+}
+
+/** Returns once the user has to sign in. Pauses while the page is hidden, and slows down if the node is slow to answer. */
 export async function watchCluster(changed) {
-  for (;;) {
+  const tell = () => pointerReleased().then(changed);
+  while (!loginRefusal) {
     const began = performance.now();
     let statusTook = 0;
-    if (!document.hidden && cluster.project) {
-      await Promise.all([renewProject().catch(error => { cluster.error = error; }), renewProjectsIfDue()]);
-      changed();
-    } else if (!document.hidden) {
+    if (!document.hidden) {
       try {
-        const [status, alerts] = await Promise.all([get('/status.json'), get('/api/alerts/history'), renewProjectsIfDue()]);
+        const hasStatus = await renewStatus();
         statusTook = performance.now() - began;
-        takeStatus(status);
-        cluster.alerts = alerts;
-        changed();
-        await renewHistory();
+        Object.assign(cluster, { error: null, seenAt: Date.now() });
+        if (hasStatus) await tell().then(renewHistory);
       } catch (error) {
+        if (loginRefusal) return;
         cluster.error = error;
-        if (error.status === 403) await renewProject().catch(() => {});
+        if (visited) await renewProjectsIfDue(); // the switcher is the way out
       }
-      changed();
+      await tell();
     }
     await new Promise(resolve => setTimeout(resolve, Math.max(POLL_MS, Math.min(5 * statusTook, 5 * POLL_MS))));
   }

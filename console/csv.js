@@ -1,5 +1,6 @@
 // Results as CSV files, in which a spreadsheet finds no formula.
 // SPDX-License-Identifier: Apache-2.0
+import { download } from './download.js';
 
 const NUMBER = /^-?\d+(\.\d+)?(e[+-]?\d+)?$/;
 const FORMULA = /^\s*[=+\-@＝＋－＠]|^[\t\r\n]/;
@@ -11,10 +12,6 @@ function field(text) {
 }
 
 export function downloadCsv(name, rows) {
-  const link = document.createElement('a');
   const text = rows.map(row => `${row.map(field).join(',')}\r\n`).join('');
-  link.href = URL.createObjectURL(new Blob(['\ufeff', text], { type: 'text/csv' })); // without the mark, Excel assumes no UTF-8
-  link.download = name;
-  link.click();
-  setTimeout(() => URL.revokeObjectURL(link.href), 60000);
+  download(name, new Blob(['\ufeff', text], { type: 'text/csv' })); // without the mark, Excel assumes no UTF-8
 }

@@ -1,5 +1,6 @@
 // Builds elements. Text only ever becomes text nodes: nothing here parses HTML.
 // SPDX-License-Identifier: Apache-2.0
+import { notePlace, pointerReleased } from './reading_place.js';
 
 function complete(element, properties, children) {
   for (const [name, value] of Object.entries(properties)) {
@@ -22,15 +23,13 @@ export function h(tag, properties = {}, ...children) {
 export const svg = (name, properties, ...children) =>
   complete(document.createElementNS('http://www.w3.org/2000/svg', name), properties, children);
 
-/** Replaces the children unless they are the same, and keeps the keyboard's focus on an element that has an id. */
+/** Replaces the children unless they are the same, and keeps the reader's place. */
 export function fill(parent, ...children) {
   const next = complete(parent.cloneNode(false), {}, children);
   if (next.isEqualNode(parent)) return;
-  const focused = parent.contains(document.activeElement) ? document.activeElement.id : '';
-  const scrolled = [...parent.querySelectorAll('.scroll')].map(element => [element.scrollLeft, element.scrollTop]);
+  const restorePlace = notePlace(parent);
   parent.replaceChildren(...next.childNodes);
-  parent.querySelectorAll('.scroll').forEach((element, index) => element.scrollTo(...scrolled[index] ?? [0, 0]));
-  if (focused) document.getElementById(focused)?.focus({ preventScroll: true });
+  restorePlace();
 }
 
 export const card = (title, remark, ...children) =>
@@ -43,7 +42,9 @@ export const figure = (label, value, remark, tone) =>
 export const badge = (tone, text) => h(`span.badge.${tone}`, {}, text);
 export const notice = (tone, title, ...text) => h(`p.notice.${tone}`, {}, h('strong', {}, title), ' ', text);
 export const empty = text => h('p.empty', {}, text);
-export const failure = error => notice('bad', 'Not available.', error.message);
+export const isRefusal = error => error.status === 403 || error.code === '42501';
+export const failure = error => isRefusal(error) ? notice('warn', 'A right is missing.', error.message) : notice('bad', 'Not available.', error.message);
+export const remarks = texts => texts.map(text => h('p.muted', {}, text));
 
 export const nullValue = () => h('i.muted', {}, 'null');
 
@@ -94,6 +95,7 @@ export function loader(parent) {
   return async produce => {
     const own = ++latest;
     const content = await produce().catch(failure);
+    await pointerReleased();
     if (own < shown) return;
     shown = own;
     fill(parent, content);

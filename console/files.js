@@ -1,66 +1,57 @@
-// A browser for buckets and files, through WebHDFS. It only reads.
+// A browser for buckets and files. It only reads. A directory is a prefix of keys that ends with '/', so its name may be empty.
 // SPDX-License-Identifier: Apache-2.0
-import { get, request, visited } from './api.js';
+import { post, postForResponse } from './api.js';
 import { inform } from './dialog.js';
-import { card, empty, h, loader, table } from './dom.js';
+import { card, empty, fill, h, loader, partsOf, table } from './dom.js';
+import { download } from './download.js';
 import { bytes, moment } from './format.js';
+import { limitedToReadable } from './rights.js';
 
 const PREVIEW_BYTES = 16384;
 
-const encoded = names => names.map(encodeURIComponent).join('/');
-const url = (names, query) => `/webhdfs/v1/${encoded(names)}?${new URLSearchParams(query)}`;
-// A browser resolves these in a URL, and would ask for another path.
-const isAddressable = name => !['', '.', '..'].includes(name);
+const link = (names, text) => h('a', { href: `#files/${names.map(encodeURIComponent).join('/')}` }, text);
+const shownName = name => name || '(no name)';
 
-/** A link would be followed with the browser's own login. */
-async function downloadAsVisitor(names) {
-  const href = URL.createObjectURL(await (await request(url(names, { op: 'OPEN' }), {})).blob());
-  h('a', { href, download: names.at(-1) }).click();
-  setTimeout(() => URL.revokeObjectURL(href), 60000);
-}
-
-async function preview(names, size) {
-  const data = await (await request(url(names, { op: 'OPEN', length: PREVIEW_BYTES }))).arrayBuffer();
-  const text = new TextDecoder().decode(data);
-  const download = visited ? h('button.link', { click: () => downloadAsVisitor(names).catch(error => inform('The download failed', error.message)) }, 'Download')
-    : h('a', { href: url(names, { op: 'OPEN' }), download: names.at(-1) }, 'Download');
-  return card(names.at(-1), [size > PREVIEW_BYTES && `the first ${bytes(PREVIEW_BYTES)} of `, bytes(size), ' · ', download],
+async function preview(file, name, size) {
+  const text = await (await postForResponse('file', { ...file, length: PREVIEW_BYTES })).text();
+  async function save({ target: button }) {
+    if (button.ariaDisabled) return;
+    [button.ariaDisabled, button.textContent] = ['true', 'Downloading…'];
+    await postForResponse('file', file).then(async response => download(name, await response.blob()))
+      .catch(error => inform('The download failed', error.message));
+    [button.ariaDisabled, button.textContent] = [null, 'Download'];
+  }
+  return card(shownName(name), [size > PREVIEW_BYTES && `the first ${bytes(PREVIEW_BYTES)} of `, bytes(size), ' · ', h('button.link', { click: save }, 'Download')],
     text.includes('\0') ? empty('This file is not text.') : h('pre', {}, text));
 }
 
-function namesOf(path) {
-  try {
-    return path.split('/').map(decodeURIComponent).filter(isAddressable);
-  } catch {
-    return [];
-  }
-}
-
+/** The argument is the bucket, and the names of the directories. */
 export function filesPage(root, path) {
-  const names = namesOf(path);
+  const names = path ? partsOf(path) : [], [bucket = '', ...directories] = names, prefix = directories.map(name => `${name}/`).join('');
   const [listing, shown] = [h('div'), h('div', { 'aria-live': 'polite' })];
   const [loadListing, loadPreview] = [loader(listing), loader(shown)];
-  const trail = [h('a', { href: '#files' }, 'Buckets'),
-    names.map((name, index) => [' / ', h('a', { href: `#files/${encoded(names.slice(0, index + 1))}` }, name)])];
-  root.append(listing, shown);
+  const trail = () => [h('a', { href: '#files' }, 'Buckets'), names.map((name, index) => [' / ', link(names.slice(0, index + 1), shownName(name))])];
+  fill(root, !bucket && limitedToReadable('buckets'), listing, shown);
 
-  function row({ pathSuffix: name, type, length, modificationTime }) {
-    const own = [...names, name], changed = modificationTime > 0 && moment(modificationTime);
-    if (!isAddressable(name)) return [name, '', changed];
-    if (type === 'DIRECTORY') return [h('a', { href: `#files/${encoded(own)}` }, `${name}/`), '', changed];
-    const open = () => loadPreview(() => preview(own, length)).then(() => shown.scrollIntoView({ block: 'nearest' }));
-    return [h('button.link', { click: open }, name), bytes(length), changed];
+  function row({ key, size, modified_ms: modified }) {
+    const name = key.slice(prefix.length).replace(/\/$/, ''), changed = modified > 0 && moment(modified);
+    if (size === undefined) return [link([...names, name], `${shownName(name)}/`), '', changed];
+    const open = () => loadPreview(() => preview({ bucket, key }, name, size)).then(() => shown.scrollIntoView({ block: 'nearest' }));
+    return [h('button.link', { click: open }, shownName(name)), bytes(size), changed];
   }
 
-  function list(startAfter) {
+  const marksDirectory = ({ key, size }) => key === prefix && size === 0;
+
+  /** `earlier` has the key before each page up to this one. */
+  function list(earlier) {
     loadListing(async () => {
-      const { DirectoryListing: page } = await get(url(names, { op: 'LISTSTATUS_BATCH', ...startAfter && { startAfter } }));
-      const entries = page.partialListing.FileStatuses.FileStatus;
-      const further = page.remainingEntries > 0 && h('button', { id: 'more-files', click: () => list(entries.at(-1).pathSuffix) }, 'More');
-      return card(trail, '', table(['Name', ['Size', 'number'], 'Modified'], entries.map(row),
-        names.length ? 'This directory is empty.' : 'There are no buckets. cairn bucket create makes one.'), h('div.row', {}, further));
+      const { entries, more } = await post('files', { bucket, prefix, after: earlier.at(-1) });
+      const turn = (label, keys) => h('button', { id: `${label}-files`, click: () => list(keys) }, label);
+      return card(trail(), '', table(['Name', ['Size', 'number'], 'Modified'], entries.filter(each => !marksDirectory(each)).map(row),
+        bucket ? 'This directory is empty.' : 'There is no bucket to show. cairn bucket create makes one.'),
+      h('div.row', {}, earlier.length > 0 && turn('Previous', earlier.slice(0, -1)), more && turn('Next', [...earlier, entries.at(-1).key])));
     });
   }
 
-  list();
+  list([]);
 }

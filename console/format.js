@@ -8,6 +8,7 @@ export const count = number => whole.format(number);
 export const decimal = number => short.format(number);
 export const counted = (number, noun) => `${count(number)} ${noun}${number === 1 ? '' : 's'}`;
 export const moment = time => new Date(time).toLocaleString([], { dateStyle: 'medium', timeStyle: 'long' });
+export const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
 
 export function bytes(number) {
   const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];

@@ -22,11 +22,11 @@ export function addHistory(node, page) {
 
 const sum = numbers => numbers.reduce((total, number) => total + number, 0);
 
-/** Interpolates within a bucket, as Prometheus does. The last bucket has no upper bound. */
+/** Gives the start of a bucket above a quarter of a second. Those are so wide that interpolating would name a time that no request took. */
 function quantile(buckets, share) {
   let wanted = share * sum(buckets);
   for (const [index, number] of buckets.entries()) {
-    const lower = boundsMs[index - 1] ?? 0, upper = boundsMs[index] ?? lower;
+    const lower = boundsMs[index - 1] ?? 0, upper = lower < 250 ? boundsMs[index] : lower;
     if (number > 0 && wanted <= number) return lower + (upper - lower) * wanted / number;
     wanted -= number;
   }

@@ -3,7 +3,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { literal, query } from './api.js';
 import { ask } from './dialog.js';
-import { badge, card, h, loader, numbers, table } from './dom.js';
+import { badge, card, h, loader, numbers, remarks, table } from './dom.js';
 import { bytes, count, counted, duration } from './format.js';
 
 const ROWS = 200;
@@ -13,14 +13,12 @@ const LOCKS = `SELECT t.*, usename, query FROM (
   LEFT JOIN cairn.all_sessions() USING (project, pid) ORDER BY ms DESC`;
 const SLOTS = 'SELECT *, extract(epoch FROM age) * 1000 AS ms FROM cairn.all_slots() ORDER BY age DESC';
 
-const warnings = notices => [...new Set(notices)].map(text => h('p.muted', {}, text));
-
 async function locks(changed) {
   const { rows, total, notices } = await query(LOCKS);
-  const end = ({ project, pid }) => h('button', { 'aria-label': `End session ${pid}`, click: () => ask(
-    { title: `End session ${pid} of ${project}`, text: 'Its connection closes, and its transaction is rolled back.', verb: 'End session', isHarmful: true },
+  const end = ({ project, pid, usename, query: statement }) => h('button', { 'aria-label': `End session ${pid}`, click: () => ask(
+    { title: `End session ${pid} of ${project}`, text: `${usename}: ${statement?.slice(0, 300) ?? ''}`, verb: 'End session', isHarmful: true },
     () => query(`SELECT pg_terminate_backend(${Number(pid)}, 5000)`)).then(changed) }, 'End');
-  return card('Transactions with locks', `${total > ROWS ? `the oldest ${ROWS} of ` : ''}${counted(total, 'transaction')} · all projects`, warnings(notices),
+  return card('Transactions with locks', `${total > ROWS ? `the oldest ${ROWS} of ` : ''}${counted(total, 'transaction')} · all projects`, remarks(notices),
     table(['Project', 'Session', 'Node', 'User', ['Last statement', 'mono long'], 'State', ...numbers('Locks held', 'Age'), 'Stop'], rows.slice(0, ROWS).map(each => [
       each.project, each.pid ?? 'no client’s', each.node, each.usename, each.query,
       each.waits === 't' ? badge('warn', 'waits') : badge('plain', 'holds'),

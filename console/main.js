@@ -1,17 +1,18 @@
 // The frame of the console: navigation, the theme, and the verdict on the cluster.
-// A page is a function that fills an element, and may return a function to be called when the cluster's state changes.
+// A page is a function that fills an element, and may return a function to be called when the cluster's state changes. It is shown only
+// to users with the role that it `needs`.
 // SPDX-License-Identifier: Apache-2.0
 import { alertsPage, firingAlerts } from './alerts.js';
-import { switchTo, visited } from './api.js';
+import { isVisitAudited, signOut, signedInAs, switchTo, visited } from './api.js';
 import { backupsPage } from './backups.js';
 import { branchesPage } from './branches.js';
-import { cluster, isDown, overseesProjects, watchCluster } from './cluster.js';
+import { cluster, hasRole, isDown, lineageOf, overseesProjects, watchCluster } from './cluster.js';
 import { collectionsPage } from './collections.js';
 import { cutPage } from './cut.js';
 import { dashboardPage } from './dashboard.js';
 import { badge, fill, h, notice, setOptions, svg } from './dom.js';
 import { filesPage } from './files.js';
-import { counted } from './format.js';
+import { counted, moment } from './format.js';
 import { hotPage } from './hot.js';
 import { jobsPage } from './jobs.js';
 import { keysPage } from './keys.js';
@@ -20,7 +21,9 @@ import { onNewNames } from './names.js';
 import { overviewPage } from './overview.js';
 import { partitionsPage } from './partitions.js';
 import { projectsPage } from './projects.js';
+import { missingRole } from './rights.js';
 import { sessionsPage } from './sessions.js';
+import { showSignIn } from './sign_in.js';
 import { sizesPage } from './sizes.js';
 import { sqlPage } from './sql.js';
 import { statementsPage } from './statements.js';
@@ -32,7 +35,7 @@ import { viewsPage } from './views.js';
 const PROJECT_ICON = 'm12 3 8 4.5v9L12 21l-8-4.5v-9zM4 7.5l8 4.5 8-4.5M12 12v9';
 const GROUPS = {
   '': {
-    projects: { title: 'Projects', show: projectsPage, icon: PROJECT_ICON },
+    projects: { title: 'Projects', show: projectsPage, needs: 'admin', icon: PROJECT_ICON },
     dashboard: { title: 'Dashboard', show: dashboardPage, inProject: true, when: () => cluster.project, icon: PROJECT_ICON },
   },
   Data: {
@@ -50,29 +53,28 @@ const GROUPS = {
     sessions: { title: 'Sessions', show: sessionsPage, inProject: true, icon: 'M16 8a4 4 0 1 1-8 0 4 4 0 0 1 8 0M4 21a8 6 0 0 1 16 0' },
     locks: { title: 'Locks and slots', show: locksPage, when: () => cluster.projects, icon: 'M5 11h14v10H5zM8 11V7a4 4 0 0 1 8 0v4' },
     statements: { title: 'Statements', show: statementsPage, inProject: true, icon: 'M4 6h16M4 12h11M4 18h6' },
-    jobs: { title: 'Jobs', show: jobsPage, inProject: true, icon: 'M3 4h6v6H3zM15 14h6v6h-6zM9 7h9v7' },
-    hot: { title: 'Hot keys', show: hotPage, inProject: true, icon: 'M13 3 5 14h6l-1 7 9-12h-6z' },
+    jobs: { title: 'Jobs', show: jobsPage, needs: 'admin', inProject: true, icon: 'M3 4h6v6H3zM15 14h6v6h-6zM9 7h9v7' },
+    hot: { title: 'Hot keys', show: hotPage, needs: 'monitor', inProject: true, icon: 'M13 3 5 14h6l-1 7 9-12h-6z' },
   },
   Cluster: {
-    overview: { title: 'Overview', show: overviewPage, icon: 'M3 12h4l3-8 4 16 3-8h4' },
-    alerts: { title: 'Alerts', show: alertsPage, icon: 'M12 4 3 20h18zM12 10v4M12 17v.1' },
-    partitions: { title: 'Partitions', show: partitionsPage, icon: 'M4 4h6v6H4zM14 4h6v6h-6zM4 14h6v6H4zM14 14h6v6h-6z' },
-    backups: { title: 'Backups', show: backupsPage, icon: 'M3 4h18v5H3zM5 9v11h14V9M10 13h4' },
-    users: { title: 'Users', show: usersPage, inProject: true, icon: 'M12 3 5 6v6c0 4 3 7 7 9 4-2 7-5 7-9V6z' },
-    cut: { title: 'Cut preview', show: cutPage, icon: 'M3 12h5M16 12h5M14 4l-4 16' },
+    overview: { title: 'Overview', show: overviewPage, needs: 'monitor', icon: 'M3 12h4l3-8 4 16 3-8h4' },
+    alerts: { title: 'Alerts', show: alertsPage, needs: 'monitor', icon: 'M12 4 3 20h18zM12 10v4M12 17v.1' },
+    partitions: { title: 'Partitions', show: partitionsPage, needs: 'monitor', icon: 'M4 4h6v6H4zM14 4h6v6h-6zM4 14h6v6H4zM14 14h6v6h-6z' },
+    backups: { title: 'Backups', show: backupsPage, needs: 'monitor', icon: 'M3 4h18v5H3zM5 9v11h14V9M10 13h4' },
+    users: { title: 'Users', show: usersPage, needs: 'admin', inProject: true, icon: 'M12 3 5 6v6c0 4 3 7 7 9 4-2 7-5 7-9V6z' },
+    cut: { title: 'Cut preview', show: cutPage, needs: 'monitor', icon: 'M3 12h5M16 12h5M14 4l-4 16' },
   },
 };
 const PAGES = new Map(Object.values(GROUPS).flatMap(Object.entries));
 
 const element = id => document.getElementById(id);
-let updatePage, shownProject, shownName;
+let updatePage, shownFor, shownName, isSigningIn = false;
 
 function verdict() {
   const { status, error } = cluster;
   if (visited && error?.status < 500) return badge('warn', 'Not in the project');
-  if (error?.status === 403) return badge('plain', 'Status not shown');
-  if (error) return badge('bad', 'No contact');
-  if (!status) return badge('plain', 'Connecting');
+  if (error) return badge('bad', error.status === 403 ? 'Refused' : 'No contact');
+  if (!status) return badge('plain', cluster.login ? 'Status not shown' : 'Connecting');
   if (cluster.project) return badge('plain', `Project ${cluster.project}`);
   if (!status.health.ready) return badge('bad', 'This node does not serve');
   if (status.health.leaderless) return badge('bad', `${counted(status.health.leaderless, 'partition')} without a leader`);
@@ -87,13 +89,14 @@ function verdict() {
 function caveat() {
   const { status, error, nodes } = cluster;
   if (visited && error?.status < 500) return notice('warn', `You are not in project ${visited}.`, error.message);
-  if (error?.status === 403) return notice('plain', 'The state of the cluster is not shown.', error.message);
+  if (error?.status === 403) return notice('bad', 'This node refuses the console.', error.message);
   if (error) {
-    const since = status ? ` What you see is from ${new Date(cluster.seenAt).toLocaleTimeString()}.` : '';
+    const since = cluster.seenAt ? ` What you see is from ${moment(cluster.seenAt)}.` : '';
     return notice('bad', 'No contact with this node.', error.message, since);
   }
   if (visited) {
-    return notice('plain', `You have entered project ${visited}.`, 'You have the rights of its administrator, and the audit log has your visit. ',
+    return notice('plain', `You have entered project ${visited}.`, 'You have the rights of its administrator. ',
+      isVisitAudited ? 'The audit log has your visit. ' : 'This node keeps no audit log. ',
       h('button.link', { click: () => switchTo('') }, 'Back to the cluster'));
   }
   if (cluster.project) return null;
@@ -105,14 +108,19 @@ function caveat() {
   return status && !status.health.ready && notice('bad', 'This node does not serve.', status.health.reason);
 }
 
-const place = status => cluster.project ? `${status.user}~${cluster.project}` : `Node ${status.node} · ${status.address}`;
+function account() {
+  const { login, status } = cluster;
+  const user = signedInAs ?? (visited ? null : login?.user && [login.user, login.project].filter(Boolean).join('~'));
+  const action = signedInAs ? h('button.link', { click: signOut }, 'Sign out') : h('button.link', { click: askForLogin }, 'Sign in');
+  return [h('div.row', {}, user && h('strong', {}, user), (signedInAs || user || cluster.projects?.length > 0) && action),
+    status?.address && h('div', {}, `Node ${status.node} · ${status.address}`), (status ?? login) && `Cairn ${(status ?? login).version}`];
+}
 
-/** Branches follow their project. */
+/** Branches follow their parent. */
 function updateSwitcher() {
   const open = (cluster.projects ?? []).filter(each => each.state === 'open');
-  const path = ({ name, branch_of: root }) => root ? `${root} / ${name}` : name;
   const choices = new Map([['', 'Whole cluster'], ...visited ? [[visited, visited]] : [],
-    ...open.map(each => [each.name, path(each)])]);
+    ...open.map(each => [each.name, lineageOf(each).join(' / ')])]);
   const options = [...choices].sort(([a, first], [b, second]) => !b - !a || first.localeCompare(second));
   element('switcher').hidden = choices.size === 1;
   setOptions(element('switcher'), options);
@@ -120,22 +128,28 @@ function updateSwitcher() {
 }
 
 function update() {
-  const { status } = cluster;
+  if (isSigningIn) return;
   updateSwitcher();
   fill(element('verdict'), verdict());
   fill(element('caveat'), caveat());
-  fill(element('whereabouts'), status && [h('div', {}, place(status)), `Cairn ${status.version}`]);
-  document.body.classList.toggle('outdated', Boolean(cluster.error && status));
-  if (status && !(visited && cluster.error)) updatePage?.();
+  fill(element('account'), account());
+  document.body.classList.toggle('outdated', Boolean(cluster.error && cluster.seenAt));
+  if (cluster.seenAt && !(visited && cluster.error)) updatePage?.();
 }
+
+function askForLogin() {
+  isSigningIn = true;
+  showSignIn();
+}
+
+/** What decides which pages there are, and what they show. */
+const standing = () => JSON.stringify([cluster.seenAt > 0, cluster.project, ...['monitor', 'read', 'admin'].map(hasRole)]);
 
 const offeredPages = () => new Map([...PAGES].filter(([, page]) => (!cluster.project || page.inProject) && (!page.when || page.when())));
 
-/** Null until the node has said whether there are projects. */
 function firstPage() {
   if (cluster.project) return 'dashboard';
-  if (!cluster.status && !cluster.error) return null;
-  return overseesProjects() ? 'projects' : 'overview';
+  return overseesProjects() ? 'projects' : hasRole('monitor') ? 'overview' : 'sql';
 }
 
 function showLinks() {
@@ -148,16 +162,17 @@ function showLinks() {
 
 /** The part of the URL after '#' is the page's name, and after a '/' its argument. */
 function navigate() {
+  if (isSigningIn) return;
   const [wanted, ...rest] = location.hash.slice(1).split('/');
-  shownName = offeredPages().has(wanted) ? wanted : firstPage();
-  shownProject = cluster.project;
+  shownFor = standing();
+  shownName = cluster.seenAt && (offeredPages().has(wanted) ? wanted : firstPage());
   showLinks();
   if (!shownName) return update();
-  const { title, show } = PAGES.get(shownName);
+  const { title, show, needs } = PAGES.get(shownName), isAllowed = !needs || hasRole(needs);
   document.title = `${title} · Cairn`;
   element('title').textContent = title;
-  element('page').replaceChildren();
-  updatePage = show(element('page'), rest.join('/'));
+  element('page').replaceChildren(isAllowed ? '' : missingRole(needs));
+  updatePage = isAllowed ? show(element('page'), rest.join('/')) : null;
   update();
 }
 
@@ -166,6 +181,7 @@ const prefersDark = matchMedia('(prefers-color-scheme: dark)');
 function applyTheme() {
   const theme = localStorage.getItem('theme') ?? (prefersDark.matches ? 'dark' : 'light');
   document.documentElement.dataset.theme = theme;
+  if (isSigningIn) return;
   element('theme').textContent = theme === 'dark' ? 'Light theme' : 'Dark theme';
   update();
 }
@@ -175,17 +191,19 @@ element('theme').addEventListener('click', () => {
   applyTheme();
 });
 element('switcher').addEventListener('change', event => switchTo(event.target.value));
+element('menu').addEventListener('click', ({ target }) => { target.ariaExpanded = target.ariaExpanded !== 'true'; });
+element('pages').addEventListener('click', ({ target }) => { if (target.closest('a')) element('menu').ariaExpanded = false; });
 element('skip').addEventListener('click', () => element('title').focus());
 prefersDark.addEventListener('change', applyTheme);
 addEventListener('hashchange', () => {
   navigate();
-  element('title').focus();
+  element('title')?.focus();
 });
 applyTheme();
 navigate();
 onNewNames(update);
 watchCluster(() => {
-  if (!shownName || shownProject !== cluster.project) return navigate();
+  if (isSigningIn || shownFor !== standing()) return navigate();
   showLinks();
   update();
-});
+}).then(askForLogin);

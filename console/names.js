@@ -1,7 +1,7 @@
 // What internal tables and their keys stand for. SQL is asked in the background, as the user who has logged in, so a page never
 // waits for it. Until it has answered, or if it refuses, a plainer name is shown.
 // SPDX-License-Identifier: Apache-2.0
-import { literal, query } from './api.js';
+import { literal, query, report } from './api.js';
 import { cluster, isInternal } from './cluster.js';
 
 const FRESH_MS = 30000;
@@ -22,7 +22,7 @@ const sqlParts = name => name.match(/^_sql\.(\d+)(?:\.(\d+))?$/)?.slice(1) ?? []
 
 async function listDatabases() {
   listedAt = Date.now();
-  for (const { oid, datname } of (await query('SELECT oid, datname FROM pg_database')).rows) databases.set(oid, datname);
+  for (const { oid, datname } of (await report('databases')).rows) databases.set(oid, datname);
 }
 
 async function describeAll(database, batch) {

@@ -4,10 +4,14 @@ import { bar, card, h } from './dom.js';
 import { bytes, count, counted, duration } from './format.js';
 
 const IN_HEADING = new Set(['Node Type', 'Relation Name', 'Alias', 'Index Name', 'Subplan Name', 'Plans', 'Total Cost', 'Plan Rows',
-  'Actual Total Time', 'Actual Rows', 'Actual Loops']);
+  'Actual Total Time', 'Actual Rows', 'Actual Loops', 'Own Time', 'Parent Relationship', 'Startup Cost', 'Plan Width']);
 
 const inputsOf = step => step.Plans ?? [];
 const allSteps = step => [step, ...inputsOf(step).flatMap(allSteps)];
+
+/** Subplans hang from the root, whose cost does not include theirs. */
+const ownCost = step => Math.max(inputsOf(step).filter(input => !input['Subplan Name'])
+  .reduce((rest, input) => rest - (input['Total Cost'] ?? 0), step['Total Cost'] ?? 0), 0);
 
 function figures(step, milliseconds) {
   const [rows, runs, expected] = [step['Actual Rows'], step['Actual Loops'], step['Plan Rows']];
@@ -18,10 +22,8 @@ function figures(step, milliseconds) {
 }
 
 export function planCard({ Plan: root, 'Execution Time': took, 'Time Spent': spent }, origin) {
-  const timed = 'Actual Total Time' in root;
-  const weight = step => timed ? step['Actual Total Time'] * step['Actual Loops'] : step['Total Cost'] ?? 0;
-  // Inputs that ran on several nodes at once can have taken longer than the step that waited for them.
-  const own = step => Math.max(inputsOf(step).reduce((rest, input) => rest - weight(input), weight(step)), 0);
+  const timed = 'Own Time' in root;
+  const own = step => timed ? step['Own Time'] : ownCost(step);
   const total = allSteps(root).reduce((sum, step) => sum + own(step), 0);
 
   function draw(step) {

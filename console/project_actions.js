@@ -4,6 +4,7 @@ import { changeProjects, get } from './api.js';
 import { connectionStrings } from './connect.js';
 import { ask, inform } from './dialog.js';
 import { h, notice } from './dom.js';
+import { zone } from './format.js';
 
 const HOUR_MS = 3600000;
 const LIFETIMES = [['Never', ''], ['In an hour', HOUR_MS], ['In a day', 24 * HOUR_MS], ['In a week', 7 * 24 * HOUR_MS]];
@@ -12,7 +13,7 @@ const nameInput = (value = '') => h('input', { value, required: true, pattern: '
   title: 'Lower-case letters, digits, _ and -, with a letter first' });
 const timeInput = () => h('input', { type: 'datetime-local', step: 1 });
 const momentOf = input => input.value && { at_us: 1000 * new Date(input.value).getTime() };
-const AS_OF = 'As of an earlier time (optional; it needs a retention)';
+const AS_OF = `As of an earlier time in ${zone} (optional; it needs a retention)`;
 
 const button = (verb, { id, name }, click) => h('button', { id: `${verb}-project-${id ?? name}`, 'aria-label': `${verb} ${name}`, click }, verb);
 
@@ -32,7 +33,8 @@ async function run(dialog, verb, body, changed) {
   if (answer?.password) await showNewLogin(answer);
 }
 
-export const connectButton = project => button('Connect', project, () => showLogin(`Connect to ${project.name}`, { user: `app~${project.name}` }));
+export const loginOf = project => `${project.administrator ?? 'USER'}~${project.name}`;
+export const connectButton = project => button('Connect', project, () => showLogin(`Connect to ${project.name}`, { user: loginOf(project) }));
 
 export const createButton = changed => h('button.primary', { id: 'new-project', click: () => {
   const name = nameInput();

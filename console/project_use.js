@@ -1,6 +1,6 @@
 // What a project uses, against its limits.
 // SPDX-License-Identifier: Apache-2.0
-import { query } from './api.js';
+import { report } from './api.js';
 import { h } from './dom.js';
 import { bytes, count, duration } from './format.js';
 
@@ -8,7 +8,7 @@ const NEAR_LIMIT = 0.8;
 
 /** The rows of cairn.shares(), by the name of the project. A page is shown without them if SQL does not answer. */
 export async function readShares() {
-  const { rows } = await query("SELECT * FROM cairn.shares() WHERE starts_with(role, '~')").catch(() => ({ rows: [] }));
+  const { rows } = await report('shares', '~').catch(() => ({ rows: [] }));
   return new Map(rows.map(row => [row.role.slice(1), row]));
 }
 

@@ -15,7 +15,7 @@ const isOpen = project => project.state === 'open';
 const isDropped = project => ['dropped', 'purging'].includes(project.state);
 
 const openButton = ({ id, name }) => h('button', { id: `open-project-${id}`, 'aria-label': `Open ${name}`, click: () => switchTo(name),
-  title: 'Enters it as an administrator of the project. The audit log records that.' }, 'Open');
+  title: 'Enters it as an administrator of the project' }, 'Open');
 
 function stored({ use, limits }) {
   return use ? `${bytes(use.live_bytes)}${limits?.stored_bytes ? ` of ${bytes(limits.stored_bytes)}` : ''}` : '–';
@@ -23,10 +23,11 @@ function stored({ use, limits }) {
 
 function branchTable(branches, changed) {
   const isMeasured = branches.some(each => each.use);
-  return table(['Branch', 'State', [isMeasured ? 'Stored' : 'Partitions', 'number'], 'Created', 'Expires', ['Actions', 'number']],
-    branches.map(each => [h('strong', {}, each.name), state(each), isMeasured ? stored(each) : count(each.partitions), moment(each.created_ms),
+  return table(['Branch', 'Of', 'State', [isMeasured ? 'Stored' : 'Partitions', 'number'], 'Created', 'Expires', ['Actions', 'number']],
+    branches.map(each => [h('strong', {}, each.name), each.parent ?? 'a dropped project', state(each),
+      isMeasured ? stored(each) : count(each.partitions), moment(each.created_ms),
       isOpen(each) && expiry(each),
-      isOpen(each) && h('div.row.end', {}, openButton(each), connectButton(each), resetButton(each, changed), dropBranchButton(each, changed))]));
+      isOpen(each) && h('div.row.end', {}, openButton(each), connectButton(each), branchButton(each, changed), resetButton(each, changed), dropBranchButton(each, changed))]));
 }
 
 function projectCard(project, branches, ofShare, changed) {
@@ -59,7 +60,7 @@ async function report(wanted, changed) {
     orphans.length > 0 && card('Branches of dropped projects', '', branchTable(orphans, changed)),
     dropped.length > 0 && droppedCard(dropped, changed),
     h('p.muted', {}, purging > 0 && `Cairn is removing the data of ${counted(purging, 'former project')}. `,
-      h('code', {}, 'cairn project share'), ' sets limits. You can also ', h('a', { href: '/?project' }, 'log in as a project’s user'), '.'),
+      h('code', {}, 'cairn project share'), ' sets limits.'),
   ];
 }
 

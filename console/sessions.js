@@ -1,25 +1,22 @@
 // The sessions of all nodes and protocols. When the page opens, those that block others come first. After that none changes its place.
 // SPDX-License-Identifier: Apache-2.0
-import { OWN_MARK, query } from './api.js';
-import { administers, overseesProjects } from './cluster.js';
+import { OWN_MARK, query, report } from './api.js';
+import { hasRole, overseesProjects } from './cluster.js';
 import { ask } from './dialog.js';
-import { badge, card, fill, h, loader, notice, table } from './dom.js';
+import { badge, card, fill, h, loader, notice, remarks, table } from './dom.js';
 import { counted, duration } from './format.js';
+import { limitedWithout } from './rights.js';
 
 const ROWS = 200;
-// Without the console's own requests, and the idle connections that browsers keep.
-const sessionsOf = (source, columns) => `SELECT pid, usename, datname, application_name, state, query, ${columns},
-    replace(backend_type, 'client backend', 'postgresql') AS protocol,
-    extract(epoch FROM clock_timestamp() - coalesce(xact_start, query_start)) * 1000 AS ms
-  FROM ${source} WHERE (application_name <> 'console' OR NOT starts_with(query, '${OWN_MARK}'))
-    AND (backend_type <> 'http' OR (state = 'active' AND query NOT LIKE '% /api/console'))
-  ORDER BY state = 'idle', wait_event_type IS NOT DISTINCT FROM 'IPC', xact_start, pid`;
-const OF_OWN_PROJECT = sessionsOf('pg_stat_activity', "host(client_addr) AS client, array_to_string(pg_blocking_pids(pid), ' ') AS blockers");
-const OF_ALL_PROJECTS = sessionsOf('cairn.all_sessions()', "project, client_host AS client, array_to_string(blocked_by, ' ') AS blockers");
+const HIDDEN = '<insufficient privilege>';
+
+const isOfConsole = ({ application_name: application, backend_type: type, query: text }) =>
+  type === 'http' ? text === HIDDEN || text?.endsWith(' /api/console') : application === 'console' && text?.startsWith(OWN_MARK);
 
 async function querySessions() {
-  if (!overseesProjects()) return { ...await query(OF_OWN_PROJECT), scope: 'all nodes' };
-  return { ...await query(OF_ALL_PROJECTS), scope: 'all nodes and projects', hasProjects: true };
+  const hasProjects = overseesProjects(), { rows: all, total, notices } = await report(hasProjects ? 'all_sessions' : 'sessions');
+  const rows = all.filter(each => !isOfConsole(each));
+  return { rows, total: total - all.length + rows.length, notices, hasProjects, scope: hasProjects ? 'all nodes and projects' : 'all nodes' };
 }
 
 /** How many sessions wait for this one, directly or behind others. */
@@ -48,6 +45,7 @@ function waits({ blockers, heldUp: blocked }) {
 }
 
 export function sessionsPage(root) {
+  fill(root, limitedWithout('admin', `the ${hasRole('monitor') ? 'statements' : 'details'} of your own sessions`));
   const outcome = root.appendChild(h('div', { role: 'status' }));
   const load = loader(root.appendChild(h('div.stack')));
   let places = new Map(); // by pid
@@ -64,7 +62,7 @@ export function sessionsPage(root) {
     const text = [[usename, datname].filter(Boolean).join(' on '), statement?.slice(0, 300)].filter(Boolean).join(': ');
     const answer = await ask({ ...question, text, isHarmful: true }, () => query(`SELECT ${name}(${Number(pid)}) AS found`));
     if (answer) fill(outcome, answer.rows[0].found === 't' ? notice('good', done) : notice('plain', refused));
-    load(report);
+    load(list);
   }
 
   // Only ending its session takes the locks from a transaction that runs no statement.
@@ -80,18 +78,19 @@ export function sessionsPage(root) {
           `Session ${pid} was ended.`, `Session ${pid} has ended already.`) }, 'End'));
   }
 
-  async function report() {
+  async function list() {
     const { sessions, total, scope, hasProjects, notices } = await readSessions();
     const remark = `${total > sessions.length ? `${sessions.length} of ` : ''}${counted(total, 'session')} · ${scope}`;
     const only = (isShown, content) => isShown ? [content] : [];
-    return card('Sessions', remark, [...new Set(notices)].map(text => h('p.muted', {}, text)), table(
-      ['Session', ...only(hasProjects, 'Project'), 'User and database', 'Client', 'State', ['Last statement', 'mono long'], ...only(administers(), 'Stop')],
-      inShownOrder(sessions).map(each => [twoLines(each.pid, each.protocol), ...only(hasProjects, h('strong', {}, each.project)),
+    return card('Sessions', remark, remarks(notices), table(
+      ['Session', ...only(hasProjects, 'Project'), 'User and database', 'Client', 'State', ['Last statement', 'mono long'], ...only(hasRole('admin'), 'Stop')],
+      inShownOrder(sessions).map(each => [twoLines(each.pid, each.backend_type.replace('client backend', 'postgresql')), ...only(hasProjects, h('strong', {}, each.project)),
         twoLines(each.usename, each.datname), twoLines(each.client, each.application_name),
-        [twoLines(each.state, each.ms && `for ${duration(Math.max(Number(each.ms), 0))}`), waits(each)], each.query,
-        ...only(administers(), buttons(each))]),
+        [twoLines(each.state, each.ms && `for ${duration(Math.max(Number(each.ms), 0))}`), waits(each)],
+        each.query === HIDDEN ? h('i.muted', {}, 'hidden') : each.query,
+        ...only(hasRole('admin'), buttons(each))]),
       'No client is connected.'));
   }
 
-  return () => load(report);
+  return () => load(list);
 }

@@ -1,9 +1,10 @@
 // The sizes of databases and buckets. They are measured once, when the page opens.
 // SPDX-License-Identifier: Apache-2.0
-import { get, query, queryEachDatabase, request } from './api.js';
+import { post, query, queryEachDatabase, request } from './api.js';
 import { cluster } from './cluster.js';
-import { bar, card, h, loader, numbers, table } from './dom.js';
+import { bar, card, fill, h, loader, numbers, table } from './dom.js';
 import { bytes, count } from './format.js';
+import { limitedToReadable } from './rights.js';
 
 const DATABASE = `SELECT pg_database_size(current_database()) AS size, count(*) AS tables FROM pg_stat_user_tables`;
 const COLLECTIONS = `SELECT database, count(*) AS collections, sum(documents) AS documents, sum(bytes + index_bytes) AS size
@@ -35,10 +36,10 @@ async function documentDatabases() {
 
 /** A bucket is measured by listing it, which can take long. So there is no timeout, and each result is shown as it comes. */
 async function buckets(parent, load) {
-  const names = (await get('/webhdfs/v1/?op=LISTSTATUS')).FileStatuses.FileStatus.map(each => each.pathSuffix);
+  const names = (await post('files', {})).entries.map(each => each.key);
   const items = names.map(name => ({ remark: 'measuring', bucket: name }));
   const draw = async () => card('Buckets', 'the current version of each file', sizeTable(['Files', 'With redundancy'],
-    items.map(item => ({ ...item, name: link('files', item.bucket) })), 'There are no buckets.'));
+    items.map(item => ({ ...item, name: link('files', item.bucket) })), 'There is no bucket to show.'));
   await load(draw);
   for (const item of items) {
     if (!parent.isConnected) return;
@@ -55,12 +56,12 @@ async function buckets(parent, load) {
 export function sizesPage(root) {
   const [ofSql, ofBuckets, ofDocuments] = [h('div'), h('div'), h('div')];
   const loadBuckets = loader(ofBuckets);
-  root.append(ofSql, ofBuckets, ofDocuments);
+  fill(root, ofSql, limitedToReadable('buckets'), ofBuckets, ofDocuments);
   loader(ofSql)(databases);
   buckets(ofBuckets, loadBuckets).catch(error => loadBuckets(() => Promise.reject(error)));
   let hasAsked = false;
   return () => { // asking would create the table of documents
-    if (hasAsked || !cluster.status.tables.some(each => each.name === '_documents')) return;
+    if (hasAsked || ![...cluster.tables.values()].some(each => each.name === '_documents')) return;
     hasAsked = true;
     loader(ofDocuments)(documentDatabases);
   };

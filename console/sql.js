@@ -1,6 +1,6 @@
 // An SQL editor. Each run is a session of its own, as the user who has logged in.
 // SPDX-License-Identifier: Apache-2.0
-import { identifier, post, query } from './api.js';
+import { identifier, post, query, visited } from './api.js';
 import { downloadCsv } from './csv.js';
 import { card, failure, fill, folded, h, notice, nullValue, setOptions, table } from './dom.js';
 import { count, counted, duration } from './format.js';
@@ -11,11 +11,23 @@ const LIST_TABLES = `SELECT table_schema, table_name FROM information_schema.tab
 const NUMBER_TYPES = new Set([20, 21, 23, 700, 701, 1700]);
 const SHOWN_LENGTH = 2000;
 
-// These are kept while the user looks at other pages, and a run goes on meanwhile.
-const draft = { database: 'cairn', text: 'SELECT version()' };
+// These are kept while the user looks at other pages, and a run goes on meanwhile. The draft also outlasts a reload.
+const DRAFT = `draft in ${visited ?? ''}`;
+const draft = JSON.parse(sessionStorage.getItem(DRAFT)) ?? { database: 'cairn', text: 'SELECT version()' };
 const state = h('span.muted.grow.number', { role: 'status' }, 'Ctrl+Enter runs the text, or the selection');
 const results = h('div.stack');
 let isRunning = false;
+
+function editDraft(change) {
+  Object.assign(draft, change);
+  try {
+    sessionStorage.setItem(DRAFT, JSON.stringify(draft));
+  } catch {
+    sessionStorage.removeItem(DRAFT); // the text is too large for the browser's store
+  }
+}
+
+addEventListener('beforeunload', event => isRunning && event.preventDefault());
 
 const quoted = name => /^[a-z_][a-z0-9_]*$/.test(name) ? name : identifier(name);
 const rowsOf = async sql => (await query(sql, draft.database)).rows.map(Object.values);
@@ -35,7 +47,7 @@ function resultCard({ tag, columns, rows, row_count: total, is_cut: isCut }) {
   const plan = planOf(columns, rows);
   if (plan) return planCard(plan);
   const download = isCut ? 'a value is too long for the console and was cut, so there is no CSV'
-    : h('button.link', { click: () => downloadCsv('result.csv', [columns.map(column => column.name), ...rows]) }, 'Download these as CSV');
+    : h('button.link', { click: () => downloadCsv('result.csv', [columns.map(column => column.name), ...rows]) }, total > rows.length ? `Download these ${count(rows.length)} as CSV` : 'Download these as CSV');
   const remark = total > rows.length ? `the first ${count(rows.length)} of ${counted(total, 'row')}` : counted(total, 'row');
   return card('Result', [remark, rows.length > 0 && [' · ', download]], table(columns.map(column => [column.name, NUMBER_TYPES.has(column.type) ? 'number' : 'mono']),
     rows.map(row => row.map(value => value === null ? nullValue() : folded(value, SHOWN_LENGTH))), 'No rows.'));
@@ -54,14 +66,15 @@ function outcome({ results, notices, error, left_open: leftOpen }, isTrial) {
 
 export function sqlPage(root) {
   const editor = h('textarea', { rows: 8, spellcheck: 'false', 'aria-label': 'SQL statements',
-    input: () => { draft.text = editor.value; },
+    input: () => editDraft({ text: editor.value }),
     keydown: event => { if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) run(); } }, draft.text);
-  const database = h('select', { change: () => { draft.database = database.value; listTables(); } }, h('option', {}, draft.database));
+  const database = h('select', { change: () => { editDraft({ database: database.value }); listTables(); } }, h('option', {}, draft.database));
   const tables = h('select', { change: () => {
     if (!tables.value) return;
     // The new statement is selected, so that Run leaves the rest of the text alone.
     const kept = editor.value.trim() && `${editor.value.trimEnd()}\n`;
-    editor.value = draft.text = `${kept}SELECT * FROM ${tables.value} LIMIT 100;`;
+    editor.value = `${kept}SELECT * FROM ${tables.value} LIMIT 100;`;
+    editDraft({ text: editor.value });
     editor.focus();
     editor.setSelectionRange(kept.length, editor.value.length);
   } });

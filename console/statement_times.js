@@ -1,6 +1,6 @@
 // The history of statements that the nodes keep, added up over the nodes.
 // SPDX-License-Identifier: Apache-2.0
-import { query } from './api.js';
+import { report } from './api.js';
 import { coverage, fromEachNode } from './cluster.js';
 import { h } from './dom.js';
 
@@ -39,7 +39,7 @@ export function summary(periods) {
 export async function statementHistory(id = 0) {
   const span = chosen;
   const [answers, databases] = await Promise.all([fromEachNode(`api/console/statements/${span.steps * span.stepMs}/${id}`),
-    query('SELECT oid, datname FROM pg_database').then(result => result.rows, () => [])]);
+    report('databases').then(result => result.rows, () => [])]);
   const byPath = new Map();
   for (const [node, page] of answers) {
     for (const part of page.statements) {

@@ -1,10 +1,11 @@
 // Kafka's topics, and how far each consumer group is behind.
 // SPDX-License-Identifier: Apache-2.0
 import { post } from './api.js';
-import { card, h, loader, notice, numbers, oneAtATime, table } from './dom.js';
+import { card, fill, h, loader, notice, numbers, oneAtATime, table } from './dom.js';
 import { bytes, count, moment } from './format.js';
 import { rateMeter } from './rates.js';
 import { recordsCard } from './records.js';
+import { limitedToReadable } from './rights.js';
 
 const sum = (items, value) => items.reduce((total, item, index) => total + value(item, index), 0);
 const link = name => h('a', { href: `#topics/${name}` }, name);
@@ -25,12 +26,12 @@ function groupsOf(topic, offsets) {
 const topicsCard = (topics, rate) => card('Topics', 'sizes are those of one replica · records count offsets, also those that compaction has freed', table(
   ['Name', ...numbers('Partitions', 'Records', 'Size', 'Written a second'), 'Last write'],
   topics.map(({ name, topic_id: id, partitions }) => [link(name), count(partitions.length), count(sum(partitions, each => each.end - each.start)),
-    bytes(sum(partitions, each => each.bytes)), rate(id, sum(partitions, each => each.end)), lastWrite(partitions)]), 'There is no such topic.'));
+    bytes(sum(partitions, each => each.bytes)), rate(id, sum(partitions, each => each.end)), lastWrite(partitions)]), 'There is no topic to show.'));
 
 const groupsCard = (groups, rate) => card('Consumer groups', 'lag is the records after the committed offsets', table(
   ['Group', 'Topic', ...numbers('Lag', 'Consumed a second', 'Partitions with an offset')],
   groups.map(({ name, topic, committed, lag }) => [name, link(topic.name), count(lag), rate(`${topic.topic_id}/${name}`, sum(committed, offset => offset)),
-    `${sum(committed, () => 1)} of ${topic.partitions.length}`]), 'No group has committed an offset.'));
+    `${sum(committed, () => 1)} of ${topic.partitions.length}`]), 'There is no group with an offset to show.'));
 
 const partitionsCard = ({ partitions }, groups) => card('Partitions', '', table(
   ['Partition', ...numbers('First offset', 'Next offset', 'Size', ...groups.map(group => `Lag of ${group.name}`)), 'Last write'],
@@ -48,6 +49,7 @@ export function topicsPage(root, name) {
     return [answer.cut && notice('warn', 'Some topics or offsets are left out.', 'Search for a part of a name.'),
       topicsCard(topics, rate), groupsCard(groups, rate), name && topics.map(topic => partitionsCard(topic, groups))];
   });
+  fill(root, limitedToReadable('topics and consumer groups'));
   if (!name) {
     root.append(h('form.card', { submit: event => { event.preventDefault(); show(); } },
       h('div.row', {}, h('label.grow', {}, 'Names that contain', search), h('button.primary', {}, 'List'))));

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { get } from './api.js';
 import { badge, card, h, loader, notice, table } from './dom.js';
-import { counted } from './format.js';
+import { counted, moment } from './format.js';
 
 const lines = texts => texts.map(text => h('div', {}, text));
 const grantText = ({ level, on, name, database }) => `${level} on ${[on, name, database && `in database ${database}`].filter(Boolean).join(' ')}`;
@@ -11,7 +11,7 @@ function passwordBadge(user) {
   if (!user.has_password) return badge('plain', 'none');
   if (user.valid_until_ms === undefined) return badge('good', 'set');
   if (user.valid_until_ms < Date.now()) return badge('warn', 'expired');
-  return badge('good', `until ${new Date(user.valid_until_ms).toLocaleDateString()}`);
+  return badge('good', `until ${moment(user.valid_until_ms)}`);
 }
 
 async function report() {

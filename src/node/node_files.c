@@ -15,6 +15,7 @@
 #include "node/project/served.h"
 #include "wire/dynamo/dynamo.h"
 #include "wire/hdfs/hdfs.h"
+#include "wire/http/http_challenge.h"
 #include "wire/http/http_guard.h"
 #include "wire/s3/s3.h"
 #include "wire/s3/s3_endpoint.h"
@@ -139,7 +140,7 @@ static void serve_hdfs(struct shard *s, struct http_transfer *t, const char *pee
     if (st == ST_OK) st = http_transfer_enter_project(t, principal.project, &err);
     struct data *data = http_transfer_data(t);
     if (st == ST_OK) st = access_check(data_access(data), principal, (struct access_object){ON_CLUSTER}, 0, &err);
-    if (st == ST_DENIED) http_transfer_header(t, "WWW-Authenticate", HTTP_CHALLENGE);
+    if (st == ST_DENIED) http_transfer_challenge(t);
     if (st == ST_OK) hdfs_handle(data_servers(data)->files, data_access(data), principal, peer, t);
     else hdfs_refuse(t, node_http_login_status(st), err.text);
 }

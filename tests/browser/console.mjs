@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
-import { launch, overflowing } from './browser.mjs';
+import { launch, openPage, overflowing, signIn } from './browser.mjs';
 
 const [address, screenshots] = process.argv.slice(2);
 const origin = `http://${address}`;
@@ -30,7 +30,7 @@ async function open(options = {}) {
   await page.goto(`${origin}/`);
 }
 
-const go = name => page.getByRole('navigation').getByRole('link', { name, exact: true }).click();
+const go = name => openPage(page, name);
 const sees = (text, within = page) => within.getByText(text).first().waitFor();
 const row = text => page.getByRole('row').filter({ has: page.getByText(text, { exact: true }) }).first();
 
@@ -300,7 +300,8 @@ async function cut() {
 
 async function logins() {
   await ask('create users');
-  await open({ httpCredentials: { username: 'root', password: 'a password' }, colorScheme: 'dark' });
+  await open({ colorScheme: 'dark' });
+  await signIn(page, 'root', 'a password');
   await sees('operations a second · all nodes');
   await go('Files');
   await sees('texts/');
@@ -310,14 +311,15 @@ async function logins() {
   await sees('analysts', row('ann'));
   await sees(/sale in database shop/);
   await done('users');
-  await open({ httpCredentials: { username: 'guest', password: 'a password' }, viewport: { width: 420, height: 800 } });
-  await sees('The state of the cluster is not shown.');
+  await open({ viewport: { width: 420, height: 800 } });
+  await signIn(page, 'guest', 'a password');
+  await sees('Status not shown');
   await go('SQL');
   await page.getByRole('button', { name: 'Run' }).click();
   await sees('Error 42501.');
   await done('guest');
   await go('Branches');
-  await sees('None that you administer.');
+  await sees('Only a user with the role admin sees branches.');
 }
 
 try {

@@ -1,17 +1,18 @@
 // Pages and filters rows, documents and records, and compares a branch. full/data_test.py prepares the project.
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict';
-import { launch, overflowing } from './browser.mjs';
+import { launch, overflowing, signIn } from './browser.mjs';
 
 const [address, password, ODD, screenshots] = process.argv.slice(2);
 const browser = await launch(), problems = [];
 let page;
 
 async function logIn(username) {
-  page = await (await browser.newContext({ viewport: { width: 1280, height: 800 }, httpCredentials: { username, password } })).newPage();
+  page = await (await browser.newContext({ viewport: { width: 1280, height: 800 } })).newPage();
   page.setDefaultTimeout(Number(process.env.CAIRN_BROWSER_TIMEOUT_MS ?? 120000));
   page.on('pageerror', error => problems.push(error.stack));
-  await page.goto(`http://${address}/?project`);
+  await page.goto(`http://${address}/`);
+  await signIn(page, username, password, true);
   await sees('Project shop');
 }
 

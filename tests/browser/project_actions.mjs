@@ -5,19 +5,21 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { launch, overflowing } from './browser.mjs';
+import { launch, overflowing, signIn } from './browser.mjs';
 
 const { binary, address, password, shopPassword, holder, screenshots } = JSON.parse(process.argv[2]);
 const ACTIONS = /^(New project|Open |Branch |Reset |Drop |Undo |End session )/;
 const browser = await launch(), problems = [];
-let page;
+let page, authorization;
 
 async function logIn(username, secret, options = {}) {
   await page?.context().close();
-  page = await (await browser.newContext({ viewport: { width: 1280, height: 800 }, httpCredentials: { username, password: secret }, ...options })).newPage();
+  page = await (await browser.newContext({ viewport: { width: 1280, height: 800 }, ...options })).newPage();
   page.setDefaultTimeout(Number(process.env.CAIRN_BROWSER_TIMEOUT_MS ?? 120000));
   page.on('pageerror', error => problems.push(error.stack));
   await page.goto(`http://${address}/`);
+  await signIn(page, username, secret);
+  authorization = `Basic ${btoa(`${username}:${secret}`)}`;
 }
 
 const ROOT = { CAIRN_ADDRESS: address, CAIRN_USER: 'root', CAIRN_PASSWORD: password };
@@ -52,8 +54,9 @@ async function newLogin() {
   return variables;
 }
 
-const statusOf = (verb, body) => page.evaluate(async ([path, text]) => (await fetch(location.origin + path,
-  { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: text })).status, [`/api/projects/${verb}`, JSON.stringify(body)]);
+const statusOf = (verb, body) => page.evaluate(async ([path, text, login]) => (await fetch(location.origin + path,
+  { method: 'POST', headers: { 'Content-Type': 'application/json', Authorization: login }, body: text })).status,
+[`/api/projects/${verb}`, JSON.stringify(body), authorization]);
 
 async function isRefused(...verbs) {
   const bodies = { branch: { name: 'more', project: 'shop' }, reset: { name: 'pr42' }, 'drop-branch': { name: 'pr42' }, create: { name: 'more' } };
@@ -87,7 +90,7 @@ async function manage() {
   assert.match(cairn({ ...blog, CAIRN_USER: 'app~journal' }, 'query', 'GET', 'k'), /parent/);
 
   const printed = variablesOf(cairn(ROOT, 'project', 'credentials', 'journal'));
-  const renewed = text => text.replace('~blog', '~journal').replace(blog.PGPASSWORD, printed.PGPASSWORD)
+  const renewed = text => text.replace(/(~|_project\/)blog/, '$1journal').replace(blog.PGPASSWORD, printed.PGPASSWORD)
     .replace(blog.AWS_ACCESS_KEY_ID, printed.AWS_ACCESS_KEY_ID).replace(blog.AWS_SECRET_ACCESS_KEY, printed.AWS_SECRET_ACCESS_KEY);
   assert.deepEqual(Object.fromEntries(Object.entries(blog).map(([name, value]) => [name, renewed(value)])), printed);
 }
@@ -119,7 +122,7 @@ async function oversee() {
 
 async function visit() {
   await switcher().selectOption('shop');
-  await sees('You have entered project shop.');
+  await sees('This node keeps no audit log.');
   await sees('app~shop:PASSWORD@');
   await button('Reset pr42').waitFor();
   assert.equal(await switcher().inputValue(), 'shop');
@@ -156,7 +159,7 @@ async function lesserRights() {
   await isRefused('create', 'drop', 'undo', 'enter');
 
   await logIn('clerk~shop', password, { viewport: { width: 420, height: 800 } });
-  await sees('None that you administer.');
+  await sees('Only a user with the role admin sees branches.');
   await sees('clerk~shop:PASSWORD@');
   await sees('Running time');
   assert.equal(await page.getByText('Connections').count(), 0);
@@ -167,7 +170,7 @@ async function lesserRights() {
   await logIn('watcher', password);
   await page.getByRole('heading', { name: 'Overview', level: 1 }).waitFor();
   await go('Projects');
-  await sees('Not available.');
+  await sees('This page needs the role admin');
   assert.equal(await actions().count() + await switcher().count() + await page.getByRole('link', { name: 'Locks and slots' }).count(), 0);
   await isRefused('create', 'drop', 'undo', 'enter', 'branch', 'reset', 'drop-branch');
   assert.doesNotMatch(cairn(ROOT, 'project', 'list'), /more/);

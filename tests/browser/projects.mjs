@@ -1,17 +1,17 @@
 // Opens the page Projects, and then every page that a project's login gets. full/projects_test.py prepares the cluster.
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict';
-import { launch, overflowing } from './browser.mjs';
+import { launch, overflowing, signIn } from './browser.mjs';
 
 const [address, username, password, screenshots] = process.argv.slice(2);
 const EXPECTED = {
-  Dashboard: 'app~shop:PASSWORD@', SQL: 'Ctrl+Enter', Tables: 'marker_shop', Collections: '0 collections', Keys: 'marker_shop', Topics: 'no such topic', Files: 'marker-shop',
-  Views: 'There is none', Branches: 'USER~pr42@', Sizes: 'marker-shop', Sessions: 'all nodes', Statements: 'marker_shop', Jobs: 'No job has run',
+  Dashboard: 'app~shop:PASSWORD@', SQL: 'Ctrl+Enter', Tables: 'marker_shop', Collections: '0 collections', Keys: 'marker_shop', Topics: 'no topic', Files: 'marker-shop',
+  Views: 'There is none', Branches: 'app~pr42@', Sizes: 'marker-shop', Sessions: 'all nodes', Statements: 'marker_shop', Jobs: 'No job has run',
   'Hot keys': 'all nodes', Users: 'marker_shop',
 };
 
 const browser = await launch();
-const page = await (await browser.newContext({ viewport: { width: 1280, height: 800 }, httpCredentials: { username, password } })).newPage();
+const page = await (await browser.newContext({ viewport: { width: 1280, height: 800 } })).newPage();
 const links = page.getByRole('navigation').getByRole('link'), problems = [];
 page.setDefaultTimeout(Number(process.env.CAIRN_BROWSER_TIMEOUT_MS ?? 120000));
 page.on('pageerror', error => problems.push(error.stack));
@@ -28,7 +28,7 @@ async function visit(title, ...texts) {
 await page.goto(`http://${address}/`);
 await visit('Partitions', 'shop: database cairn', 'blog: default');
 await visit('Projects', 'shop', 'of 1 GiB', /^[\d.,]+ m?s$/, 'pr42', 'abandoned');
-await page.getByRole('link', { name: 'log in as a project’s user' }).click();
+await signIn(page, username, password, true);
 await page.getByText('Project shop', { exact: true }).waitFor();
 assert.deepEqual(await links.allTextContents(), Object.keys(EXPECTED));
 for (const [title, text] of Object.entries(EXPECTED)) {

@@ -14,8 +14,8 @@ try {
   await reminder.waitFor();
   await page.getByText('No backup is known to be whole').waitFor();
   assert.deepEqual(await overflowing(page), []);
-  page.once('dialog', dialog => dialog.accept());
   await page.getByRole('button', { name: 'Dismiss' }).click();
+  await page.getByRole('dialog').getByRole('button', { name: 'Dismiss all' }).click();
   await reminder.waitFor({ state: 'detached' });
   await page.getByText('Last good backup').waitFor();
   assert.deepEqual(problems, []);

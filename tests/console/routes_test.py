@@ -31,7 +31,7 @@ def request(method, path, body=None, headers=None, user=None):
     return answer
 
 
-def post(name, expected=200, user=None, **body):
+def post(name, /, expected=200, user=None, **body):
     def ask():
         status, _, answer = request("POST", f"/api/console/{name}", json.dumps(body), JSON, user)
         return status != 503 and (status, answer)  # 503: not executed, as while a leader changes
@@ -208,6 +208,46 @@ def keys_are_listed():
     post("keys", 400, table="default", **{"from": "ffff"})
 
 
+def files_are_listed():
+    def read(**body):
+        return request("POST", "/api/console/file", json.dumps({"bucket": "texts"} | body), JSON)[::2]
+
+    cairn("bucket", "create", "texts")
+    for key, content in ("a//b", "odd"), ("a/c", ""), ("a/large", "x" * 3_000_000), ("a/denied", "hidden"):
+        assert request("PUT", f"/texts/{key}", content)[0] == 200
+        assert read(key=key) == (200, content.encode())
+    listed = post("files", bucket="texts", prefix="a/")["entries"]
+    assert [(each["key"], each.get("size")) for each in listed[:2]] == [("a//", None), ("a/c", 0)], listed
+    assert read(key="a/large", length=5) == (200, b"xxxxx")
+    denial = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::texts/a/denied"}
+    assert request("PUT", "/texts?policy", json.dumps({"Version": "2012-10-17", "Statement": [denial]}))[0] < 300
+    for status, key in (404, "absent"), (400, ""), (400, "k" * 2000), (403, "a/denied"):
+        assert read(key=key)[0] == status, key
+    post("files", 404, bucket="absent")
+    post("files", 400, bucket="texts", after="k" * 2000)
+
+
+def reports_run():
+    assert ["1", "cairn"] in post("report", name="databases")["results"][0]["rows"]
+    assert post("report", name="shares", parameters=["' OR true"])["results"][0]["rows"] == []
+    assert "error" in post("report", name="shares")
+    post("report", 404, name="absent")
+    for parameters in [1], ["x"] * 5:
+        post("report", 400, name="shares", parameters=parameters)
+
+
+def own_times_add_up():
+    def steps(step):
+        return [step, *(each for below in step.get("Plans", []) for each in steps(below))]
+
+    for mode in "never", "always":
+        answer = post("sql", sql=f"""SET cairn.distribute = {mode}; EXPLAIN (ANALYZE, FORMAT JSON)
+            WITH slow AS MATERIALIZED (SELECT pg_sleep(0.05)) SELECT count(*) FROM slow, t
+            WHERE n > (SELECT length(pg_sleep(0.03)::text)) AND n < (SELECT max(n) FROM t)""")
+        root = json.loads(answer["results"][1]["rows"][0][0])[0]["Plan"]
+        assert abs(sum(step["Own Time"] for step in steps(root)) - root["Actual Total Time"]) < 0.1, root
+
+
 def other_sites_are_refused():
     body = json.dumps({"sql": "DROP TABLE t"})
     for headers, status in ((JSON | {"Origin": "http://elsewhere.invalid"}, 403),
@@ -232,9 +272,10 @@ def grants_apply():
         status, _, body = request("POST", "/api/users/create", json.dumps(fields | {"password": "a password"}), JSON,
                                   user)
         assert status == 200, body
-    status, headers, _ = request("GET", "/console/")
-    assert status == 401 and "Basic" in headers["WWW-Authenticate"]
-    assert request("GET", "/console/", user="guest")[0] == 200
+    assert request("GET", "/console/")[0] == 200, "the page for signing in needs no login"
+    for method, path in ("GET", "/status.json"), ("POST", "/api/console/project"), ("GET", "/webhdfs/v1/?op=OPEN"):
+        answers = (request(method, path, headers=headers) for headers in ({}, {"X-Cairn-Console": "1"}))
+        assert [(status, "WWW-Authenticate" in got) for status, got, _ in answers] == [(401, True), (401, False)], path
     post("sql", 401, sql="SELECT 1")
     assert post("sql", user="guest", sql="SELECT * FROM t")["error"]["code"] == "42501"
     assert post("sql", user="root", sql="SELECT current_user")["results"][0]["rows"] == [["root"]]
@@ -242,11 +283,17 @@ def grants_apply():
     post("value", 403, "guest", table="default", key=b"key:1".hex())
     post("records", 403, "guest", topic="orders")
     post("backups", 403, "guest")
+    post("files", 403, "guest", bucket="texts")
+    post("file", 403, "guest", bucket="texts", key="a//b")
+    assert post("files", user="guest")["entries"] == []
+    assert post("report", user="guest", name="sessions")["error"]["code"] == "42501"
     for path in ("nodes/2/hot.json", "history/0", "statements/1/0"):
         assert request("GET", f"/api/console/{path}", user="guest")[0] == 403
     assert post("topics", user="guest") == {"offsets": [], "topics": [], "cut": False}
     cairn("user", "grant", "guest", "--role", "monitor", CAIRN_USER="root", CAIRN_PASSWORD="a password")
     wait_until(lambda: request("GET", "/api/console/history/0", user="guest")[0] == 200, "the grant applies")
+    assert "error" not in post("report", user="guest", name="sessions")
+    assert post("sql", user="guest", sql="SELECT 1")["error"]["code"] == "42501", "only reports need no CONNECT"
     assert {each["user"] for each in statements(user="guest")} <= {"guest"}
     assert any("n +" in each["text"] for each in statements(user="root"))
     history_is_kept("root")
@@ -263,6 +310,9 @@ with Cluster(sys.argv[1], 2) as cluster:
     backups_are_reported()
     keys_are_listed()
     records_are_paged()
+    files_are_listed()
+    reports_run()
+    own_times_add_up()
     a_branch_is_compared()
     other_sites_are_refused()
     other_nodes_report()

@@ -95,7 +95,8 @@ def the_console_opens_under_the_names_of_the_certificate(root):
     reads = ["/console/", "/console/main.js", "/logs/people.csv", *re.findall(r"\bget\('(/.*?)'", scripts),
              *(f"/api/console/nodes/2/{page}" for page in pages)]
     posts = {"sql": {"sql": "SELECT 1"}, "keys": {"table": "default"}, "value": {"table": "default", "key": "6b"},
-             "backups": {}, "topics": {"search": ""}, "project": {}, "records": {"topic": "feed"}}
+             "backups": {}, "topics": {"search": ""}, "project": {}, "records": {"topic": "feed"},
+             "report": {"name": "sessions"}, "files": {}}
     code, printed = cairn("sql \"CREATE MATERIALIZED VIEW feed WITH (continuous, topic = 'feed') AS TABLE people\"",
                           root.node.address)
     assert code == 0, printed

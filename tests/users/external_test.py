@@ -126,7 +126,7 @@ class Login:
 
 def check_admitted(login):
     has('"name":"app"', login.curl())
-    has("<title>", login.curl("/console/"))
+    has('"user":"app"', login.curl("/api/console/project", "--json", "{}"))
     has("FileStatuses", login.curl("/webhdfs/v1/?op=LISTSTATUS"))
     has("ListAllMyBucketsResult", login.curl("/", "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD"))
     has("TableNames", login.curl("/", "-H", "X-Amz-Target: DynamoDB_20120810.ListTables", "-d", "{}"))

@@ -22,16 +22,20 @@ enum status project_login_install(struct project *project, struct project_login 
     return project_login_renew(project, login, err);
 }
 
+const struct role *project_login_role(const struct project *project)
+{
+    const struct policy *policy = &project->policy;
+    for (const struct role *role = policy->roles; role < policy->roles + policy->role_count; role++)
+        if (role->can_log_in && !role_is_visitor(role) && policy_administers(policy, role->id)) return role;
+    return NULL;
+}
+
 enum status project_login_renew(struct project *project, struct project_login *login, struct error *err)
 {
     struct policy *policy = &project->policy;
-    const struct role *administrator = NULL;
+    const struct role *administrator = project_login_role(project);
     const char *name = login->role;
     ASSERT(policy->is_of_project);
-    for (size_t i = 0; administrator == NULL && i < policy->role_count; i++)
-        if (policy->roles[i].can_log_in && !role_is_visitor(&policy->roles[i]) &&
-            policy_administers(policy, policy->roles[i].id))
-            administrator = &policy->roles[i];
     for (size_t i = policy->key_count; administrator != NULL && i-- != 0;)
         if (policy->keys[i].role_id == administrator->id) policy->keys[i] = policy->keys[--policy->key_count];
     snprintf(login->role, sizeof login->role, "%s", administrator != NULL ? administrator->name : PROJECT_FIRST_ROLE);

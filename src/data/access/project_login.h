@@ -24,6 +24,7 @@ enum status project_login_make(struct access *access, struct project_login *out,
 enum status project_login_install(struct project *project, struct project_login *login, struct error *err);
 /* The same, but the other roles keep their passwords and keys. */
 enum status project_login_renew(struct project *project, struct project_login *login, struct error *err);
+const struct role *project_login_role(const struct project *project); /* that administrator, or NULL */
 /* "name", "user", "password", "key" and "secret", into an open object. */
 void project_login_put_json(const char *project, const struct project_login *login, struct json *j);
 

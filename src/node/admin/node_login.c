@@ -8,13 +8,14 @@
 #include "data/access/project.h"
 #include "data/data.h"
 #include "node/admin/node_pages.h"
+#include "wire/http/http_challenge.h"
 
 int node_http_login_status(enum status st) { return st == ST_DENIED ? 401 : st == ST_OVERLOADED ? 429 : 503; }
 
 static void refuse_login(struct http_exchange *x, const struct error *err)
 {
     int status = node_http_login_status(err->status);
-    if (status == 401) http_header(x, "WWW-Authenticate", HTTP_CHALLENGE);
+    if (status == 401) http_challenge(x);
     answer_error(x, status, err->text);
 }
 

@@ -8,8 +8,6 @@
 #include "node/node_internal.h"
 #include "wire/http/http_project.h"
 
-#define HTTP_CHALLENGE "Basic realm=\"cairn\", charset=\"UTF-8\""
-
 /* A route of the cluster refuses a project's login. One of a project takes its data and its users from http_data. */
 enum route_scope { ROUTE_OF_CLUSTER, ROUTE_OF_PROJECT };
 

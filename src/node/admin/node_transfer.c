@@ -6,6 +6,7 @@
 #include "backup/server/server.h"
 #include "node/admin/node_login.h"
 #include "node/admin/node_pages.h"
+#include "wire/http/http_challenge.h"
 #include "wire/http/http_guard.h"
 
 #define RESERVED_BYTES_MAX ((size_t)6 << 20) /* for a body that is only announced so far */
@@ -30,7 +31,7 @@ int transfer_log_in(struct shard *s, struct http_transfer *t, const char *peer, 
     if (st == ST_OK) st = http_transfer_enter_project(t, out->project, err);
     if (st == ST_OK)
         st = access_check(data_access(http_transfer_data(t)), *out, (struct access_object){ON_CLUSTER}, 0, err);
-    if (st == ST_DENIED) http_transfer_header(t, "WWW-Authenticate", HTTP_CHALLENGE);
+    if (st == ST_DENIED) http_transfer_challenge(t);
     if (st == ST_OK) transfer_describe(t, *out);
     return st == ST_OK ? 200 : node_http_login_status(st);
 }

@@ -6,7 +6,7 @@
  * GET  /api/console/statements/MS/ID its statements of the last milliseconds: one in detail, or with the id 0 all
  * GET  /api/console/nodes/ID/PAGE    another node's hot.json, moves.json, api/project/hot or one of the two pages above
  * POST /api/console/NAME             see `routes`
- * GET  /?project                     asks the browser for a project's login */
+ * GET  /                             sends a browser to the console */
 #include <stdio.h>
 
 #include "backup/http_wait.h"
@@ -61,23 +61,24 @@ static const char *content_type(const char *name)
     const char *ending = strrchr(name, '.');
     if (strcmp(ending, ".html") == 0) return "text/html; charset=utf-8";
     if (strcmp(ending, ".css") == 0) return "text/css; charset=utf-8";
+    if (strcmp(ending, ".sql") == 0) return "text/plain; charset=utf-8";
     return strcmp(ending, ".svg") == 0 ? "image/svg+xml" : "text/javascript; charset=utf-8";
 }
 
-/* The files hold no data, so a link from another site may lead to them. They need the login so that the browser asks for it. */
-static void serve_file(struct shard *s, struct http_transfer *t, const char *peer, const char *name)
+struct bytes console_embedded(const char *name)
 {
-    const struct console_file *file = console_files, *end = console_files + console_file_count;
-    struct principal principal;
+    for (const struct console_file *file = console_files; file < console_files + console_file_count; file++)
+        if (strcmp(file->name, name) == 0) return bytes_of(console_file_data + file->offset, file->size);
+    return (struct bytes){0};
+}
+
+/* The files hold no data, so they need no login, and a link from another site may lead to them. */
+static void serve_embedded(struct http_transfer *t, const char *name)
+{
+    struct bytes file = console_embedded(name);
     struct error err = {0};
-    while (file < end && strcmp(file->name, name[0] != 0 ? name : "index.html") != 0) file++;
-    int status = transfer_log_in(s, t, peer, &principal, &err);
-    if (status == 200 && file < end) {
-        transfer_finish(t, 200, content_type(file->name), bytes_of(console_file_data + file->offset, file->size), &err);
-        return;
-    }
-    if (status == 200) error_set(&err, ST_NOT_FOUND, "the console has no such file");
-    transfer_finish(t, status == 200 ? 404 : status, NULL, (struct bytes){0}, &err);
+    if (file.n == 0) error_set(&err, ST_NOT_FOUND, "the console has no such file");
+    transfer_finish(t, file.n != 0 ? 200 : 404, file.n != 0 ? content_type(name) : NULL, file, &err);
 }
 
 /* ---- history ---- */
@@ -180,13 +181,11 @@ static const struct route {
     enum status (*answer)(struct console_request *r);
     enum route_scope scope;
 } routes[] = {
-    {"sql", console_sql, ROUTE_OF_PROJECT},
-    {"keys", console_keys, ROUTE_OF_PROJECT},
-    {"value", console_value, ROUTE_OF_PROJECT},
-    {"topics", console_topics, ROUTE_OF_PROJECT},
-    {"project", console_project, ROUTE_OF_PROJECT},
-    {"records", console_records, ROUTE_OF_PROJECT},
-    {"backups", console_backups},
+    {"sql", console_sql, ROUTE_OF_PROJECT},          {"report", console_report, ROUTE_OF_PROJECT},
+    {"files", console_list_files, ROUTE_OF_PROJECT}, {"file", console_read_file, ROUTE_OF_PROJECT},
+    {"keys", console_keys, ROUTE_OF_PROJECT},        {"value", console_value, ROUTE_OF_PROJECT},
+    {"topics", console_topics, ROUTE_OF_PROJECT},    {"project", console_project, ROUTE_OF_PROJECT},
+    {"records", console_records, ROUTE_OF_PROJECT},  {"backups", console_backups},
 };
 
 static const struct route *find_route(const char *name)
@@ -207,7 +206,7 @@ static enum status answer(struct console_request *r, const struct route *route)
 static void serve_request(struct shard *s, struct http_transfer *t, const char *peer, const char *name)
 {
     struct buf body = {0}, out = {0};
-    struct console_request r = {s, .answer = {&out},
+    struct console_request r = {s, .transfer = t, .answer = {&out},
                                 .origin = {peer, strcmp(http_transfer_head(t)->scheme, "https") == 0}};
     const struct route *route = find_route(name);
     int status = transfer_admit(s, t, peer, route != NULL ? route->scope : ROUTE_OF_PROJECT, 0, &r.principal, &r.err);
@@ -219,28 +218,14 @@ static void serve_request(struct shard *s, struct http_transfer *t, const char *
     if (status == 200) status = http_status_of(answer(&r, route));
     json_end_object(&r.answer);
     json_decref(parsed);
-    transfer_finish(t, status, JSON_TYPE, buf_view(&out), &r.err);
+    if (http_transfer_begun(t)) http_transfer_end(t);
+    else transfer_finish(t, status, JSON_TYPE, buf_view(&out), &r.err);
     buf_deinit(&body);
     buf_deinit(&out);
 }
 
-/* A browser sends a login only once it was asked for one, which a cluster without users never does otherwise. It is asked at the
- * root, so that it then sends the login for every path. */
-static void serve_entrance(struct shard *s, struct http_transfer *t, const char *peer)
+static void serve_entrance(struct http_transfer *t)
 {
-    struct principal principal = {0};
-    struct error err = {0};
-    bool wants_project = strcmp(http_transfer_head(t)->query, "project") == 0;
-    int status = wants_project ? transfer_log_in(s, t, peer, &principal, &err) : 200;
-    if (status == 200 && wants_project && principal.project == PROJECT_DEFAULT) {
-        http_transfer_header(t, "WWW-Authenticate", HTTP_CHALLENGE);
-        error_set(&err, ST_DENIED, "log in as a user of a project, such as app~shop");
-        status = 401;
-    }
-    if (status != 200) {
-        transfer_finish(t, status, NULL, (struct bytes){0}, &err);
-        return;
-    }
     http_transfer_header(t, "Location", FILES_ROUTE);
     http_transfer_answer(t, 302, NULL, (struct bytes){0});
     http_transfer_end(t);
@@ -254,7 +239,7 @@ void console_serve(struct shard *s, struct http_transfer *t, const char *peer)
     http_transfer_header(t, "X-Content-Type-Options", "nosniff");
     http_transfer_header(t, "Cache-Control", "no-store");
     if ((rest = after(path, FILES_ROUTE)) != NULL) {
-        serve_file(s, t, peer, rest);
+        serve_embedded(t, rest[0] != 0 ? rest : "index.html");
     } else if ((rest = after(path, API_ROUTE "nodes/")) != NULL) {
         serve_peer_page(s, t, peer, rest);
     } else if (is_history(path, &history) && reads(http_transfer_head(t))) {
@@ -262,6 +247,6 @@ void console_serve(struct shard *s, struct http_transfer *t, const char *peer)
     } else if ((rest = after(path, API_ROUTE)) != NULL) {
         serve_request(s, t, peer, rest);
     } else {
-        serve_entrance(s, t, peer);
+        serve_entrance(t);
     }
 }

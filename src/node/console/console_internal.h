@@ -16,7 +16,8 @@ struct console_request {
     struct json answer; /* within its object */
     struct error err;
     struct client_origin origin;
-    struct data *data; /* of the principal's project */
+    struct data *data;              /* of the principal's project */
+    struct http_transfer *transfer; /* a route that begins an answer on it sends that instead of `answer` */
 };
 
 /* A string of the body; "" if there is none. */
@@ -26,11 +27,16 @@ static inline const char *console_field(const struct console_request *r, const c
     return text != NULL ? text : "";
 }
 
+struct bytes console_embedded(const char *name);                        /* a file of console/; empty if there is none */
+bool console_may(const struct console_request *r, unsigned privileges); /* on the cluster, or on the user's project */
 void console_put_hex(struct json *j, const char *name, struct bytes data);
 
 enum status console_records(struct console_request *r);
 enum status console_project(struct console_request *r);
 enum status console_sql(struct console_request *r);
+enum status console_report(struct console_request *r);
+enum status console_list_files(struct console_request *r);
+enum status console_read_file(struct console_request *r);
 enum status console_keys(struct console_request *r);
 enum status console_value(struct console_request *r);
 enum status console_backups(struct console_request *r);

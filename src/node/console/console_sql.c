@@ -6,13 +6,18 @@
  *
  * With "trial": true, the text must be one statement, and it runs in a transaction that is rolled back. Plans are asked for so.
  * A long value is cut, and its result then has `is_cut`. With "whole": true, a value may take all the room that the answer has left.
- * With "read_only": true, transactions begin read-only, so that looking at a view changes nothing. */
+ * With "read_only": true, transactions begin read-only, so that looking at a view changes nothing.
+ *
+ * A report is one of the console's own .sql files, and has the same answer. As its text is not the user's, the grant `monitor` is
+ * enough to run it: such a user may not connect to any database. It has the user's rights in every other respect. */
+#include <stdio.h>
+
 #include "node/console/console_internal.h"
 #include "sql/session/activity/statement_log.h"
 #include "sql/session/session.h"
 
 #define STATEMENT_TIMEOUT "60s"
-enum { ROWS_MAX = 1000, NOTICES_MAX = 100, CELL_BYTES_MAX = 16 << 10, ANSWER_BYTES_MAX = 8 << 20 };
+enum { ROWS_MAX = 1000, NOTICES_MAX = 100, PARAMETERS_MAX = 4, CELL_BYTES_MAX = 16 << 10, ANSWER_BYTES_MAX = 8 << 20 };
 
 struct editor {
     struct sql_session *session;
@@ -138,40 +143,54 @@ static void put_error(struct json *j, const struct sql_error *error)
     json_end_object(j);
 }
 
-/* Preparing refuses a text of several statements, of which one could be COMMIT. */
-static bool run_text(struct sql_session *session, struct bytes text, bool is_trial, struct sql_error *error)
+struct order {
+    struct bytes text;
+    const char *database; /* "" is the default one */
+    bool is_trial, reads_only, wants_whole, is_report;
+    struct sql_parameter parameters[PARAMETERS_MAX]; /* of a report */
+    size_t parameter_count;
+};
+
+static bool run_text(struct sql_session *session, const struct order *order, struct sql_error *error)
 {
-    return (!is_trial || (sql_session_query(session, BYTES_LIT("BEGIN"), error) &&
-                          sql_session_prepare(session, "", text, NULL, 0, error))) &&
-           sql_session_query(session, text, error);
+    if (order->is_report)
+        return sql_session_prepare(session, "", order->text, NULL, 0, error) &&
+               sql_session_bind(session, &(struct sql_bind){"", "", order->parameters, order->parameter_count},
+                                error) &&
+               sql_session_execute(session, &(struct sql_execute){"", .describe = true}, error) &&
+               sql_session_sync(session, error);
+    /* Preparing refuses a text of several statements, of which one could be COMMIT. */
+    return (!order->is_trial || (sql_session_query(session, BYTES_LIT("BEGIN"), error) &&
+                                 sql_session_prepare(session, "", order->text, NULL, 0, error))) &&
+           sql_session_query(session, order->text, error);
 }
 
-/* As the request's user. The database "" is the default one. */
-static bool start_session(struct console_request *r, struct sql_session *session, const char *database,
+/* As the request's user. */
+static bool start_session(struct console_request *r, struct sql_session *session, const struct order *order,
                           struct sql_error *err)
 {
     const char *user = access_name(data_access(r->data), r->principal);
-    sql_session_set_principal(session, r->principal);
+    struct principal principal = r->principal;
+    principal.is_lent = order->is_report && principal.role_id != 0 && console_may(r, MAY_MONITOR);
+    sql_session_set_principal(session, principal);
     sql_session_set_client(session, r->origin);
-    return sql_session_configure(session, "statement_timeout", STATEMENT_TIMEOUT, err) &&
+    return (!order->reads_only || sql_session_configure(session, "default_transaction_read_only", "on", err)) &&
+           sql_session_configure(session, "statement_timeout", STATEMENT_TIMEOUT, err) &&
            sql_session_configure(session, "application_name", "console", err) &&
-           sql_session_start(session, user != NULL ? user : "cairn", database[0] != 0 ? database : SQL_DEFAULT_DATABASE,
-                             err);
+           sql_session_start(session, user != NULL ? user : "cairn",
+                             order->database[0] != 0 ? order->database : SQL_DEFAULT_DATABASE, err);
 }
 
-enum status console_sql(struct console_request *r)
+static enum status run_order(struct console_request *r, const struct order *order)
 {
-    bool reads_only = json_is_true(json_object_get(r->body, "read_only"));
-    bool is_trial = json_is_true(json_object_get(r->body, "trial"));
-    struct editor e = {.json = &r->answer, .wants_whole = json_is_true(json_object_get(r->body, "whole"))};
+    struct editor e = {.json = &r->answer, .wants_whole = order->wants_whole};
     struct sql_error error;
     struct sql_engine *engine = data_servers(r->data)->sql;
     if (engine == NULL) return error_set(&r->err, ST_UNAVAILABLE, "the node does not serve SQL now");
     e.session = sql_session_new(engine, &editor_frontend, &e);
-    bool started = (!reads_only || sql_session_configure(e.session, "default_transaction_read_only", "on", &error)) &&
-                   start_session(r, e.session, console_field(r, "database"), &error);
+    bool started = start_session(r, e.session, order, &error);
     json_begin_array(e.json, "results");
-    bool ok = started && run_text(e.session, bytes_str(console_field(r, "sql")), is_trial, &error);
+    bool ok = started && run_text(e.session, order, &error);
     on_complete(&e, NULL);
     json_end_array(e.json);
     if (started && !ok) statement_log_failure(e.session, &error);
@@ -187,4 +206,33 @@ enum status console_sql(struct console_request *r)
     buf_deinit(&e.text);
     buf_deinit(&e.notices);
     return ST_OK;
+}
+
+static bool is_set(const struct console_request *r, const char *name)
+{
+    return json_is_true(json_object_get(r->body, name));
+}
+
+enum status console_sql(struct console_request *r)
+{
+    return run_order(r, &(struct order){bytes_str(console_field(r, "sql")), console_field(r, "database"),
+                                        is_set(r, "trial"), is_set(r, "read_only"), is_set(r, "whole")});
+}
+
+enum status console_report(struct console_request *r)
+{
+    const json_t *parameters = json_object_get(r->body, "parameters");
+    char file[64];
+    snprintf(file, sizeof file, "%.50s.sql", console_field(r, "name"));
+    struct order order = {console_embedded(file), "",
+                          .reads_only = true,     .wants_whole = true,
+                          .is_report = true,      .parameter_count = json_array_size(parameters)};
+    if (order.text.n == 0) return error_set(&r->err, ST_NOT_FOUND, "the console has no such report");
+    for (size_t i = 0; i < order.parameter_count; i++) {
+        const char *text = json_string_value(json_array_get(parameters, i));
+        if (text == NULL || i == PARAMETERS_MAX)
+            return error_set(&r->err, ST_INVALID, "'parameters' must be up to %d strings", PARAMETERS_MAX);
+        order.parameters[i].data = bytes_str(text);
+    }
+    return run_order(r, &order);
 }

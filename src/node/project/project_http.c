@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "data/access/project_life.h"
 #include "node/admin/node_pages.h"
+#include "node/project/branch/project_branch.h"
 #include "node/project/lifecycle.h"
 #include "node/project/use_http.h"
 
@@ -25,6 +26,11 @@ static void put_project(struct json *j, struct shard *s, const struct project *p
                                          [PROJECT_DROPPED] = "dropped",
                                          [PROJECT_PURGING] = "purging"};
     const struct project *root = policy_project(policy, project_family(project));
+    struct branch_origin origin;
+    const struct project *parent = branch_origin_decode(buf_view(&project->branch), &origin)
+                                       ? project_branch_parent(policy, &origin)
+                                       : NULL;
+    const struct role *administrator = project_login_role(project);
     size_t users = 0;
     for (size_t i = 0; i < project->policy.role_count; i++) users += project->policy.roles[i].can_log_in;
     json_begin_object(j, NULL);
@@ -35,6 +41,8 @@ static void put_project(struct json *j, struct shard *s, const struct project *p
     if (project->expires_ms != 0 && project->state != PROJECT_PURGING)
         json_put_u64(j, "expires_ms", project->expires_ms);
     if (root != NULL && root != project) json_put_text(j, "branch_of", root->name);
+    if (parent != NULL) json_put_text(j, "parent", parent->name);
+    if (administrator != NULL) json_put_text(j, "administrator", administrator->name);
     json_put_u64(j, "users", users);
     json_put_u64(j, "tables", size.tables);
     json_put_u64(j, "partitions", size.partitions);

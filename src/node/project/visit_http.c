@@ -4,6 +4,7 @@
 
 #include <jansson.h>
 
+#include "base/audit.h"
 #include "data/access/project_visit.h"
 #include "node/admin/node_pages.h"
 
@@ -15,6 +16,7 @@ static void answer_visit(struct http_exchange *x, const char *name, const struct
     if (visit != NULL) {
         project_login_put_json(name, &visit->login, &j);
         json_put_u64(&j, "expires_ms", visit->expires_ms);
+        json_put_bool(&j, "audited", audit_is_on());
     } else {
         json_put_text(&j, "name", name);
     }

@@ -57,7 +57,7 @@ static bool compute_more(struct execution *execution, const struct cte *cte, siz
     struct cte_run *run = run_of(execution, cte);
     struct batch in;
     swap_outer_values(execution, cte);
-    bool ok = exec_pull(execution, cte->finished, wanted, &in);
+    bool ok = exec_pull_subplan(execution, cte->finished, wanted, &in);
     swap_outer_values(execution, cte);
     if (!ok) return false;
     run->complete = in.count == 0;

@@ -124,22 +124,41 @@ static bool make_batch(struct exec_operator *op, size_t wanted)
     return evaluator_work(&execution->evaluator, op->made.count + 8);
 }
 
+static bool make_timed_batch(struct exec_operator *op, size_t wanted, struct operator_counts *counts)
+{
+    struct execution *execution = op->execution;
+    uint64_t began_ns = runtime_clock_ns(execution->runtime), of_caller_ns = execution->subplan_ns;
+    execution->subplan_ns = 0;
+    bool ok = make_batch(op, wanted);
+    counts->time_ns += runtime_clock_ns(execution->runtime) - began_ns;
+    counts->subplan_ns += execution->subplan_ns;
+    execution->subplan_ns = of_caller_ns;
+    return ok;
+}
+
 bool exec_pull(struct execution *execution, const struct plan *plan, size_t wanted, struct batch *out)
 {
     ASSERT(wanted != 0);
     struct exec_operator *op = exec_operator_of(execution, plan);
     struct operator_counts *counts = execution->counts != NULL ? &execution->counts[plan->number] : NULL;
-    if (!op->started || op->given == op->made.count) {
-        uint64_t began_ns = counts != NULL ? runtime_clock_ns(execution->runtime) : 0;
-        if (!make_batch(op, wanted)) return false;
-        if (counts != NULL) counts->time_ns += runtime_clock_ns(execution->runtime) - began_ns;
-    }
+    if ((!op->started || op->given == op->made.count) &&
+        !(counts != NULL ? make_timed_batch(op, wanted, counts) : make_batch(op, wanted)))
+        return false;
     *out = (struct batch){op->picked, MIN(wanted, op->made.count - op->given)};
     for (size_t i = 0; i < plan->layout.count && out->count != 0; i++)
         op->picked[i] = op->made.columns[plan->picks[i]] + op->given;
     op->given += out->count;
     if (counts != NULL) counts->rows += out->count;
     return true;
+}
+
+bool exec_pull_subplan(struct execution *execution, const struct plan *plan, size_t wanted, struct batch *out)
+{
+    if (execution->counts == NULL) return exec_pull(execution, plan, wanted, out);
+    uint64_t before_ns = execution->counts[plan->number].time_ns;
+    bool ok = exec_pull(execution, plan, wanted, out);
+    execution->subplan_ns += execution->counts[plan->number].time_ns - before_ns;
+    return ok;
 }
 
 void exec_give_back(struct execution *execution, const struct plan *plan, size_t count)

@@ -32,6 +32,7 @@ struct execution {
     struct subquery_run **subqueries; /* by subquery.number; the same */
     struct row_table *tables;         /* all that were made, for freeing */
     struct operator_counts *counts;   /* by plan.number, for EXPLAIN ANALYZE; else NULL */
+    uint64_t subplan_ns;              /* with counts: what the running operator has spent in subplans for this batch */
     struct exec_memory memory;
     struct row_checker row_checker; /* asked after each batch */
     struct task *task;              /* if this is a fragment of a distributed query, on one of its workers */
@@ -81,6 +82,8 @@ void execution_deinit(struct execution *execution);
 struct exec_operator *exec_operator_of(struct execution *execution, const struct plan *plan);
 /* At most `wanted` rows, with the columns of plan->layout; none at the end. */
 bool exec_pull(struct execution *execution, const struct plan *plan, size_t wanted, struct batch *out);
+/* The same for the plan of a subquery or a WITH query, which is no input of the operator that waits for it. */
+bool exec_pull_subplan(struct execution *execution, const struct plan *plan, size_t wanted, struct batch *out);
 /* The last `count` rows of the last pull come again. */
 void exec_give_back(struct execution *execution, const struct plan *plan, size_t count);
 void exec_rewind(struct execution *execution, const struct plan *plan); /* the next pull starts a new run */

@@ -109,7 +109,7 @@ static bool run_plan(struct execution *execution, const struct subquery *subquer
     exec_rewind(execution, subquery->finished);
     struct batch in;
     do {
-        if (!exec_pull(execution, subquery->finished, MIN(enough, BATCH_ROWS), &in) ||
+        if (!exec_pull_subplan(execution, subquery->finished, MIN(enough, BATCH_ROWS), &in) ||
             !keep_rows(&execution->evaluator, subquery, run, &in))
             return false;
     } while (in.count != 0 && run->rows->count < enough);

@@ -19,6 +19,7 @@ struct printer {
     int indent;      /* of the current operator's properties */
     /* "Outer" or "Inner", if the next operator is an input that PostgreSQL would call so; else NULL. */
     const char *relationship;
+    double time_scale; /* below 1 for operators that ran side by side: see print_own_time */
 };
 
 static void put_json_string(struct buf *out, struct bytes text)
@@ -381,6 +382,18 @@ static void print_traffic(struct printer *printer, const struct plan *plan)
     if (counts->spilled_bytes != 0) print_number(printer, "Bytes Spilled", counts->spilled_bytes);
 }
 
+/* The own times of a plan add up to its whole time. Inputs that ran on several workers at once can have taken longer than the operator
+ * waited for them, and then count only for that wait. Returns the scale of the inputs' times. */
+static double print_own_time(struct printer *printer, const struct plan *plan)
+{
+    const struct operator_counts *counts = &printer->counts[plan->number];
+    double time_ns = (double)(counts->time_ns - MIN(counts->subplan_ns, counts->time_ns)), inputs_ns = 0;
+    for (size_t i = 0; i < plan->input_count; i++)
+        inputs_ns += (double)printer->counts[plan->inputs[i]->number].time_ns;
+    buf_printf(printer->out, ", \"Own Time\": %.3f", printer->time_scale * fmax(time_ns - inputs_ns, 0) / 1e6);
+    return inputs_ns > time_ns ? printer->time_scale * time_ns / inputs_ns : printer->time_scale;
+}
+
 static void print_operator(struct printer *printer, const struct plan *plan, const char *subplan_name,
                            const struct finished_plan *whole);
 
@@ -415,11 +428,15 @@ static void print_operator(struct printer *printer, const struct plan *plan, con
     if (printer->options->verbose) print_output(printer, plan, whole);
     print_properties(printer, plan);
     if (printer->options->analyze) print_traffic(printer, plan);
+    double own_scale = printer->time_scale;
+    if (printer->options->json && printer->options->analyze && printer->options->timing)
+        printer->time_scale = print_own_time(printer, plan);
     size_t printed = 0;
     for (size_t i = 0; i < plan->input_count; i++) {
         printer->relationship = relationship_of(plan, i);
         print_child(printer, plan->inputs[i], NULL, &printed);
     }
+    printer->time_scale = own_scale;
     for (size_t i = 0; whole != NULL && i < whole->cte_count; i++)
         print_child(printer, whole->ctes[i]->finished, arena_printf(arena, "CTE %s", whole->ctes[i]->name), &printed);
     for (size_t i = 0; whole != NULL && i < whole->subquery_count; i++)
@@ -441,7 +458,7 @@ static void print_times(const struct fiber_times *times, bool json, struct buf *
 bool plan_explain(struct builder *builder, const struct finished_plan *plan, const struct explain_options *options,
                   const struct operator_counts *counts, uint64_t total_ns, struct buf *out)
 {
-    struct printer printer = {builder, options, counts, out, .indent = 2};
+    struct printer printer = {builder, options, counts, out, .indent = 2, .time_scale = 1};
     if (options->json) buf_printf(out, "[{\"Plan\": ");
     print_operator(&printer, plan->root, NULL, plan);
     printer.indent = 0;

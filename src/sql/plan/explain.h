@@ -23,6 +23,7 @@ struct explain_options {
 /* What one operator did while the statement ran, in all its runs together. */
 struct operator_counts {
     uint64_t rows, runs, time_ns;
+    uint64_t subplan_ns; /* of its time: what the subqueries and WITH queries took that it ran itself */
     uint64_t spilled_bytes;
     uint64_t sent_bytes;   /* of an exchange: between different nodes */
     uint64_t workers;      /* of a gather */

@@ -488,17 +488,33 @@ static struct table_statistics parent_statistics(struct sql_txn *txn, const stru
     return (struct table_statistics){rows, columns};
 }
 
+/* Of a table that is not partitioned. */
+static double stored_rows(struct sql_txn *txn, const struct relation *table)
+{
+    uint64_t loaded_ns = estimate_of(txn->database, table->storage_id)->loaded_ns;
+    if (loaded_ns == 0 || env_now_ns(txn->engine->env) > loaded_ns + RELOAD_NS) load(txn, table);
+    const struct change_count *own = own_changes(txn, table->storage_id);
+    return MAX(estimate_of(txn->database, table->storage_id)->rows + (own != NULL ? (double)own->net_rows : 0), 0);
+}
+
+double statistics_live_rows(struct sql_txn *txn, const struct relation *table)
+{
+    if (!relation_is_partitioned(table)) return stored_rows(txn, table);
+    double rows = 0;
+    for (size_t i = 0; i < partition_count(table); i++) {
+        const struct relation *partition = partition_at(&txn->names, table, i);
+        if (partition != NULL && partition->kind == OBJECT_TABLE) rows += statistics_live_rows(txn, partition);
+    }
+    return rows;
+}
+
 struct table_statistics table_statistics(struct sql_txn *txn, const struct relation *relation)
 {
     if (relation->kind == OBJECT_SEQUENCE) return (struct table_statistics){.rows = 1};
     if (relation->kind != OBJECT_TABLE) return system_statistics(txn, relation);
     if (relation_is_partitioned(relation)) return parent_statistics(txn, relation);
-    struct sql_database *database = txn->database;
-    uint64_t loaded_ns = estimate_of(database, relation->storage_id)->loaded_ns;
-    if (loaded_ns == 0 || env_now_ns(txn->engine->env) > loaded_ns + RELOAD_NS) load(txn, relation);
-    const struct estimate *estimate = estimate_of(database, relation->storage_id);
-    const struct change_count *own = own_changes(txn, relation->storage_id);
-    double rows = MAX(estimate->rows + (own != NULL ? (double)own->net_rows : 0), 1);
+    double live_rows = stored_rows(txn, relation), rows = MAX(live_rows, 1);
+    const struct estimate *estimate = estimate_of(txn->database, relation->storage_id);
     struct stored_statistics stored;
     struct table_statistics result = {rows, column_estimates(relation, buf_view(&estimate->stored), rows, &txn->arena)};
     if (statistics_decode(buf_view(&estimate->stored), &stored)) result.piece_keys = statistics_piece_keys(&stored);

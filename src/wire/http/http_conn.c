@@ -22,6 +22,7 @@
 #include "base/mem.h"
 #include "data/access/external.h"
 #include "data/account.h"
+#include "wire/http/http_challenge.h"
 #include "wire/http/http_hangup.h"
 #include "wire/http/http_internal.h"
 #include "wire/http/http_project.h"
@@ -872,6 +873,12 @@ void http_header(struct http_exchange *x, const char *name, const char *value)
     for (const char *v = value; *v != 0; v++)
         if ((uint8_t)*v < ' ' || *v == 127) return;
     buf_printf(&x->headers, "%s: %s\r\n", name, value);
+}
+
+void http_challenge(struct http_exchange *x)
+{
+    if (x->conn != NULL && pairs_get(buf_view(&x->conn->headers), HTTP_NO_CHALLENGE_HEADER) == NULL)
+        http_header(x, "WWW-Authenticate", HTTP_CHALLENGE);
 }
 
 void http_describe(struct http_exchange *x, const struct http_request *r, const char *route)

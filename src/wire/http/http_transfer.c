@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/mem.h"
+#include "wire/http/http_challenge.h"
 #include "wire/http/http_internal.h"
 #include "wire/http/http_project.h"
 #include "wire/http/http_text.h"
@@ -111,6 +112,12 @@ static void discard_body(struct http_transfer *t)
     if (t->owes_continue) return;
     for (uint64_t total = 0; !t->complete && total < DISCARD_BYTES_MAX; total += piece.n)
         if (http_transfer_read(t, &piece, NULL) != ST_OK) return;
+}
+
+void http_transfer_challenge(struct http_transfer *t)
+{
+    if (pairs_get(http_transfer_head(t)->headers, HTTP_NO_CHALLENGE_HEADER) == NULL)
+        http_transfer_header(t, "WWW-Authenticate", HTTP_CHALLENGE);
 }
 
 void http_transfer_begin(struct http_transfer *t, int status, uint64_t length)

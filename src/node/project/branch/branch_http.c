@@ -18,10 +18,12 @@ static void put_branch(const struct policy *policy, const struct project *projec
                        struct json *j)
 {
     const struct project *parent = project_branch_parent(policy, origin);
+    const struct role *administrator = project_login_role(project);
     bool is_open = project->state == PROJECT_OPEN;
     json_begin_object(j, NULL);
     json_put_text(j, "name", project->name);
     if (parent != NULL) json_put_text(j, "project", parent->name);
+    if (administrator != NULL) json_put_text(j, "administrator", administrator->name);
     json_put_text(j, "state", is_open ? "ready" : "creating");
     json_put_bool(j, "masked", origin->mask.n != 0);
     if (is_open) json_put_u64(j, "branched_ms", hlc_ms(origin->moment));

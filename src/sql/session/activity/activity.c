@@ -325,7 +325,7 @@ static bool keep_sessions(struct call *call, struct set_state *state)
     return answers_keep(call, state, &rows) && ok;
 }
 
-/* As in PostgreSQL, what another user's session does is for administrators alone. */
+/* Another user's statement can hold values, so it is for administrators alone. A monitor sees the rest of the session. */
 bool activity_sessions(struct call *call, const struct value *arguments, struct set_state *state, struct value *row)
 {
     struct sql_txn *txn = call->context->txn;
@@ -336,11 +336,12 @@ bool activity_sessions(struct call *call, const struct value *arguments, struct 
         if ((!row[SESSION_USER].null && bytes_equal(value_view(row[SESSION_USER]), bytes_str(sql_txn_user(txn)))) ||
             privileges_check_cluster(txn, MAY_ADMINISTER, &ignored))
             return true;
+        row[SESSION_QUERY] = value_string("<insufficient privilege>");
+        if (privileges_check_cluster(txn, MAY_MONITOR, &ignored)) return true;
         if (row[1].null || !bytes_equal(value_view(row[1]), bytes_str(sql_txn_database(txn)))) continue;
         row[SESSION_USER] = value_null(); /* such a user may not list users */
         for (size_t i = SESSION_FIRST_PRIVATE; i < SESSION_QUERY; i++) row[i] = value_null();
         row[SESSION_STATE_CHANGE] = value_null();
-        row[SESSION_QUERY] = value_string("<insufficient privilege>");
         return true;
     }
     return end_of_set(state);

@@ -395,7 +395,7 @@ static bool estimated_rows(struct call *call, const struct value *args, struct v
 {
     const struct relation *table = schema_object(&call->context->txn->names, oid_of(args[0]));
     bool is_table = table != NULL && table->kind == OBJECT_TABLE;
-    return give(out, value_int(is_table ? (int64_t)table_statistics(call->context->txn, table).rows : 0));
+    return give(out, value_int(is_table ? (int64_t)statistics_live_rows(call->context->txn, table) : 0));
 }
 
 static bool own_temporary_schema(struct call *call, const struct value *args, struct value *out)
