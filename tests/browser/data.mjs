@@ -100,7 +100,7 @@ async function differences() {
   const row = name => page.getByRole('row', { name });
   await follow('Branches');
   await press('Compare trial');
-  for (const name of ['parent table public.later', 'email text NOT NULL', `"${ODD}" of cairn 0 0 7`, 'crm.a/b % 0 0 1']) await row(name).waitFor();
+  for (const name of ['parent table public.later', 'email of cairn text NOT NULL', `"${ODD}" of cairn 0 0 7`, 'crm.a/b % 0 0 1']) await row(name).waitFor();
   await done('differences');
   await page.getByLabel('as it was at the branching').check();
   await row('0 0 7').waitFor();
