@@ -15,6 +15,9 @@ typedef void (*diag_sink)(void *ctx, enum diag_level level, const char *line);
 
 void diag_set_sink(diag_sink sink, void *ctx, enum diag_level lowest);
 void diag_set_lowest(enum diag_level lowest); /* any time, any thread */
+/* The node's record hears of events from the level info on, whatever the sink takes. Any time, any thread. */
+typedef void (*diag_observer)(const char *line);
+void diag_set_observer(diag_observer observer);
 bool diag_enabled(enum diag_level level);
 void diag(enum diag_level level, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 

@@ -68,6 +68,11 @@ static const struct cli_command commands[] = {
      "The archive has each node's status, settings, metrics, alerts, latest events and last crash report.\n"
      "It holds no secrets, and no keys or values of users.",
      debug_main, debug_help},
+    {"why", "[slower | changed [NAME] | failed] [--at TIME] [--span TIME] [--since TIME] [--json] [--address HOST:PORT]",
+     "says why it was slow, what got slower, who changed something, and what failed",
+     "Reads the record that each node keeps of the last 14 days. Without a subcommand, it names the\n"
+     "causes of slowness at a time, the likeliest first.",
+     why_main, why_help},
     {"hot", "[--watch] [--json] [--address HOST:PORT]", "shows the busiest keys and partitions",
      "Covers all nodes over about the last ten seconds, and suggests a remedy for uneven load.", hot_main, hot_help},
     {"node",
@@ -220,7 +225,7 @@ static const struct {
     {"Get started", {"local", "run", "project", "sql", "import", "status"}},
     {"Work with data", {"query", "table", "load", "fs", "bucket", "topic", "job", "branch"}},
     {"Set up a cluster", {"serve", "init", "cert", "user", "settings", "upgrade"}},
-    {"Find out what is wrong", {"alerts", "top", "hot", "locks", "sizes", "check", "debug"}},
+    {"Find out what is wrong", {"alerts", "why", "top", "hot", "locks", "sizes", "check", "debug"}},
     {"Add and remove nodes, and move data", {"node", "moves", "rebalance", "partition"}},
     {"Back up and recover", {"backup", "standby", "undo", "checkpoint", "restore", "recover"}},
     {"Learn about Cairn", {"demo", "sim", "bench", "version", "help"}},

@@ -82,6 +82,8 @@ int local_main(int argc, char **argv);
 void local_help(void);
 int status_main(int argc, char **argv);
 void status_help(void);
+int why_main(int argc, char **argv);
+void why_help(void);
 int hot_main(int argc, char **argv);
 void hot_help(void);
 int node_main(int argc, char **argv);

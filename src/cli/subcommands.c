@@ -10,6 +10,10 @@
 #define NOT_OF_ANY_TABLE "all but yes force on parts as"
 
 const struct cli_subcommand cli_subcommands[] = {
+    {"why slower", "[--since TIME]", "lists the statements that have become slower, and whether their plans changed",
+     "since database"},
+    {"why changed", "[NAME] [--since TIME]", "says who has changed a table, a role or a right", "since database"},
+    {"why failed", "[--since TIME]", "lists the requests and jobs that have failed or timed out", "since database"},
     {"alerts history", "", "lists the latest alerts, also those that have resolved", ""},
     {"alerts silence", "NAME [--for TIME] [--node ID]", "silences an alert for a while", "for node"},
     {"alerts webhook", "URL|none", "sends each alert to this address, in Alertmanager's format", ""},

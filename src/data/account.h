@@ -13,6 +13,7 @@
 #include "data/access/project.h"
 #include "data/data.h"
 
+struct record_question;
 struct stored_objects;
 
 struct account {
@@ -32,6 +33,9 @@ struct account_host {
                               struct error *err);
     /* Answers a question of sql/session/commands/compaction.h for this shard's stores. */
     void (*compact)(void *ctx, struct bytes question, struct buf *answer);
+    /* recorder_answer */
+    enum status (*read_record)(void *ctx, const struct record_question *question, struct buf *out, bool *out_is_cut,
+                               struct error *err);
     void *ctx;
 };
 

@@ -10,9 +10,9 @@
 #include "data/data.h"
 
 /* Valid until the fiber blocks. */
-static inline const char *data_audited_user(struct data_session *s)
+static inline struct audit_user data_audited_user(struct data_session *s)
 {
-    return access_audited_name(data_access(data_of(s)), data_principal(s));
+    return (struct audit_user){access_audited_name(data_access(data_of(s)), data_principal(s)), data_project(data_of(s))};
 }
 
 #endif

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/backends.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -9,6 +10,7 @@
 #include "data/access/access.h"
 #include "data/data_internal.h"
 #include "data/projects.h"
+#include "data/recent_runs.h"
 #include "data/shares.h"
 #include "data/txn/waits.h"
 
@@ -110,8 +112,17 @@ struct counted_kind *backends_add_kind(struct backends *all, uint64_t key, enum 
 {
     struct counted_kind *kind = request_kinds_add(&all->kinds, key, access_name(all->data->access, principal), text);
     kind->protocol = protocol;
-    kind->query_id = hash64(text, protocol) | 1;
+    kind->query_id = backends_query_id(protocol, text);
     return kind;
+}
+
+uint64_t backends_query_id(enum protocol protocol, struct bytes text) { return hash64(text, protocol) | 1; }
+
+void backends_count(struct backends *all, struct counted_kind *kind, const char *error_code, uint64_t took_ns)
+{
+    struct recent_runs *runs = recent_runs_of(&all->kinds, kind, all->data->env, 0, error_code, NULL);
+    if (runs != NULL) run_times_count(&runs->times, true, took_ns);
+    if (error_code == NULL) counted_kind_count(kind, true, took_ns);
 }
 
 /* ---- requests ---- */
@@ -175,12 +186,27 @@ void backend_request_release(struct backend_request *request)
     backend_request_use(request, NULL, NULL, 0);
 }
 
+static void count(const struct backend_request *request, const char *error_code)
+{
+    if (request->all == NULL || request->kind == NULL) return;
+    uint64_t took_ns = env_now_ns(request->all->data->env) - request->began_ns;
+    backends_count(request->all, request->kind, error_code, took_ns - MIN(request->waited_ns, took_ns));
+}
+
+void backend_request_fail(const struct backend_request *request, const char *format, ...)
+{
+    char code[sizeof((struct recent_runs *)0)->code];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(code, sizeof code, format, arguments);
+    va_end(arguments);
+    count(request, code);
+}
+
 void backend_request_end(struct backend_request *request, bool counts)
 {
     if (request->all == NULL) return;
-    if (counts && request->kind != NULL)
-        counted_kind_count(request->kind, true,
-                           env_now_ns(request->all->data->env) - request->began_ns - request->waited_ns);
+    if (counts) count(request, NULL);
     counted_kind_hold(&request->kind, NULL);
     link_remove(&request->link);
     request->all = NULL;

@@ -92,6 +92,9 @@ void backend_request_describe(struct backend_request *request, enum protocol pro
 void backend_request_use(struct backend_request *request, struct data_session *first, struct data_session *second,
                          unsigned use);
 void backend_request_release(struct backend_request *request); /* before the sessions are closed or lent to another */
+/* Notes its error's code for the record, before its end. The code must hold no text of the client's. */
+void backend_request_fail(const struct backend_request *request, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 /* As for SQL, only a request that has succeeded is to be counted. Fine if it is zeroed, or has ended already. */
 void backend_request_end(struct backend_request *request, bool counts);
 
@@ -99,6 +102,7 @@ void backend_request_end(struct backend_request *request, bool counts);
 struct counted_kind *backends_use_kind(struct backends *all, uint64_t key);
 struct counted_kind *backends_add_kind(struct backends *all, uint64_t key, enum protocol protocol,
                                        struct principal principal, struct bytes text);
+void backends_count(struct backends *all, struct counted_kind *kind, const char *error_code, uint64_t took_ns); /* NULL: success */
 
 /* As data_submit, for a request of the backend, which may be NULL. An MSET can't be cancelled while it shares a commit. */
 void data_submit_for(struct data *d, struct request *r, struct backend *backend, unsigned use);
@@ -110,6 +114,7 @@ void backends_each_session(struct data *data,
                            void (*each)(void *ctx, uint32_t process_id, const struct data_session *session), void *ctx);
 enum signal_outcome backends_signal(struct data *data, uint32_t process_id, bool terminate);
 struct request_kinds *backends_kinds(struct data *data);
+uint64_t backends_query_id(enum protocol protocol, struct bytes text);
 int64_t backends_unix_us(struct data *data, uint64_t ns); /* a view's time by the wall clock */
 
 /* ---- for data.c ---- */

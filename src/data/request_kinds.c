@@ -5,11 +5,13 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "data/recent_runs.h"
 
 void request_kinds_init(struct request_kinds *kinds)
 {
     *kinds = (struct request_kinds){0};
     list_init(&kinds->by_use);
+    list_init(&kinds->recent);
 }
 
 void counted_kind_hold(struct counted_kind **holder, struct counted_kind *kind)
@@ -17,9 +19,7 @@ void counted_kind_hold(struct counted_kind **holder, struct counted_kind *kind)
     struct counted_kind *former = *holder;
     if (kind != NULL) kind->references++;
     *holder = kind;
-    if (former == NULL || --former->references != 0) return;
-    buf_deinit(&former->plan);
-    mem_free(former);
+    if (former != NULL && --former->references == 0) mem_free(former);
 }
 
 static void remove_oldest(struct request_kinds *kinds)
@@ -31,6 +31,7 @@ static void remove_oldest(struct request_kinds *kinds)
 
 void request_kinds_deinit(struct request_kinds *kinds)
 {
+    recent_runs_drain(kinds, 0, 0, NULL);
     while (kinds->by_key.count != 0) remove_oldest(kinds);
     map_deinit(&kinds->by_key);
 }
@@ -69,7 +70,6 @@ struct counted_kind *request_kinds_add(struct request_kinds *kinds, uint64_t key
 void counted_kind_count(struct counted_kind *kind, bool is_call, uint64_t took_ns)
 {
     double took_ms = (double)took_ns * 1e-6;
-    run_times_count(&kind->recent, is_call, took_ns);
     kind->total_ns += took_ns;
     kind->max_ns = MAX(kind->max_ns, took_ns);
     kind->squares_ms += took_ms * took_ms;

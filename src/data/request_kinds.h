@@ -11,9 +11,10 @@
 #include "base/latency.h"
 #include "base/list.h"
 #include "base/map.h"
-#include "base/run_times.h"
 
-enum { REQUEST_KINDS_MAX = 2000, SAMPLED_PLANS_BYTES_MAX = 1 << 20 };
+enum { REQUEST_KINDS_MAX = 2000 };
+
+struct recent_runs;
 
 struct counted_kind {
     struct link in_by_use;
@@ -24,17 +25,23 @@ struct counted_kind {
     char user[64];     /* empty: none */
     uint64_t calls, rows, total_ns, min_ns, max_ns;
     double squares_ms; /* the sum of the squares of the times */
-    /* The console's history takes these two away every few seconds. */
-    struct run_times recent;
-    struct buf plan;
-    uint64_t next_plan_ns; /* when a plan is to be sampled again */
+
+    /* For the record. */
+    struct recent_runs *recent;
+    struct sampled_plan {
+        uint64_t id, again_ns;
+    } plans[4];
+    uint64_t next_timing_ns;
+    bool wants_timing; /* a run was slow, so the next is timed */
+
     char text[];
 };
 
 struct request_kinds {
     struct map by_key;
-    struct list by_use;     /* the least recently used first */
-    size_t plan_bytes_left; /* for sampled plans; whoever takes them away renews it */
+    struct list by_use; /* the least recently used first */
+    struct list recent; /* struct recent_runs */
+    size_t recent_count, recent_plan_bytes;
 };
 
 void request_kinds_init(struct request_kinds *kinds);

@@ -13,6 +13,7 @@
 #include "data/data_internal.h"
 #include "env/descriptors.h"
 #include "env/fiber_away.h"
+#include "env/fiber_work.h"
 #include "store/disk_space.h"
 
 enum { PACKED_BYTES_MAX = 1 << 20 }; /* a larger block is not compressed */
@@ -121,6 +122,7 @@ static enum status charge(const struct spill_file *file, struct file_job *job)
 {
     struct spill_allowance *allowance = file->allowance;
     struct data *d = job->place.data;
+    fiber_work()->spilled_bytes += job->size;
     if (allowance != NULL) allowance->bytes += job->size;
     enum status st = d != NULL ? account_add_spill(d, job->size, frees_space(job->place), job->err) : ST_OK;
     if (d != NULL) job->left_to_others = room_for_others(d);

@@ -262,6 +262,13 @@ void fiber_times_describe(const struct fiber_times *times, struct buf *out)
         buf_printf(out, " %s_ms=%llu", time_kind_name(kind), (unsigned long long)(times->ns[kind] / NS_PER_MS));
 }
 
+struct fiber_work *fiber_work(void)
+{
+    static _Thread_local struct fiber_work of_thread;
+    struct fiber *f = fiber_current();
+    return f != NULL ? &f->work : &of_thread;
+}
+
 uint64_t fiber_wait_begin(void)
 {
     const struct fiber *f = fiber_current();

@@ -6,6 +6,7 @@
 #include "env/coroutine.h"
 #include "env/fiber_share.h"
 #include "env/fiber_times.h"
+#include "env/fiber_work.h"
 
 struct fiber_pool {
     struct env_loop *loop;
@@ -40,6 +41,7 @@ struct fiber {
     const char *label;
     uint64_t resumed_ns, suspended_ns;
     struct fiber_times times; /* until resumed_ns */
+    struct fiber_work work;
     bool mapped;              /* its stack has a guard page; otherwise it comes from the heap */
     size_t deep_bytes;        /* that it may use beyond FIBER_STACK_BYTES: see fiber_stack.h */
     struct env_worker *away;  /* it runs there, or waits to. The loop clears this */

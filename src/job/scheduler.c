@@ -9,6 +9,7 @@
 
 #include "base/mutation.h"
 #include "blob/files/tree.h"
+#include "data/record/events.h"
 #include "job/standing/standing.h"
 #include "job/topology/stored.h"
 
@@ -372,7 +373,12 @@ static enum status fail_body(struct job_store *s, void *ctx)
 enum status task_fail(struct job_store *s, const struct attempt *attempt)
 {
     ASSERT(attempt->outcome != ATTEMPT_SUCCEEDED);
-    return job_transact(s, fail_body, &(struct ending){.attempt = attempt});
+    enum status st = job_transact(s, fail_body, &(struct ending){.attempt = attempt});
+    char name[32], reason[64];
+    snprintf(name, sizeof name, "job %" PRIu64, attempt->task.job);
+    snprintf(reason, sizeof reason, "an attempt of a %s task failed", job_stage_name(attempt->task.stage));
+    if (st == ST_OK) record_failed_job(data_project(data_of(s->client.session)), NULL, NULL, name, NULL, reason);
+    return st;
 }
 
 struct repetition {

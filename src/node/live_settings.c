@@ -313,7 +313,7 @@ enum status live_settings_store(struct data_session *session, const char *name, 
     st = data_set_setting(session, key, text, err);
     struct audit audit;
     const char *user = access_audited_name(data_access(data_of(session)), data_principal(session));
-    if (audit_begin(&audit, "setting", user, st)) {
+    if (audit_begin(&audit, "setting", (struct audit_user){user}, st)) {
         json_put_text(&audit.json, "name", row->name);
         json_put_text(&audit.json, "value", value != NULL ? text : NULL);
         audit_end(&audit);

@@ -10,12 +10,12 @@
 #include "cql/value/cql_sql.h"
 #include "node/alert/alert.h"
 #include "node/anti_entropy.h"
-#include "node/console/console.h"
 #include "node/init.h"
 #include "node/job_hooks.h"
 #include "node/memory/node_memory.h"
 #include "node/migrate/migrate.h"
 #include "node/node_internal.h"
+#include "node/record/recorder.h"
 #include "node/recover/checkpoint.h"
 #include "replica/shared/shared_reads.h"
 #include "router/admin/repartition.h"
@@ -50,6 +50,7 @@ void node_options_default(struct node_options *o)
         .kafka_session_ns = 45 * NS_PER_S,
         .clients_max = 10000,
         .column_files_bytes = UINT64_C(32) << 30,
+        .record_bytes = 256 << 20,
         .client_bytes_max = 512 << 20,
         .value_bytes_max = 16 << 20,
         .request_timeout_ns = 5 * NS_PER_S,
@@ -363,7 +364,7 @@ void node_begin_writing(struct node *n)
     struct error half = {0};
     if (checkpoint_clean(n->env, n->dir, &half) != ST_OK)
         diag(DIAG_WARN, "checkpoint.half_left dir=\"%s\" why=\"%s\"", n->dir, half.text);
-    if (n->options.alerts) console_start_history(&n->shards[0]);
+    if (n->options.alerts) recorder_start(&n->shards[0]);
     if (n->options.writes_directory != NULL) n->options.writes_directory(n->options.ctx);
 }
 

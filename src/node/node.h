@@ -76,10 +76,11 @@ struct node_options {
     struct tls_context *tls; /* NULL: the port is not encrypted */
     const struct external_logins *logins; /* by certificates and tokens; NULL: none */
     const char *cluster_key;              /* shown to peers until the catalog has one; NULL: none */
-    bool alerts;                          /* are watched for; off in the simulator, whose runs they would disturb */
+    bool alerts;                          /* are watched for, and the record is kept; the simulator has neither */
     bool always_locked;                   /* access_options.always_locked */
     uint64_t column_cache_bytes;          /* 0: as cache_bytes */
     uint64_t column_files_bytes;
+    uint64_t record_bytes; /* on disk; 0: nothing is recorded */
     bool is_given
         [NODE_SETTINGS_MAX]; /* by setting_index: a flag, variable or file names it, so it wins over the cluster's */
     struct host_limits limits;

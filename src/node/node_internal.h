@@ -152,7 +152,7 @@ struct node {
     struct anti_entropy *anti_entropy;       /* likewise */
     bool jobs_failing;                       /* likewise */
     struct alerts *alerts;                   /* likewise; NULL while they are not watched for */
-    struct console_history *console_history; /* likewise; NULL while none is kept */
+    struct recorder *recorder;               /* likewise; NULL while no record is kept */
     struct upgrade upgrade;                  /* likewise */
     struct migration *migration;             /* likewise; NULL unless the node has started with old data */
     struct peers *peers;                     /* likewise */

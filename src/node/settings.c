@@ -211,6 +211,8 @@ static const struct setting rows[] = {
      NODE(default_retention_ns), 0, 31 * 24 * (3600 * NS_PER_S)},
     {"hold-limit", NULL, "SIZE", NULL, "changes that are kept for a replication slot or another reader that is behind",
      SETTING_SIZE, true, NODE(hold_limit_bytes), MIB, 16384 * GIB},
+    {"record-size", NULL, "SIZE", NULL, "of the disk, for the record that 'cairn why' reads; 0: none is kept",
+     SETTING_SIZE, false, NODE(record_bytes), 0, 16 * GIB},
     {"log-max", NULL, "SIZE", NULL, "size of the log above which its oldest files are reclaimed, per store",
      SETTING_SIZE, false, NODE(limits.log.bytes_max), 64 * MIB, 1024 * GIB},
     {"log-segment", NULL, "SIZE", NULL, "size of one log file", SETTING_SIZE, false, NODE(limits.log.segment_bytes),

@@ -58,6 +58,8 @@ FUNCTIONS_OF_CLUSTER = {"all_sessions", "all_statements", "all_locks", "all_slot
 BOTH_NAMES = "'same', 'same'"
 OWN_CALLS = {
     **dict.fromkeys(["shares", "advise_placement", "registered_buckets", "collections", "topics", "check_grants"], ""),
+    **dict.fromkeys(["why", "slower", "who_changed", "failures", "recorded_statements", "recorded_plans",
+                     "recorded_waits", "recorded_events"], ""),
     **dict.fromkeys(["documents", "check_collection", "collection_size"], BOTH_NAMES),
     **dict.fromkeys(["state_rows", "late_rows", "rejected_rows", "set_aside_rows"], "'tally'"),
     **dict.fromkeys(["get_key", "get_key_bytes", "delete_key"], "'default', 'same'"),

@@ -27,6 +27,7 @@ COMMANDS = [
     ("node drain 3 --force --no-wait", "being drained"), ("node undrain 3", "undrained"),
     ("rebalance --explain", "share held"), ("recover --explain", ""), ("recover --log", "No majority"),
     ("alerts", ""), ("alerts silence HotKey", ""), ("locks", ""), ("top", "STATEMENT"),
+    ("why", ""), ("why changed root", "root"),
     ("debug bundle", "Wrote"),
     ("settings set hold-limit 1GiB", "1GiB"), ("settings", "1GiB"), ("upgrade hold", "held"), ("upgrade finish", ""),
     ("user whoami", "root"), ("user list", "admin on cluster"), ("query SET k v", "OK"),

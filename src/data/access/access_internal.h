@@ -3,6 +3,7 @@
 #ifndef CAIRN_DATA_ACCESS_ACCESS_INTERNAL_H
 #define CAIRN_DATA_ACCESS_ACCESS_INTERNAL_H
 
+#include "base/audit.h"
 #include "base/map.h"
 #include "data/access/external.h"
 #include "data/access/project.h"
@@ -52,7 +53,7 @@ enum status access_encode_policy(const struct policy *policy, struct buf *out, s
 enum status access_edit(struct access *access, enum status (*edit)(struct policy *policy, void *ctx, struct error *err),
                         void *ctx, struct error *err);
 /* `by` is NULL if the user is not known. */
-void access_log_changes(const char *by, enum status outcome, const struct policy_change *changes, size_t count);
+void access_log_changes(struct audit_user by, enum status outcome, const struct policy_change *changes, size_t count);
 
 /* login.c */
 void access_forget_passwords(struct access *access);

@@ -284,7 +284,7 @@ void password_expiry_put_json(struct password_expiry expiry, struct json *j)
     if (expiry.is_set) json_put_u64(j, "valid_until_ms", unix_ms > 0 ? (uint64_t)unix_ms : 0);
 }
 
-static void audit_change(const char *by, enum status outcome, const struct policy_change *change)
+static void audit_change(struct audit_user by, enum status outcome, const struct policy_change *change)
 {
     struct audit audit;
     struct json *j = &audit.json;
@@ -313,14 +313,14 @@ static bool is_audited(const struct policy_change *change)
     return change->object.type != ON_RELATION || change->object.id != 0;
 }
 
-void access_log_changes(const char *by, enum status outcome, const struct policy_change *changes, size_t count)
+void access_log_changes(struct audit_user by, enum status outcome, const struct policy_change *changes, size_t count)
 {
     for (size_t i = 0; i < count; i++)
         if (is_audited(&changes[i])) audit_change(by, outcome, &changes[i]);
     for (size_t i = 0; outcome == ST_OK && i < count; i++)
         if (i == 0 || changes[i].verb != changes[i - 1].verb || changes[i].role != changes[i - 1].role)
             diag(DIAG_INFO, "access.changed change=%s role=%s by=%s", verbs[changes[i].verb], changes[i].role,
-                 by != NULL ? by : "(anybody)");
+                 by.name != NULL ? by.name : "(anybody)");
 }
 
 enum status access_change(struct access *access, struct principal principal, const struct policy_change *changes,
@@ -340,7 +340,7 @@ enum status access_change(struct access *access, struct principal principal, con
     if (st == ST_OK) st = access_check_mentions(access, changes, count, err);
     if (st == ST_OK)
         st = access_edit(access, apply_user_changes, &(struct user_changes){access, principal, changes, count}, err);
-    access_log_changes(is_known ? (const char *)by.p : NULL, st, changes, count);
+    access_log_changes((struct audit_user){is_known ? (const char *)by.p : NULL, access->project}, st, changes, count);
     buf_deinit(&by);
     return st;
 }

@@ -127,7 +127,7 @@ enum status access_draft_add(struct data_session *s, enum draft_kind kind, const
 {
     struct access *shared = s->data->access;
     size_t mark = access_draft_mark(s);
-    if (count == 0 || (kind == DRAFT_AUDIT && !audit_is_on())) return ST_OK;
+    if (count == 0 || (kind == DRAFT_AUDIT && !audit_is_wanted())) return ST_OK;
     if (mark + count > DRAFTED_MAX)
         return error_set(err, ST_TOO_LARGE, "a transaction can change at most %d grants", DRAFTED_MAX);
     if (s->draft == NULL) s->draft = mem_zalloc(sizeof *s->draft);
@@ -138,7 +138,7 @@ enum status access_draft_add(struct data_session *s, enum draft_kind kind, const
     if (st == ST_OK) st = access_check_mentions(shared, changes, count, err);
     if (st == ST_OK) st = reserve_ids(s, mark, err);
     if (st != ST_OK) {
-        if (kind == DRAFT_CHANGE) access_log_changes(access_audited_name(shared, s->principal), st, changes, count);
+        if (kind == DRAFT_CHANGE) access_log_changes((struct audit_user){access_audited_name(shared, s->principal), shared->project}, st, changes, count);
         access_draft_roll_back(s, mark);
         if (s->draft != NULL) forget_view(s->draft);
         return st;
@@ -229,6 +229,6 @@ enum status access_draft_apply(struct data_session *s, struct error *err)
         return st != ST_OK || refusal.status == ST_OK ? st : error_set(err, ST_CONFLICT, "%s", refusal.text);
     }
     enum status st = access_draft_changes_policy(s) ? access_edit(access, apply_items, &s->draft->items, err) : ST_OK;
-    drafted_audit(&s->draft->items, st);
+    drafted_audit(&s->draft->items, data_project(s->data), st);
     return st;
 }

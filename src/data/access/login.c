@@ -62,7 +62,7 @@ static void audit_login(const char *event, const struct login *login, const char
                         uint64_t more_like_it)
 {
     struct audit audit;
-    if (!audit_begin(&audit, event, user, ST_OK)) return;
+    if (!audit_is_on() || !audit_begin(&audit, event, (struct audit_user){user}, ST_OK)) return;
     json_put_text(&audit.json, "protocol", login->protocol);
     json_put_text(&audit.json, "client", login->peer);
     if (method != NULL) json_put_text(&audit.json, "method", method);

@@ -135,7 +135,7 @@ void project_await_nodes(struct data *d)
 
 void project_audit(const char *user, enum status outcome, const char *action, const char *name)
 {
-    audit_object(user, outcome, action, "project", name);
+    audit_object((struct audit_user){user}, outcome, action, "project", name);
     if (outcome == ST_OK)
         diag(DIAG_INFO, "project.changed change=%s project=%s by=%s", action, name, user != NULL ? user : "(no login)");
 }

@@ -83,7 +83,7 @@ static void record(const struct visit_edit *edit, const char *event, enum status
 {
     struct audit audit;
     char login[FULL_ROLE_NAME_MAX + 1];
-    if (!audit_begin(&audit, event, edit->visitor[0] != 0 ? edit->visitor : NULL, outcome)) return;
+    if (!audit_begin(&audit, event, (struct audit_user){edit->visitor[0] != 0 ? edit->visitor : NULL}, outcome)) return;
     snprintf(login, sizeof login, "%s%c%s", edit->visit.login.role, PROJECT_MARK, edit->project);
     json_put_text(&audit.json, "project", edit->project);
     json_put_text(&audit.json, "login", login);

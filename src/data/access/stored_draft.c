@@ -35,12 +35,12 @@ enum status drafted_apply(const struct buf *items, struct policy *policy, struct
     return st;
 }
 
-void drafted_audit(const struct buf *items, enum status outcome)
+void drafted_audit(const struct buf *items, uint32_t project, enum status outcome)
 {
     for (size_t i = 0; i < BUF_COUNT(*items, struct drafted); i++) {
         const struct drafted *item = &BUF_ITEMS(*items, struct drafted)[i];
         if (item->kind != DRAFT_UPKEEP)
-            access_log_changes(item->by, item->kind == DRAFT_AUDIT ? ST_OK : outcome, &item->change, 1);
+            access_log_changes((struct audit_user){item->by, project}, item->kind == DRAFT_AUDIT ? ST_OK : outcome, &item->change, 1);
     }
 }
 
@@ -142,7 +142,7 @@ static enum status end(struct access *access, struct ending *ending, struct erro
         return ST_OK;
     }
     if (st == ST_OK || st == ST_OUTCOME_UNKNOWN)
-        drafted_audit(&ending->draft.items, ending->refuses ? out_refusal->status : st);
+        drafted_audit(&ending->draft.items, access->project, ending->refuses ? out_refusal->status : st);
     if (st == ST_OK && ending->refuses) diag(DIAG_WARN, "access.draft_refused why=\"%s\"", out_refusal->text);
     return st;
 }

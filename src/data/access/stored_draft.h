@@ -23,7 +23,7 @@ struct drafted {
 
 /* `items` is of struct drafted. Errors are those of policy_apply. */
 enum status drafted_apply(const struct buf *items, struct policy *policy, struct error *err);
-void drafted_audit(const struct buf *items, enum status outcome);
+void drafted_audit(const struct buf *items, uint32_t project, enum status outcome);
 
 struct stored_draft {
     uint64_t origin;

@@ -6,10 +6,12 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/clock.h"
+#include "data/record/events.h"
 #include "data/shares.h"
 #include "data/sweeper.h"
 #include "data/txn/advisory.h"
 #include "job/schedule/schedule_internal.h"
+#include "sql/session/activity/recorded_run.h"
 #include "sql/session/locks/guard_lock.h"
 
 #define LOCK_LOST "its node was lost, or cut off from the others. What it had committed by then stays"
@@ -26,7 +28,7 @@ struct execution {
     struct arena arena;
     int64_t id;
     bool has_failed;
-    const char *database, *user, *command;
+    const char *name, *database, *user, *command;
 };
 
 void scheduled_run_interrupt(struct scheduled_run *run, const char *why)
@@ -149,11 +151,12 @@ static bool record_start(struct execution *e, struct sql_error *err)
         "UPDATE cron.job_state s SET due_ms = %" PRId64 ", runid = nextval('cron.runid_seq') FROM cron.job j "
         "WHERE s.jobid = %" PRId64 " AND s.due_ms = %" PRId64
         " AND s.runid IS NULL AND j.jobid = s.jobid AND j.active AND j.schedule = s.schedule "
-        "AND " LAUNCHES_JOBS " RETURNING s.runid, j.database, j.username, j.command",
+        "AND " LAUNCHES_JOBS " RETURNING s.runid, concat_ws(' ', 'schedule', j.jobid, j.jobname) AS name, j.database, j.username, j.command",
         MUTATION("scheduled_run_counts_when_it_ends") ? run->last_due_ms : run->due_ms, run->job, run->last_due_ms);
     bool ok = job_session_begin(e->tables, err) && query(e, claim, &claimed, err);
     if (!ok || claimed.count == 0) return end_transaction(e, ok, err);
     int64_t id = tables_number(claimed.items[0], "runid");
+    e->name = tables_text(claimed.items[0], "name", arena);
     e->database = tables_text(claimed.items[0], "database", arena);
     e->user = tables_text(claimed.items[0], "username", arena);
     e->command = tables_text(claimed.items[0], "command", arena);
@@ -201,6 +204,9 @@ static bool run_and_record(struct execution *e, struct sql_error *err)
     bool has_succeeded = run_command(e, err);
     const char *message = has_succeeded ? run->tag : message_of(e, err);
     e->has_failed = !has_succeeded;
+    if (e->has_failed)
+        record_failed_job(data_project(e->data), e->user, e->database, e->name, err->sqlstate,
+                          run->interruption != NULL ? run->interruption : recorded_reason(err));
     sql_session_free(run->session);
     run->session = NULL;
     share_leave_job(e->data); /* no limit may keep the end from being recorded */

@@ -3,6 +3,7 @@
  *
  * While all leases are long, the loop sends nothing. It reads the tasks again when their leader tells of a change, when a holder is
  * down or unfit, or before a lease runs out. The failure detector may err, which is harmless (invariant 1). */
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/buf_array.h"
@@ -11,6 +12,7 @@
 #include "data/bulk/transfer.h"
 #include "data/changes/wakeup.h"
 #include "data/read_only.h"
+#include "data/record/events.h"
 #include "data/shares.h"
 #include "job/polling.h"
 #include "job/scheduler.h"
@@ -20,6 +22,7 @@
 #include "router/gate/gate_nodes.h"
 #include "sql/catalog/databases/dropped_databases.h"
 #include "sql/catalog/txn/txn.h"
+#include "sql/session/activity/recorded_run.h"
 
 #define POLL_NS        (250 * NS_PER_MS)
 #define RENEW_NS       NS_PER_S /* also how soon the work learns that its job has ended */
@@ -82,6 +85,12 @@ static void show_error(struct held_job *job, const struct sql_error *err)
     snprintf(text, sizeof text, "%.250s%s%.140s", err->message, err->context[0] != 0 ? "; in " : "", err->context);
     if (strcmp(text, job->error) == 0) return;
     standing_log(&job->run, text, err->hint);
+    const struct standing_task *task = &job->run.task;
+    char name[64];
+    snprintf(name, sizeof name, "job %" PRIu64 " (%s)", task->job, job_kind_name(task->kind));
+    if (task->kind != JOB_SCHEDULES) /* each of their runs is recorded by itself */
+        record_failed_job(data_project(job->run.options->data), NULL, task->database, name, err->sqlstate,
+                          recorded_reason(err));
     memcpy(job->error, text, sizeof text);
     job->has_long_lease = false;
 }

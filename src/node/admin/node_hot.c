@@ -142,7 +142,7 @@ static void put_rates(struct json *j, const struct load_counts *c)
 }
 
 /* A plain hash would confirm a guess of the key. This one is the same on all nodes too, so their rates can be added up. */
-static uint64_t disguise_hash(const struct shard *s, uint64_t hash)
+uint64_t disguise_hash(const struct shard *s, uint64_t hash)
 {
     uint8_t digest[SCRAM_KEY_BYTES];
     secret_hmac(bytes_str(access_policy(s->access)->cluster_key), bytes_of(&hash, sizeof hash), digest);

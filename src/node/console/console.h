@@ -11,6 +11,5 @@
 /* /console/…, /api/console/…, and "/" if a browser asks for a page. */
 bool console_is_route(const struct http_head *head);
 void console_serve(struct shard *s, struct http_transfer *t, const char *peer);
-void console_start_history(struct shard *s); /* on shard 0; it is kept until the node stops */
 
 #endif

@@ -39,7 +39,7 @@ enum status console_topics(struct console_request *r);
 struct history_page {
     bool of_statements;
     uint64_t after_ms;          /* of the samples */
-    uint64_t span_ms, query_id; /* of the statements; see struct statement_choice */
+    uint64_t span_ms, query_id; /* of the statements. The id 0 gives all, each as one period */
     bool of_all_users;
     char user[ROLE_NAME_MAX + 1];
 };

@@ -7,6 +7,7 @@
 #include "job/sizes.h"
 #include "node/memory/node_memory.h"
 #include "node/node_internal.h"
+#include "node/record/recorder.h"
 #include "node/shard_compact.h"
 #include "replica/host/table_size.h"
 
@@ -69,7 +70,7 @@ static void measure_projects(void *shard)
 void shard_open_accounts(struct shard *s)
 {
     accounts_open(s->data, s->index != 0 ? s->node->shards[0].data : NULL,
-                  (struct account_host){measure_disks, measure_projects, sizes_list, shard_compact, s});
+                  (struct account_host){measure_disks, measure_projects, sizes_list, shard_compact, recorder_answer, s});
 }
 
 /* ---- places ---- */

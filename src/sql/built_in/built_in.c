@@ -51,6 +51,7 @@ extern const struct function id_functions[], event_trigger_functions[], system_u
 extern const struct function oversight_functions[], verifier_functions[], cursor_row_functions[],
     token_type_functions[];
 extern const struct function routing_functions[];
+extern const struct function record_functions[];
 extern const struct function job_functions[];          /* of sql/schedule */
 extern const struct function search_query_functions[]; /* of sql/procedure */
 extern const struct function ctid_functions[];         /* of sql/plan */
@@ -159,6 +160,7 @@ static const struct function *tables[] = {
     tsquery_rewrite_functions,
     search_query_functions,
     ctid_functions,
+    record_functions,
 };
 
 static const struct extension extensions[] = {

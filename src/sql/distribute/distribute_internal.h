@@ -94,6 +94,7 @@ struct query_service {
     uint16_t shard_count;
     uint64_t version; /* plan_bytes_version */
     struct map tasks, listeners, teams;
+    struct map readings; /* of the record, by their request's query_id */
     struct team_offer team_offers[TEAM_WORKS];
     struct env_worker *worker; /* on which the stages compute */
     void (*respond)(struct sql_engine *engine, struct bytes question, struct buf *answer); /* to a survey */
@@ -112,6 +113,7 @@ void service_answer_error(struct query_service *service, const struct message *r
 void service_listen(struct query_service *service, struct listener *listener);
 void service_stop_listening(struct query_service *service, const struct listener *listener);
 void survey_deliver(struct query_service *service, const struct message *request);
+void record_survey_deliver(struct query_service *service, const struct message *request);
 void team_deliver(struct query_service *service, const struct message *message);
 /* Fills the error from a MESSAGE_FAILED. */
 void failure_of(const struct message *message, struct sql_error *out);

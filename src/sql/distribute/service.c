@@ -13,6 +13,7 @@
 #include "router/gate/gate.h"
 #include "sql/catalog/txn/project_scope.h"
 #include "sql/distribute/distribute_internal.h"
+#include "sql/distribute/record_survey.h"
 
 struct query_service *query_service_new(struct sql_engine *engine, struct data *data, struct mesh *mesh,
                                         uint16_t shard_count)
@@ -159,6 +160,8 @@ void query_service_deliver(struct query_service *service, const struct mesh_fram
         put_u64(offer, service->version);
         put_u16(offer + 8, service->shard_count);
         service_answer(service, &message, MESSAGE_DONE, bytes_of(offer, sizeof offer));
+    } else if (message.kind == MESSAGE_SURVEY && message.body.n != 0 && message.body.p[0] == RECORD_SURVEY) {
+        record_survey_deliver(service, &message);
     } else if (message.kind == MESSAGE_SURVEY) {
         survey_deliver(service, &message);
     } else if (message.kind >= MESSAGE_TEAM_INVITE) {

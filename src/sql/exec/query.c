@@ -29,6 +29,7 @@ struct query {
     struct column_info *columns;
     size_t column_count;
     struct explain_options explain;
+    struct plan_shape shape; /* zero until it is asked for */
 };
 
 struct query_cursor {
@@ -398,17 +399,53 @@ static void mask_constants(struct bytes expression, struct buf *out)
     }
 }
 
-bool query_sample_plan(struct sql_txn *txn, const struct query *query, struct buf *out, struct sql_error *err)
+struct plan_shape query_shape(struct query *query)
+{
+    if (query->shape.id == 0) query->shape = plan_shape(&query->plan);
+    return query->shape;
+}
+
+void query_describe_reads(const struct query *query, struct buf *out) { plan_describe_reads(&query->plan, out); }
+
+static bool explain_masked(struct sql_txn *txn, const struct query *query, const struct operator_counts *counts,
+                           uint64_t took_ns, struct buf *out, struct sql_error *err)
 {
     struct arena arena = {0};
     struct builder builder;
     builder_init(&builder, &txn->context, &arena, err);
     builder.columns = query->columns;
     builder.column_count = query->column_count;
-    struct explain_options options = {.costs = true, .json = true, .mask = mask_constants};
-    bool ok = plan_explain(&builder, &query->plan, &options, NULL, 0, out);
+    struct explain_options options = {
+        .analyze = counts != NULL, .timing = counts != NULL, .costs = true, .json = true, .mask = mask_constants};
+    bool ok = plan_explain(&builder, &query->plan, &options, counts, took_ns, out);
     arena_deinit(&arena);
     return ok;
+}
+
+bool query_sample_plan(struct sql_txn *txn, const struct query *query, struct buf *out, struct sql_error *err)
+{
+    return explain_masked(txn, query, NULL, 0, out, err);
+}
+
+bool query_begin_timing(struct query_cursor *cursor)
+{
+    const struct query *query = cursor->query;
+    if (query->description.kind == QUERY_EXPLAIN) return false;
+    if (cursor->execution.counts == NULL)
+        cursor->execution.counts = ARENA_ARRAY(&cursor->arena, struct operator_counts, query->plan.operator_count);
+    return true;
+}
+
+bool query_sample_timed_plan(struct query_cursor *cursor, uint64_t took_ns, struct buf *out, uint64_t *out_spilled_bytes,
+                             struct sql_error *err)
+{
+    struct execution *execution = &cursor->execution;
+    if (execution->counts == NULL) return true;
+    execution->evaluator.context.error = err;
+    if (!exec_distribution(execution)->report(execution)) return false;
+    for (size_t i = 0; i < cursor->query->plan.operator_count; i++)
+        *out_spilled_bytes += execution->counts[i].spilled_bytes;
+    return explain_masked(execution_txn(execution), cursor->query, execution->counts, took_ns, out, err);
 }
 
 bool query_next(struct query_cursor *cursor, struct query_batch *out, struct sql_error *err)

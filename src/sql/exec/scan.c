@@ -1,6 +1,7 @@
 /* scan.c - reads a table or an index through storage, and turns its rows into batches.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/data.h"
+#include "env/fiber_work.h"
 #include "scalar/value/array.h"
 #include "sql/catalog/names/collations.h"
 #include "sql/catalog/partitions/partitions.h"
@@ -349,6 +350,7 @@ static bool read_rows(struct scan_state *state, bool *out_ended)
     state->row_count = stretch.row_count;
     *out_ended = stretch.view.segment == NULL && stretch.row_count == 0;
     if (state->counts_progress) progress_count_rows(exec_txn(op), stretch.row_count + segment_rows);
+    fiber_work()->rows_read += stretch.row_count + segment_rows;
     if (op->execution->counts == NULL) return true;
     struct operator_counts *counts = &op->execution->counts[op->plan->number];
     if (op->execution->task != NULL) counts->sent_bytes += data_remote_bytes(data) - before;

@@ -10,6 +10,7 @@
 
 #include "sql/bind/routines/variables.h"
 #include "sql/catalog/objects/routine.h"
+#include "sql/parse/conditions.h"
 
 enum { VARIABLES_MAX = 10000, NO_VARIABLE = -1 };
 
@@ -166,8 +167,5 @@ bool program_parse(const struct routine *routine, const char *name, struct arena
                    struct sql_error *err);
 /* The variable that the first names mean, or NO_VARIABLE. *out_used says how many names that took: 2 with a label. */
 int scope_find(const struct name *scope, const char *const *names, size_t count, size_t *out_used);
-
-const char *condition_sqlstate(const char *name, size_t which); /* a few names have two; NULL past the last */
-bool condition_is_sqlstate(const char *text);
 
 #endif

@@ -254,7 +254,9 @@ static bool run_and_release(struct sql_session *session, struct portal *portal, 
     source->references++; /* EXECUTE gives the portal another statement */
     struct logged_run logged = statement_log_begin(session, portal);
     uint64_t lookups = schema_lookups_made();
+    recorded_run_begin(session, portal);
     bool ok = run_portal(session, portal, execute, err);
+    recorded_run_end(session, ok ? NULL : err);
     if (!ok && portal->statement->literals != NULL) err->position = 0; /* it would be one in the general text */
     lookups = schema_lookups_made() - lookups;
     if (lookups >= LOGGED_LOOKUPS_MIN) diag(DIAG_DEBUG, "sql.many_lookups count=%" PRIu64, lookups);

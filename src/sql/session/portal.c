@@ -391,6 +391,7 @@ static bool next_batch(struct sql_session *session, struct portal *portal, struc
     portal->batch_at = 0;
     bool ok = portal->parks ? parked_portal_next(session, portal, err)
                             : query_next(portal->cursor, &portal->batch, err);
+    if (ok && portal->batch.row_count == 0) ok = recorded_run_end_query(session, portal->cursor, err);
     if (!ok || portal->batch.row_count == 0) parked_portal_end(portal);
     if (!ok) {
         portal->batch.row_count = 0;
@@ -484,7 +485,7 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
     portal->row_buffer = ARENA_ARRAY(&portal->arena, struct value, description->column_count + portal->key_count + 1);
     /* A routine has copied the rows that it wants before it changes a variable, unless they are read as it fetches them. */
     portal->cursor = query_open(session->txn, query, portal->parameters, variables != NULL && !portal->parks);
-    bool sampled = statement_stats_sample_plan(session, query, err);
+    bool sampled = recorded_run_open_query(session, portal, query, err);
     query_unref(query);
     if (portal->first_row_only) query_limit(portal->cursor, 1);
     /* Sync follows an Execute with a limit, and ends the portal. */

@@ -10,6 +10,7 @@
 #include "sql/catalog/roles/privileges.h"
 #include "sql/catalog/settings/sql_settings.h"
 #include "sql/catalog/txn/txn.h"
+#include "sql/session/activity/recorded_run.h"
 #include "sql/session/activity/statement_log.h"
 #include "sql/session/activity/statement_stats.h"
 #include "sql/session/functions/server_functions.h"
@@ -115,6 +116,7 @@ struct portal {
     uint32_t *parameter_types;
     size_t parameter_count;
     uint64_t shape_hash;
+    uint64_t recorded_plan_id;
     bool *binary_results;
     struct variable_source *variables; /* of a statement inside a routine, until it has started; else NULL */
     size_t binary_result_count;
@@ -210,6 +212,7 @@ struct sql_session {
     char last_query[1024]; /* its beginning, for pg_stat_activity */
     uint64_t last_query_id, last_stats_key;
     struct statement_log log;
+    struct recorded_run recorded;
     struct lock_wait_log lock_waits;
     struct buf audited_statements, audited_texts; /* audit_ddl.c */
     char client[64];                              /* HOST:PORT; or empty */

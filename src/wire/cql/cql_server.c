@@ -261,6 +261,7 @@ static void run_job(void *ctx)
         ok = read_request(job, &err) && answer(job, &err);
         if (ok) cql_frame_end(&request->output);
         else cql_frame_error(&request->output, &job->parsed, request->write, &err);
+        if (!ok) backend_request_fail(&request->listed, "%s", err.sqlstate);
         if (job->compression != COMPRESSION_NONE && request->output.n >= COMPRESSED_BYTES_MIN)
             run_on_frame(job, request->output.n, compress_response); /* else it goes as it is */
     }

@@ -893,6 +893,7 @@ bool http_client_has_hung_up(struct http_exchange *x)
 void http_answer(struct http_exchange *x, int status, const char *type, struct bytes body)
 {
     struct http_conn *c = x->conn;
+    if (status >= 400) backend_request_fail(&x->listed, "%d", status);
     backend_request_end(&x->listed, status < 400);
     if (c != NULL) {
         ASSERT(c->state == HANDLING && c->exchange == x);

@@ -122,6 +122,7 @@ void http_transfer_begin(struct http_transfer *t, int status, uint64_t length)
     discard_body(t);
     t->begun = true;
     t->succeeded = status < 400;
+    if (!t->succeeded) backend_request_fail(&t->listed, "%d", status);
     t->keep_alive = t->keep_alive && t->complete && t->failure.status == ST_OK;
     t->unsent = bodyless || strcmp(t->head.method, "HEAD") == 0 ? 0 : length;
     http_date(env_wall_ms(t->env), date);

@@ -213,6 +213,7 @@ static void count_request(struct job *job)
     uint64_t now_ns = env_now_ns(request->server->env);
     timed_request_record(request_label_of(listed, PROTOCOL_KAFKA, handlers[request->message.call].name),
                          now_ns - listed->began_ns - listed->waited_ns, now_ns);
+    if (request->message.error != KAFKA_OK) backend_request_fail(listed, "%d", (int)request->message.error);
     backend_request_end(listed, request->message.error == KAFKA_OK && !job->base.connection->is_dropped);
 }
 

@@ -191,6 +191,8 @@ static void serve(struct connection *base, size_t size)
     else if (!run_elsewhere(server, job, shard)) connection_close(base, CLOSE_ASKED, NULL);
     bool counts = base->stream != NULL && job->is_on_data && doc_ok(&command->context);
     if (counts) listed.waited_ns = command->waited_ns;
+    else if (base->stream != NULL && job->is_on_data)
+        backend_request_fail(&listed, "%s", doc_code_name(command->context.code));
     backend_request_end(&listed, counts);
     if (base->stream != NULL) connection_write(base, buf_view(&job->output)); /* else another shard may have the job */
     if (base->stream != NULL && command->message.repeats) {

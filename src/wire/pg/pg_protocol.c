@@ -3,6 +3,7 @@
 #include "data/txn/release.h"
 #include "scalar/value/charset.h"
 #include "sql/catalog/txn/txn.h"
+#include "sql/session/activity/recorded_run.h"
 #include "sql/session/activity/statement_log.h"
 #include "wire/pg/pg_replication.h"
 
@@ -253,6 +254,7 @@ void pg_handle_message(struct pg_connection *connection, const struct pg_message
     if (connection->skipping) {
         pg_put_error(connection, 'E', "ERROR", &err);
         statement_log_failure(connection->session, &err);
+        recorded_run_note_error(connection->session, &err);
         sql_session_fail(connection->session);
     }
     arena_deinit(&connection->decoded);

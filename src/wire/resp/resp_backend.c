@@ -64,11 +64,25 @@ void resp_backend_open(struct resp_conn *c)
                  env_stream_peer(c->stream));
 }
 
+/* A script chooses the first word of its errors, so only known ones are recorded. */
+static const char *code_of(struct bytes error)
+{
+    static const char *const codes[] = {"WRONGTYPE", "NOPERM", "NOAUTH",   "NOSCRIPT",  "OOM",       "MOVED",   "CROSSSLOT", "BUSY", "UNAVAILABLE", "OVERLOADED", "TIMEOUT", "CONFLICT", "UNMET",
+                                        "TRYAGAIN",  "UNKNOWN", "READONLY", "EXECABORT", "UNBLOCKED", "NOGROUP", "CLUSTERDOWN"};
+    for (size_t i = 0; i < ARRAY_COUNT(codes); i++) {
+        size_t length = strlen(codes[i]);
+        if (error.n > length + 1 && error.p[length + 1] == ' ' && memcmp(error.p + 1, codes[i], length) == 0)
+            return codes[i];
+    }
+    return "ERR";
+}
+
 void resp_backend_count(struct resp_conn *c, const struct command *command, struct bytes reply, uint64_t took_us)
 {
     struct backends *all = c->backend.all;
-    if (all == NULL || (reply.n != 0 && reply.p[0] == '-')) return;
-    share_count_request(c->door->config.data);
+    const char *error_code = reply.n != 0 && reply.p[0] == '-' ? code_of(reply) : NULL;
+    if (all == NULL) return;
+    if (error_code == NULL) share_count_request(c->door->config.data);
     uint64_t key = (uintptr_t)command + c->identity.principal.role_id * UINT64_C(0x9e3779b97f4a7c15);
     struct counted_kind *kind = backends_use_kind(all, key);
     if (kind == NULL) {
@@ -76,7 +90,7 @@ void resp_backend_count(struct resp_conn *c, const struct command *command, stru
         kind = backends_add_kind(all, key, PROTOCOL_REDIS, c->identity.principal,
                                  bytes_str(shown_name(command, name, sizeof name)));
     }
-    counted_kind_count(kind, true, took_us * NS_PER_US);
+    backends_count(all, kind, error_code, took_us * NS_PER_US);
 }
 
 void resp_backend_record_slow(struct resp_conn *c, const struct command *command, uint64_t took_us, uint64_t now_ns)

@@ -32,7 +32,7 @@ enum question {
     ASK_ALL_PROJECTS,     /* with forms of its own: see oversight.c */
     ASK_TO_LEAVE_NAME,    /* with a question of its own form: see database_rename.c */
     ASK_TO_COMPACT,       /* with forms of its own: see commands/compaction.h */
-    /* 64 is taken by system/cairn/cluster_holds.h. */
+    /* 64 is taken by system/cairn/cluster_holds.h, and 65 by distribute/record_survey.h. */
 };
 enum { ANSWER_BYTES_MAX = 8 << 20 }; /* of one shard; further rows are left out */
 

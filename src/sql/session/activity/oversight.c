@@ -115,8 +115,8 @@ void oversight_audit(struct sql_txn *txn, enum status outcome, const char *event
                      const char *field, const char *value)
 {
     struct audit audit;
-    if (!audit_begin(&audit, event, access_audited_name(data_access(data_of(txn->data)), txn->identity.login), outcome))
-        return;
+    struct audit_user user = {access_audited_name(data_access(data_of(txn->data)), txn->identity.login)};
+    if (!audit_begin(&audit, event, user, outcome)) return;
     json_put_text(&audit.json, "project", project);
     json_put_text(&audit.json, field, value);
     audit_end(&audit);

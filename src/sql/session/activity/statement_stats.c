@@ -7,7 +7,6 @@
 #include "data/backends.h"
 #include "scalar/func/support.h"
 #include "sql/catalog/txn/project_scope.h"
-#include "sql/exec/query_sample.h"
 #include "sql/parse/tokens.h"
 #include "sql/session/activity/answers.h"
 #include "sql/session/commands/audit_ddl.h"
@@ -17,10 +16,7 @@ enum {
     READ_BYTES_MAX = 1 << 20,  /* of a statement's text; the rest does not tell kinds apart */
     KIND_BYTES_MAX = 16 << 10, /* the same, without the constants */
     SHOWN_BYTES_MAX = 2048,
-    SAMPLED_QUERY_BYTES_MAX = 1 << 20,
-    SAMPLED_PLAN_BYTES_MAX = 32 << 10,
 };
-#define SAMPLE_EVERY_NS (60 * NS_PER_S)
 
 static struct bytes normalized(struct statement_stats *stats, const struct statement *statement)
 {
@@ -55,7 +51,7 @@ void statement_stats_begin(struct sql_session *session, struct statement *statem
         kind->protocol = PROTOCOL_POSTGRESQL;
         kind->database = database;
     }
-    if (audit_is_on()) audit_ddl_statement(session, kind->text);
+    if (audit_is_wanted()) audit_ddl_statement(session, kind->text);
 }
 
 /* NULL if it was removed while its statement ran. */
@@ -69,39 +65,13 @@ void statement_stats_count(struct sql_session *session, bool is_first_part, uint
     struct counted_kind *kind = last_kind(session);
     if (kind == NULL) return;
     kind->rows += rows;
-    kind->recent.rows += rows;
+    session->recorded.rows = rows;
     counted_kind_count(kind, is_first_part, took_ns);
 }
 
 struct request_kinds *statement_stats_kinds(struct sql_engine *engine)
 {
     return &engine->registry->statement_stats.kinds;
-}
-
-bool statement_stats_sample_plan(struct sql_session *session, const struct query *query, struct sql_error *err)
-{
-    struct request_kinds *kinds = statement_stats_kinds(session->engine);
-    struct counted_kind *kind = kinds->plan_bytes_left != 0 && session->txn->run == &session->txn->bottom
-                                    ? last_kind(session)
-                                    : NULL;
-    /* Only the first runs after each collection look at the clock. */
-    if (kind == NULL || kind->recent.calls != 0 || sql_txn_clock_ns(session->txn) < kind->next_plan_ns ||
-        query_size_bytes(query) > SAMPLED_QUERY_BYTES_MAX)
-        return true;
-    kind->next_plan_ns = sql_txn_clock_ns(session->txn) + SAMPLE_EVERY_NS;
-    struct buf plan = {0};
-    struct sql_error error;
-    bool ok = query_sample_plan(session->txn, query, &plan, &error);
-    kinds->plan_bytes_left -= MIN(kinds->plan_bytes_left, plan.n);
-    kind = last_kind(session);
-    if (ok && kind != NULL && plan.n <= SAMPLED_PLAN_BYTES_MAX) {
-        buf_clear(&kind->plan);
-        buf_put_bytes(&kind->plan, buf_view(&plan));
-    }
-    buf_deinit(&plan);
-    if (ok || strncmp(error.sqlstate, "57", 2) != 0) return true;
-    *err = error;
-    return false;
 }
 
 void statement_stats_deinit(struct statement_stats *stats)

@@ -10,7 +10,6 @@
 #include "data/request_kinds.h"
 #include "scalar/func/func.h"
 
-struct query;
 struct sql_engine;
 struct sql_session;
 struct statement;
@@ -23,9 +22,6 @@ struct statement_stats {
 /* Around each part of a statement's run. Only a part that succeeded is counted. */
 void statement_stats_begin(struct sql_session *session, struct statement *statement);
 void statement_stats_count(struct sql_session *session, bool is_first_part, uint64_t took_ns, uint64_t rows);
-
-/* Keeps the plan of the running statement's kind, once a minute. It may block, and fails only if it is interrupted. */
-bool statement_stats_sample_plan(struct sql_session *session, const struct query *query, struct sql_error *err);
 
 struct request_kinds *statement_stats_kinds(struct sql_engine *engine);
 void statement_stats_deinit(struct statement_stats *stats);

@@ -1,6 +1,10 @@
-/* conditions.c - the names that PL/pgSQL has for SQLSTATEs.
+/* conditions.c - see conditions.h.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "sql/procedure/program.h"
+#include "sql/parse/conditions.h"
+
+#include <string.h>
+
+#include "base/status.h"
 
 static const struct {
     const char *name, *sqlstate;
@@ -233,6 +237,13 @@ const char *condition_sqlstate(const char *name, size_t which)
 {
     for (size_t i = 0; i < ARRAY_COUNT(conditions); i++)
         if (strcmp(conditions[i].name, name) == 0 && which-- == 0) return conditions[i].sqlstate;
+    return NULL;
+}
+
+const char *condition_name(const char *sqlstate)
+{
+    for (size_t i = 0; i < ARRAY_COUNT(conditions); i++)
+        if (strcmp(conditions[i].sqlstate, sqlstate) == 0) return conditions[i].name;
     return NULL;
 }
 
