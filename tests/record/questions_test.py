@@ -33,11 +33,11 @@ def an_index_is_lost():
     rows("CREATE INDEX orders_customer ON orders (customer); ANALYZE orders")
     for _ in range(100):
         rows(LOOKUP)
-    rows("SELECT FROM cairn.recorded_statements()")  # it ends the interval
+    rows("SELECT 1 FROM cairn.recorded_statements()")  # it ends the interval
     since = rows("SELECT clock_timestamp()::text")[0][0]
     rows("DROP INDEX orders_customer", other_node)
     rows("SET cairn.cache_tables = never")
-    wait_until(lambda: [rows(LOOKUP) for _ in range(10)] and rows("SELECT FROM cairn.why() WHERE cause = 'lost index'"),
+    wait_until(lambda: [rows(LOOKUP) for _ in range(10)] and rows("SELECT 1 FROM cairn.why() WHERE cause = 'lost index'"),
                "the lost index is named")
     assert rows(f"SELECT reads_before, reads_now, plan_changed FROM cairn.slower('{since}') WHERE query ~ 'md5'") == [
         ("orders by index orders_customer", "all of orders", True)]
@@ -75,7 +75,7 @@ def requests_and_a_job_fail():
     assert fails(app, "SET LOCAL statement_timeout = 20; SELECT 1, pg_sleep(60)") == "57014"
     rows("CREATE EXTENSION pg_cron")
     rows("SELECT cron.schedule('nightly', '1 seconds', 'SELECT note::date FROM orders WHERE id = 2')")
-    wait_until(lambda: rows("SELECT FROM cairn.failures() WHERE job ~ 'nightly'"), "the job has failed")
+    wait_until(lambda: rows("SELECT 1 FROM cairn.failures() WHERE job ~ 'nightly'"), "the job has failed")
     rows("SELECT cron.unschedule('nightly')")
 
 
@@ -111,7 +111,7 @@ def check_answers(node, blocker):
     assert "nightly" in causes["failing job"]["object"], causes
 
     changes = [(each["usename"], each["detail"]) for each in why(node, shop, "changed", "orders")["changes"]]
-    assert changes[0] == ("app", "grant read on table public.orders to clerk"), changes
+    assert changes[0] == ("app", "grant read on relation public.orders to clerk"), changes
     assert ("app", "DROP INDEX orders_customer") in changes and "CREATE TABLE orders" in changes[-1][1], changes
     for name in ("clerk", "photos", "news"):
         assert {each["usename"] for each in why(node, shop, "changed", name)["changes"]} == {"app"}, name
@@ -137,15 +137,15 @@ def each_sees_only_their_own():
     assert rows("SELECT DISTINCT usename FROM cairn.recorded_statements()", clerk) == [("clerk",)]
     for function in (*PARTS, "why", "who_changed"):
         for connection in (clerk, stranger):
-            assert not rows(f"SELECT FROM cairn.{function}() r WHERE r::text ~ 'orders'", connection), function
+            assert not rows(f"SELECT 1 FROM cairn.{function}() r WHERE r::text ~ 'orders'", connection), function
     assert rows("SELECT DISTINCT project FROM cairn.failures() WHERE job IS NOT NULL", connect(cluster.port)) == [("shop",)]
 
 
 def bad_questions_are_refused():
     for call in ("why(now(), '0 s')", "why('infinity')", "why(now() - interval '15 days')",
                  "recorded_waits(NULL, NULL, '-1 min')"):
-        assert fails(app, f"SELECT FROM cairn.{call}") == "22023", call
-    assert rows("SELECT FROM cairn.recorded_events('infinity', '-infinity')") == []
+        assert fails(app, f"SELECT 1 FROM cairn.{call}") == "22023", call
+    assert rows("SELECT 1 FROM cairn.recorded_events('infinity', '-infinity')") == []
     for arguments in (["--at", "noon"], ["faster"], ["failed", "--at", "14:02"], ["--since", "1h"], ["failed", "x"]):
         assert command(cluster.nodes[0], shop, *arguments).returncode == 2, arguments
     assert why(cluster.nodes[0], shop, "changed", "x'); --\\")["changes"] == []
