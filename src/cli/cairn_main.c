@@ -68,7 +68,8 @@ static const struct cli_command commands[] = {
      "The archive has each node's status, settings, metrics, alerts, latest events and last crash report.\n"
      "It holds no secrets, and no keys or values of users.",
      debug_main, debug_help},
-    {"why", "[slower | changed [NAME] | failed] [--at TIME] [--span TIME] [--since TIME] [--json] [--address HOST:PORT]",
+    {"why",
+     "[slower | changed [NAME] | failed] [--at TIME] [--span TIME] [--since TIME] [--json] [--address HOST:PORT]",
      "says why it was slow, what got slower, who changed something, and what failed",
      "Reads the record that each node keeps of the last 14 days. Without a subcommand, it names the\n"
      "causes of slowness at a time, the likeliest first.",

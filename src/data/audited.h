@@ -12,7 +12,8 @@
 /* Valid until the fiber blocks. */
 static inline struct audit_user data_audited_user(struct data_session *s)
 {
-    return (struct audit_user){access_audited_name(data_access(data_of(s)), data_principal(s)), data_project(data_of(s))};
+    return (struct audit_user){access_audited_name(data_access(data_of(s)), data_principal(s)),
+                               data_project(data_of(s))};
 }
 
 #endif

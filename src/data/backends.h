@@ -102,7 +102,8 @@ void backend_request_end(struct backend_request *request, bool counts);
 struct counted_kind *backends_use_kind(struct backends *all, uint64_t key);
 struct counted_kind *backends_add_kind(struct backends *all, uint64_t key, enum protocol protocol,
                                        struct principal principal, struct bytes text);
-void backends_count(struct backends *all, struct counted_kind *kind, const char *error_code, uint64_t took_ns); /* NULL: success */
+void backends_count(struct backends *all, struct counted_kind *kind, const char *error_code,
+                    uint64_t took_ns); /* NULL: success */
 
 /* As data_submit, for a request of the backend, which may be NULL. An MSET can't be cancelled while it shares a commit. */
 void data_submit_for(struct data *d, struct request *r, struct backend *backend, unsigned use);

@@ -38,8 +38,13 @@ struct recent_runs *recent_runs_of(struct request_kinds *kinds, struct counted_k
 
 static void put_note(const struct record_row *of, enum record_part part, struct bytes text, struct record_table *out)
 {
-    struct record_row note = {part, of->project, .query_id = of->query_id, .plan_id = part != RECORD_TEXT ? of->plan_id : 0,
-                              .text = text, .first_ms = of->last_ms, .last_ms = of->last_ms};
+    struct record_row note = {part,
+                              of->project,
+                              .query_id = of->query_id,
+                              .plan_id = part != RECORD_TEXT ? of->plan_id : 0,
+                              .text = text,
+                              .first_ms = of->last_ms,
+                              .last_ms = of->last_ms};
     if (text.n != 0) record_table_add(out, &note);
 }
 

@@ -139,23 +139,23 @@ struct node {
     struct node_time time;
     struct disk_space disk;
     struct read_pool *readers;
-    struct shared_reads *shared_reads;       /* NULL: it has one shard */
-    _Atomic uint64_t database_tables[1024];  /* shard_connections.c */
-    _Atomic unsigned copying_sessions;       /* likewise: how many have come */
-    struct quota results;                    /* of large results between the stores and the doors */
-    struct quota building;                   /* of large results of writes, while their ops run */
-    struct shard_stats *heard;               /* shard 0's: the latest of each shard */
-    unsigned heard_count;                    /* … reports since they were last passed on */
-    struct control *control;                 /* shard 0's */
-    struct repartitioner *repartitioner;     /* likewise */
-    struct salter *salter;                   /* likewise */
-    struct anti_entropy *anti_entropy;       /* likewise */
-    bool jobs_failing;                       /* likewise */
-    struct alerts *alerts;                   /* likewise; NULL while they are not watched for */
-    struct recorder *recorder;               /* likewise; NULL while no record is kept */
-    struct upgrade upgrade;                  /* likewise */
-    struct migration *migration;             /* likewise; NULL unless the node has started with old data */
-    struct peers *peers;                     /* likewise */
+    struct shared_reads *shared_reads;      /* NULL: it has one shard */
+    _Atomic uint64_t database_tables[1024]; /* shard_connections.c */
+    _Atomic unsigned copying_sessions;      /* likewise: how many have come */
+    struct quota results;                   /* of large results between the stores and the doors */
+    struct quota building;                  /* of large results of writes, while their ops run */
+    struct shard_stats *heard;              /* shard 0's: the latest of each shard */
+    unsigned heard_count;                   /* … reports since they were last passed on */
+    struct control *control;                /* shard 0's */
+    struct repartitioner *repartitioner;    /* likewise */
+    struct salter *salter;                  /* likewise */
+    struct anti_entropy *anti_entropy;      /* likewise */
+    bool jobs_failing;                      /* likewise */
+    struct alerts *alerts;                  /* likewise; NULL while they are not watched for */
+    struct recorder *recorder;              /* likewise; NULL while no record is kept */
+    struct upgrade upgrade;                 /* likewise */
+    struct migration *migration;            /* likewise; NULL unless the node has started with old data */
+    struct peers *peers;                    /* likewise */
     uint16_t port;
     uint64_t started_ns, started_unix_ms;
     struct env_timer join_timer, found_timer, ready_timer, stop_timer, ask_timer;

@@ -37,7 +37,8 @@ static enum status set_number(struct served *r, const char *name, uint64_t numbe
 enum status served_audit(struct served *r, const char *event, enum status st)
 {
     struct audit audit;
-    if (audit_begin(&audit, event, (struct audit_user){access_audited_name(data_access(data_of(r->session)), r->principal)}, st))
+    if (audit_begin(&audit, event,
+                    (struct audit_user){access_audited_name(data_access(data_of(r->session)), r->principal)}, st))
         audit_end(&audit);
     return st;
 }

@@ -34,8 +34,9 @@ static const struct cli_option option_table[] = {
 void why_help(void)
 {
     cli_options_help(option_table, ARRAY_COUNT(option_table));
-    printf("\nA time is 14:02 or '2027-01-08 14:02' by this machine's clock, 2027-01-08T14:02:00Z, or an age such as 90m.\n"
-           "\nExample: cairn why --at 14:02\n");
+    printf(
+        "\nA time is 14:02 or '2027-01-08 14:02' by this machine's clock, 2027-01-08T14:02:00Z, or an age such as 90m.\n"
+        "\nExample: cairn why --at 14:02\n");
 }
 
 /* ---- times ---- */
@@ -133,7 +134,8 @@ static void print_cause(const json_t *row)
 
 static void print_slowdown(const json_t *row)
 {
-    printf("%.1f times slower, from %.2f ms to %.2f ms", number(row, "factor"), number(row, "before_ms"), number(row, "now_ms"));
+    printf("%.1f times slower, from %.2f ms to %.2f ms", number(row, "factor"), number(row, "before_ms"),
+           number(row, "now_ms"));
     print_project(row);
     print_field("\n   ", row, "query", "");
     if (json_is_true(json_object_get(row, "plan_changed"))) {
@@ -194,7 +196,8 @@ static void take_notice(void *ctx, const char *severity, const char *message)
 {
     struct answer *answer = ctx;
     json_array_append_new(answer->warnings, cli_json_text(message));
-    if (strncmp(message, "node ", strlen("node ")) == 0 && strstr(message, "its part of the record is left out") != NULL)
+    if (strncmp(message, "node ", strlen("node ")) == 0 &&
+        strstr(message, "its part of the record is left out") != NULL)
         json_array_append_new(answer->missing_nodes, cli_json_number(strtoull(message + strlen("node "), NULL, 10)));
     cli_error("%s", message);
 }
@@ -203,7 +206,8 @@ static bool put_arguments(const struct question *question, const char *name, str
 {
     if (question == questions) {
         bool ok = put_time("at", options.at, sql);
-        if (options.span_ns != 0) buf_printf(sql, ", interval '%" PRIu64 " seconds'", (uint64_t)(options.span_ns / NS_PER_S));
+        if (options.span_ns != 0)
+            buf_printf(sql, ", interval '%" PRIu64 " seconds'", (uint64_t)(options.span_ns / NS_PER_S));
         return ok;
     }
     if (name != NULL) {
@@ -222,7 +226,8 @@ static const struct question *choose_question(int argc, char **argv)
     while (question < end && strcmp(question->word, argc > 1 ? argv[1] : "") != 0) question++;
     if (question == end || (argc > 2 && question->print != print_change))
         cli_error("write: cairn why [slower | changed [NAME] | failed]");
-    else if (question == questions && options.since != NULL) cli_error("--since is for a subcommand: use --at and --span");
+    else if (question == questions && options.since != NULL)
+        cli_error("--since is for a subcommand: use --at and --span");
     else if (question != questions && (options.at != NULL || options.span_ns != 0))
         cli_error("--at and --span are not for 'cairn why %s': use --since", question->word);
     else return question;
@@ -234,7 +239,8 @@ static void print_answer(const struct question *question, const json_t *rows)
     size_t count = json_array_size(rows);
     if (count == 0) printf("%s\n", question->none);
     for (size_t i = 0; i < MIN(count, (size_t)SHOWN_ROWS_MAX); i++) question->print(json_array_get(rows, i));
-    if (count > SHOWN_ROWS_MAX) printf("There are more: --json gives up to %d, and cairn.%s() all.\n", ROWS_MAX, question->function);
+    if (count > SHOWN_ROWS_MAX)
+        printf("There are more: --json gives up to %d, and cairn.%s() all.\n", ROWS_MAX, question->function);
 }
 
 static int ask(const struct question *question, const char *sql)
@@ -244,7 +250,8 @@ static int ask(const struct question *question, const char *sql)
     struct error err = {0};
     enum status st = sql_client_open(options.address, options.database, &client, &err);
     if (st == ST_OK)
-        st = sql_client_query(client, sql, &(struct sql_client_handler){.row = take_row, .notice = take_notice, .ctx = &answer}, &err);
+        st = sql_client_query(
+            client, sql, &(struct sql_client_handler){.row = take_row, .notice = take_notice, .ctx = &answer}, &err);
     sql_client_close(client);
     if (st != ST_OK) cli_error("%s", err.text);
     else if (!cli_json) print_answer(question, answer.rows);

@@ -138,7 +138,9 @@ enum status access_draft_add(struct data_session *s, enum draft_kind kind, const
     if (st == ST_OK) st = access_check_mentions(shared, changes, count, err);
     if (st == ST_OK) st = reserve_ids(s, mark, err);
     if (st != ST_OK) {
-        if (kind == DRAFT_CHANGE) access_log_changes((struct audit_user){access_audited_name(shared, s->principal), shared->project}, st, changes, count);
+        if (kind == DRAFT_CHANGE)
+            access_log_changes((struct audit_user){access_audited_name(shared, s->principal), shared->project}, st,
+                               changes, count);
         access_draft_roll_back(s, mark);
         if (s->draft != NULL) forget_view(s->draft);
         return st;

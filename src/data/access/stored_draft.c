@@ -40,7 +40,8 @@ void drafted_audit(const struct buf *items, uint32_t project, enum status outcom
     for (size_t i = 0; i < BUF_COUNT(*items, struct drafted); i++) {
         const struct drafted *item = &BUF_ITEMS(*items, struct drafted)[i];
         if (item->kind != DRAFT_UPKEEP)
-            access_log_changes((struct audit_user){item->by, project}, item->kind == DRAFT_AUDIT ? ST_OK : outcome, &item->change, 1);
+            access_log_changes((struct audit_user){item->by, project}, item->kind == DRAFT_AUDIT ? ST_OK : outcome,
+                               &item->change, 1);
     }
 }
 

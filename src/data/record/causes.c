@@ -27,7 +27,8 @@ struct unexplained *unexplained_of(struct search *s, uint64_t project)
 const char *time_text(struct search *s, double ns)
 {
     double ms = ns / 1e6;
-    return ms >= 1000 ? arena_printf(s->arena, "%.1f s", ms / 1000) : arena_printf(s->arena, "%.*f ms", ms < 10 ? 2 : 0, ms);
+    return ms >= 1000 ? arena_printf(s->arena, "%.1f s", ms / 1000)
+                      : arena_printf(s->arena, "%.*f ms", ms < 10 ? 2 : 0, ms);
 }
 
 static uint64_t statement_key(const struct record_row *row) { return hash_u64(row->project) ^ row->query_id; }
@@ -51,25 +52,29 @@ static const char *describe_holder(struct search *s, const struct record_row *ho
     if (holder == NULL) return "a transaction that is another user's, or background work, or that ended too soon";
     struct bytes text = record_table_note(s->table, RECORD_TEXT, holder);
     bool runs = bytes_equal(holder->name, BYTES_LIT(RECORD_RUNNING));
-    return arena_printf(s->arena, "session %" PRIu64 "%s%.*s on node %" PRIu64 ", which was %.*s%s%.*s", holder->process_id,
-                        holder->user.n != 0 ? " of " : "", TEXT_OF(holder->user), holder->node, TEXT_OF(holder->name),
-                        text.n == 0 ? "" : runs ? " " : " after ", TEXT_OF(text));
+    return arena_printf(s->arena, "session %" PRIu64 "%s%.*s on node %" PRIu64 ", which was %.*s%s%.*s",
+                        holder->process_id, holder->user.n != 0 ? " of " : "", TEXT_OF(holder->user), holder->node,
+                        TEXT_OF(holder->name),
+                        text.n == 0 ? ""
+                        : runs      ? " "
+                                    : " after ",
+                        TEXT_OF(text));
 }
 
 static void name_blockage(struct search *s, const struct blockage *b, const struct record_row *holder)
 {
     const struct record_row *wait = b->wait;
     bool is_idle = holder != NULL && !bytes_equal(holder->name, BYTES_LIT(RECORD_RUNNING));
-    add_cause(s, (struct cause){
-                     "lock",
-                     arena_printf(s->arena, "%zu session%s waited %.0f s in all for the %.*s of %s", b->sessions.count,
-                                  b->sessions.count == 1 ? "" : "s", b->samples.calls, TEXT_OF(wait->name),
-                                  describe_holder(s, holder)),
-                     is_idle ? "End that transaction sooner, or set idle_in_transaction_session_timeout."
-                             : "Make that transaction shorter, or set lock_timeout for those that wait.",
-                     b->samples.calls * SECOND_NS, .first_ms = b->samples.first_ms, .last_ms = b->samples.last_ms,
-                     .project = wait->project, .node = holder != NULL ? holder->node : 0, .query_id = wait->query_id,
-                     .object = wait->object, .is_of_key = true, .prefix = wait->prefix});
+    add_cause(s, (struct cause){"lock",
+                                arena_printf(s->arena, "%zu session%s waited %.0f s in all for the %.*s of %s",
+                                             b->sessions.count, b->sessions.count == 1 ? "" : "s", b->samples.calls,
+                                             TEXT_OF(wait->name), describe_holder(s, holder)),
+                                is_idle ? "End that transaction sooner, or set idle_in_transaction_session_timeout."
+                                        : "Make that transaction shorter, or set lock_timeout for those that wait.",
+                                b->samples.calls * SECOND_NS, .first_ms = b->samples.first_ms,
+                                .last_ms = b->samples.last_ms, .project = wait->project,
+                                .node = holder != NULL ? holder->node : 0, .query_id = wait->query_id,
+                                .object = wait->object, .is_of_key = true, .prefix = wait->prefix});
 }
 
 static void add_to_blockage(struct search *s, struct map *blockages, uint64_t key, const struct record_row *wait)
@@ -148,10 +153,11 @@ static void conclude(struct examination *e, const char *name, const char *eviden
     struct search *s = e->search;
     e->cause.name = name;
     e->cause.advice = advice;
-    e->cause.summary = e->slow.calls == 0 ? evidence
-                                          : arena_printf(s->arena, "%.0f call%s took %s each, instead of %s: %s", e->slow.calls,
-                                                         e->slow.calls == 1 ? "" : "s", time_text(s, mean_ns(&e->slow)),
-                                                         time_text(s, mean_ns(&e->usual)), evidence);
+    e->cause.summary = e->slow.calls == 0
+                           ? evidence
+                           : arena_printf(s->arena, "%.0f call%s took %s each, instead of %s: %s", e->slow.calls,
+                                          e->slow.calls == 1 ? "" : "s", time_text(s, mean_ns(&e->slow)),
+                                          time_text(s, mean_ns(&e->usual)), evidence);
     add_cause(s, e->cause);
 }
 
@@ -232,9 +238,9 @@ static void name_spill(struct examination *e, const struct runs *runs)
 static void name_symptom(struct examination *e, const char *name, const struct runs *runs, const char *evidence)
 {
     static const char *const places[TIME_KINDS] = {
-        [TIME_LOCKS] = "getting locks",         [TIME_CONSENSUS] = "commits", [TIME_DISK] = "reads from disk",
-        [TIME_NODES] = "work on other nodes",   [TIME_CPU] = "computing",
-        [TIME_OTHER] = "sleeps, the client or waiting for its turn"};
+        [TIME_LOCKS] = "getting locks",  [TIME_CONSENSUS] = "commits",
+        [TIME_DISK] = "reads from disk", [TIME_NODES] = "work on other nodes",
+        [TIME_CPU] = "computing",        [TIME_OTHER] = "sleeps, the client or waiting for its turn"};
     struct search *s = e->search;
     enum time_kind most = TIME_OTHER;
     double most_ns = 0;
@@ -252,13 +258,15 @@ static void name_symptom(struct examination *e, const char *name, const struct r
     e->cause.is_symptom = true;
     if (e->cause.lost_ns < WORTH_NAMING_NS) return;
     conclude(e, name,
-             most_ns == 0 ? evidence : arena_printf(s->arena, "%s; most of the time went to %s", evidence, places[most]),
+             most_ns == 0 ? evidence
+                          : arena_printf(s->arena, "%s; most of the time went to %s", evidence, places[most]),
              "See its times in cairn.recorded_statements(), and its timed plan in cairn.recorded_plans().");
 }
 
 static void examine_slow(struct examination *e)
 {
-    const struct runs *slow = &e->slow, *usual = &e->usual, *blocked = map_get(&e->search->blocked, statement_key(e->usual_row));
+    const struct runs *slow = &e->slow, *usual = &e->usual,
+                      *blocked = map_get(&e->search->blocked, statement_key(e->usual_row));
     double rows = runs_mean(slow, slow->rows_read), usual_rows = runs_mean(usual, usual->rows_read);
     e->cause.first_ms = slow->first_ms;
     e->cause.last_ms = slow->last_ms;
@@ -267,7 +275,8 @@ static void examine_slow(struct examination *e)
     } else if (runs_mean(slow, slow->spilled_bytes) > SLOW_TIMES * runs_mean(usual, usual->spilled_bytes)) {
         name_spill(e, slow);
     } else if (rows > MORE_TIMES * (usual_rows + 100)) {
-        conclude(e, "more rows", arena_printf(e->search->arena, "each read %.0f rows, instead of %.0f", rows, usual_rows),
+        conclude(e, "more rows",
+                 arena_printf(e->search->arena, "each read %.0f rows, instead of %.0f", rows, usual_rows),
                  "Look for an index that fits its conditions, or for rows that should have been deleted.");
     } else if (blocked == NULL || 2 * blocked->calls * SECOND_NS < e->cause.lost_ns) {
         name_symptom(e, "slower", slow, "its plan and its rows were as usual");
@@ -290,15 +299,16 @@ static void examine_load(struct examination *e, bool is_new)
     if (is_new && window->spilled_bytes != 0 && window->total_ns >= WITH_EVIDENCE_NS) name_spill(e, window);
     else if (is_heavy && map_get(&e->search->blocked, statement_key(series_at(e->series, e->series->first))) == NULL)
         name_symptom(e, "new load", window,
-                     arena_printf(e->search->arena, "%.0f call%s took %s in all, and the day before had %s", window->calls,
-                                  window->calls == 1 ? "" : "s", time_text(e->search, window->total_ns),
+                     arena_printf(e->search->arena, "%.0f call%s took %s in all, and the day before had %s",
+                                  window->calls, window->calls == 1 ? "" : "s", time_text(e->search, window->total_ns),
                                   is_new ? "none" : "far fewer"));
 }
 
 static void examine(struct search *s, const struct series *series)
 {
     const struct record_row *any = series_at(series, series->first);
-    struct examination e = {s, series, series_usual(series), .cause = {.project = any->project, .query_id = any->query_id}};
+    struct examination e = {s, series, series_usual(series),
+                            .cause = {.project = any->project, .query_id = any->query_id}};
     bool is_new = e.usual_row == NULL;
     if (is_new) e.usual_row = best_before_worst(series);
     if (e.usual_row != NULL) e.usual = runs_of(e.usual_row);
@@ -315,7 +325,8 @@ static void examine(struct search *s, const struct series *series)
     e.cause.first_ms = e.window.first_ms;
     e.cause.last_ms = e.window.last_ms;
     e.cause.lost_ns = e.slow.total_ns - e.slow.calls * mean_ns(&e.usual);
-    if (e.cause.lost_ns >= WITH_EVIDENCE_NS && (!is_new || 2 * e.cause.lost_ns >= e.window.total_ns || has_changed_plan(&e)))
+    if (e.cause.lost_ns >= WITH_EVIDENCE_NS &&
+        (!is_new || 2 * e.cause.lost_ns >= e.window.total_ns || has_changed_plan(&e)))
         examine_slow(&e);
     else if (e.window.calls != 0) examine_load(&e, is_new);
 }
@@ -329,10 +340,11 @@ static void find_long_statements(struct search *s)
         const struct runs *sampled = map_remove(&s->running, statement_key(row));
         if (sampled == NULL || sampled->calls < LONG_SAMPLES_MIN || sampled->calls * SECOND_NS < 20 * sampled->total_ns)
             continue;
-        add_cause(s, (struct cause){"long statement",
-                                    arena_printf(s->arena, "it ran for %.0f s of this time, and did not end", sampled->calls),
-                                    "If it still runs, find it in pg_stat_activity.", sampled->calls * SECOND_NS, true,
-                                    sampled->first_ms, sampled->last_ms, row->project, row->node, row->query_id});
+        add_cause(
+            s, (struct cause){"long statement",
+                              arena_printf(s->arena, "it ran for %.0f s of this time, and did not end", sampled->calls),
+                              "If it still runs, find it in pg_stat_activity.", sampled->calls * SECOND_NS, true,
+                              sampled->first_ms, sampled->last_ms, row->project, row->node, row->query_id});
     }
 }
 
@@ -341,8 +353,10 @@ static void find_long_statements(struct search *s)
 /* Those that come of time, load or the cluster, and not of what the client has asked for. */
 static bool is_trouble(const struct record_row *row)
 {
-    static const char *const codes[] = {"08", "40", "53", "55P03", "57", "58", "XX", "50", "OOM", "TIMEOUT", "TRYAGAIN",
-                                        "UNAVAILABLE", "OVERLOADED", "UNKNOWN", "MaxTimeMSExpired", "WriteConflict"};
+    static const char *const codes[] = {"08",           "40",          "53",         "55P03",   "57",
+                                        "58",           "XX",          "50",         "OOM",     "TIMEOUT",
+                                        "TRYAGAIN",     "UNAVAILABLE", "OVERLOADED", "UNKNOWN", "MaxTimeMSExpired",
+                                        "WriteConflict"};
     bool is_sqlstate = row->protocol == PROTOCOL_POSTGRESQL || row->protocol == PROTOCOL_CQL;
     if (!is_sqlstate && (row->protocol == PROTOCOL_KAFKA || (row->code.n == 3 && row->code.p[0] == '4'))) return false;
     for (size_t i = 0; i < ARRAY_COUNT(codes); i++)
@@ -367,8 +381,8 @@ static void find_errors(struct search *s)
         struct runs runs = runs_of(row);
         add_cause(s, (struct cause){"errors",
                                     arena_printf(s->arena, "it failed %.0f time%s with %.*s%s%.*s", runs.calls,
-                                                 runs.calls == 1 ? "" : "s", TEXT_OF(row->code), row->name.n != 0 ? ", " : "",
-                                                 TEXT_OF(row->name)),
+                                                 runs.calls == 1 ? "" : "s", TEXT_OF(row->code),
+                                                 row->name.n != 0 ? ", " : "", TEXT_OF(row->name)),
                                     "cairn.failures() lists all errors.", runs.total_ns, true, runs.first_ms,
                                     runs.last_ms, row->project, 0, row->query_id});
     }

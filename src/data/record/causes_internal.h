@@ -7,9 +7,9 @@
 #include "base/map.h"
 #include "data/record/causes.h"
 
-#define SECOND_NS      1e9
+#define SECOND_NS       1e9
 #define WORTH_NAMING_NS SECOND_NS
-#define TEXT_OF(bytes) (int)(bytes).n, (bytes).n != 0 ? (const char *)(bytes).p : "" /* for "%.*s" */
+#define TEXT_OF(bytes)  (int)(bytes).n, (bytes).n != 0 ? (const char *)(bytes).p : "" /* for "%.*s" */
 
 /* Of a project: the time that its statements have lost without a cause of their own. */
 struct unexplained {

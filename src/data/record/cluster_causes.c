@@ -86,9 +86,9 @@ static void find_hot_key(struct search *s, const struct demand *key, const struc
     struct cause cause = cause_of_demand(s, key, share);
     if (partition != NULL) partition->has_hot_key = true;
     cause.name = "hot key";
-    cause.summary = arena_printf(s->arena,
-                                 "one key, with the hash %016" PRIx64 " in partition %" PRIu64 ", got %.0f%% of its table's requests",
-                                 key->row->key_hash, key->row->partition, 100 * share);
+    cause.summary = arena_printf(
+        s->arena, "one key, with the hash %016" PRIx64 " in partition %" PRIu64 ", got %.0f%% of its table's requests",
+        key->row->key_hash, key->row->partition, 100 * share);
     cause.advice = "cairn hot shows the key while it is busy. Spread its writes over several keys, or cache its reads.";
     add_cause(s, cause);
 }
@@ -102,8 +102,9 @@ static void find_skew(struct search *s, const struct demand *partition, const st
     if (share < SKEWED_SHARE) return;
     struct cause cause = cause_of_demand(s, partition, share);
     cause.name = "skew";
-    cause.summary = arena_printf(s->arena, "partition %" PRIu64 ", one of %" PRIu64 ", got %.0f%% of its table's requests, instead of %.0f%%",
-                                 partition->row->partition, count, 100 * share, 100 * partition->earlier / table->earlier);
+    cause.summary = arena_printf(
+        s->arena, "partition %" PRIu64 ", one of %" PRIu64 ", got %.0f%% of its table's requests, instead of %.0f%%",
+        partition->row->partition, count, 100 * share, 100 * partition->earlier / table->earlier);
     cause.advice = "Split the partition, or choose a key that spreads these requests. cairn hot shows its range.";
     add_cause(s, cause);
 }
@@ -194,13 +195,17 @@ static const struct event_rule {
     const char *cause, *summary, *advice;
     bool needs_lost_time;
 } event_rules[] = {
-    {RECORD_JOB_FAILED, NULL, "failing job", "a job failed", "cairn job logs, or for a schedule cron.job_run_details, has the message."},
+    {RECORD_JOB_FAILED, NULL, "failing job", "a job failed",
+     "cairn job logs, or for a schedule cron.job_run_details, has the message."},
     {"node.health", "down", "node", "a node was found to be down", "Read that node's log."},
-    {"node.stopping", NULL, "node", "a node was stopped", "Its leaders moved, and its clients had to connect again.", true},
-    {"node.memory_exhausted", NULL, "node", "a node ran out of memory, and refused work", "Raise memory-limit, or run less at once."},
+    {"node.stopping", NULL, "node", "a node was stopped", "Its leaders moved, and its clients had to connect again.",
+     true},
+    {"node.memory_exhausted", NULL, "node", "a node ran out of memory, and refused work",
+     "Raise memory-limit, or run less at once."},
     {"store.full", "full=1", "node", "a disk was full", "Free space, or add a node."},
     {"store.stalled", NULL, "node", "a sync took over two seconds", "Check that node's disk."},
-    {"raft.role", NULL, "elections", "a partition got a new leader", "cairn.recorded_events() lists them, with the moves and splits.", true},
+    {"raft.role", NULL, "elections", "a partition got a new leader",
+     "cairn.recorded_events() lists them, with the moves and splits.", true},
 };
 
 static const struct event_rule *rule_for(const struct record_row *row)

@@ -56,10 +56,10 @@ struct record_files {
     struct env *env;
     char dir[512];
     uint64_t bytes_max;
-    struct buf list;         /* struct file, by number */
-    struct env_file *open;   /* the last of the list; or NULL */
-    struct map open_notes;   /* the hashes of its notes' keys */
-    struct buf unwritten;    /* rows */
+    struct buf list;       /* struct file, by number */
+    struct env_file *open; /* the last of the list; or NULL */
+    struct map open_notes; /* the hashes of its notes' keys */
+    struct buf unwritten;  /* rows */
     uint64_t last_number;
 };
 
@@ -70,7 +70,8 @@ static bool is_open(const struct record_files *f, size_t i) { return f->open != 
 static const char *path_of(const struct record_files *f, const struct file *file, char out[PATH_BYTES])
 {
     if (file == NULL) snprintf(out, PATH_BYTES, "%s/" TEMPORARY_NAME, f->dir);
-    else snprintf(out, PATH_BYTES, "%s/%" PRIu64 "-%" PRIu64 "-%" PRIu64, f->dir, file->hour, file->number, file->level);
+    else
+        snprintf(out, PATH_BYTES, "%s/%" PRIu64 "-%" PRIu64 "-%" PRIu64, f->dir, file->hour, file->number, file->level);
     return out;
 }
 
@@ -250,7 +251,10 @@ static bool scan_file(const struct record_files *f, const struct file *listed, c
 
 /* ---- appending ---- */
 
-static uint64_t file_bytes_max(const struct record_files *f) { return MIN(f->bytes_max / FILES_TO_FILL, FILE_BYTES_MAX); }
+static uint64_t file_bytes_max(const struct record_files *f)
+{
+    return MIN(f->bytes_max / FILES_TO_FILL, FILE_BYTES_MAX);
+}
 
 static bool open_file(struct record_files *f, uint64_t now_ms)
 {
@@ -402,7 +406,8 @@ static size_t finest_file(const struct record_files *f)
 {
     for (uint64_t level = 0; level < LAST_LEVEL; level++)
         for (size_t i = 0; i < file_count(f); i++)
-            if (file_at(f, i)->level == level && !is_open(f, i) && (level != 0 || file_at(f, i)->bytes >= file_bytes_max(f)))
+            if (file_at(f, i)->level == level && !is_open(f, i) &&
+                (level != 0 || file_at(f, i)->bytes >= file_bytes_max(f)))
                 return i;
     return file_count(f);
 }

@@ -102,8 +102,11 @@ static uint64_t calls(uint32_t project, uint64_t since_ms, uint64_t until_ms)
     struct record_table found = {0};
     uint64_t count = 0;
     record_files_answer(t.files,
-                        &(struct record_question){RECORD_PART(RECORD_STATEMENT) | RECORD_PART(RECORD_TEXT), {since_ms},
-                                                  until_ms, .project = project, .sight = SEES_PROJECT},
+                        &(struct record_question){RECORD_PART(RECORD_STATEMENT) | RECORD_PART(RECORD_TEXT),
+                                                  {since_ms},
+                                                  until_ms,
+                                                  .project = project,
+                                                  .sight = SEES_PROJECT},
                         &found);
     for (size_t i = 0; i < record_table_size(&found); i++) {
         const struct record_row *row = record_table_at(&found, i);

@@ -11,8 +11,15 @@
 
 void record_question_put(const struct record_question *q, struct buf *out)
 {
-    const uint64_t numbers[] = {q->parts,      q->intervals.since_ms, q->intervals.step_ms, q->until_ms,
-                                q->earlier_ms, q->query_id, q->kinds, q->project,           q->sight};
+    const uint64_t numbers[] = {q->parts,
+                                q->intervals.since_ms,
+                                q->intervals.step_ms,
+                                q->until_ms,
+                                q->earlier_ms,
+                                q->query_id,
+                                q->kinds,
+                                q->project,
+                                q->sight};
     for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) buf_put_varint(out, numbers[i]);
     buf_put_lp(out, q->word);
     buf_put_lp(out, q->user);

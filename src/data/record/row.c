@@ -15,10 +15,11 @@
 #define FIELD(name) offsetof(struct record_row, name)
 
 /* The places in these lists are stored. */
-static const size_t numbers[] = {FIELD(project),   FIELD(node),     FIELD(protocol),        FIELD(database_oid),
-                                 FIELD(query_id),  FIELD(plan_id),  FIELD(process_id),      FIELD(transaction),
-                                 FIELD(blocker),   FIELD(partition), FIELD(key_hash)};
-static const size_t texts[] = {FIELD(user), FIELD(database), FIELD(name), FIELD(code), FIELD(object), FIELD(text), FIELD(prefix)};
+static const size_t numbers[] = {FIELD(project),  FIELD(node),      FIELD(protocol),   FIELD(database_oid),
+                                 FIELD(query_id), FIELD(plan_id),   FIELD(process_id), FIELD(transaction),
+                                 FIELD(blocker),  FIELD(partition), FIELD(key_hash)};
+static const size_t texts[] = {FIELD(user),   FIELD(database), FIELD(name),  FIELD(code),
+                               FIELD(object), FIELD(text),     FIELD(prefix)};
 
 static uint64_t *number_at(struct record_row *row, size_t i) { return (void *)((char *)row + numbers[i]); }
 static struct bytes *text_at(struct record_row *row, size_t i) { return (void *)((char *)row + texts[i]); }

@@ -31,7 +31,7 @@ enum record_part {
 #define RECORD_PART(part) (1u << (part))
 static inline bool record_is_note(enum record_part part) { return part >= RECORD_TEXT; }
 
-#define RECORD_EVERY_PROJECT UINT32_MAX /* the row is about a node, and concerns all projects */
+#define RECORD_EVERY_PROJECT UINT32_MAX   /* the row is about a node, and concerns all projects */
 #define RECORD_JOB_FAILED    "job failed" /* a kind of event */
 #define RECORD_IDLE          "idle in transaction"
 #define RECORD_RUNNING       "running"
@@ -44,7 +44,7 @@ enum record_figure {
     FIGURE_ROWS,
     FIGURE_ROWS_READ,
     FIGURE_SPILLED_BYTES,
-    FIGURE_SPENT_NS, /* one for each enum time_kind */
+    FIGURE_SPENT_NS,     /* one for each enum time_kind */
     FIGURE_BUCKETS = 32, /* of base/run_times.h; for a node, of base/latency.h */
     RECORD_FIGURES = FIGURE_BUCKETS + RUN_TIME_BUCKETS,
 

@@ -133,7 +133,8 @@ void slowdowns_find(const struct record_table *table, struct buf *out)
         if (usual == NULL) continue;
         struct slowdown found = compare(&s, usual);
         double before_ns = mean_ns_of(usual), now_ns = runs_mean(&found.now, found.now.total_ns);
-        if (now_ns >= SLOWER_TIMES * before_ns && now_ns >= before_ns + SLOWER_BY_NS) buf_put(out, &found, sizeof found);
+        if (now_ns >= SLOWER_TIMES * before_ns && now_ns >= before_ns + SLOWER_BY_NS)
+            buf_put(out, &found, sizeof found);
     }
     if (out->n != 0) qsort(out->p, BUF_COUNT(*out, struct slowdown), sizeof(struct slowdown), worst_first);
 }

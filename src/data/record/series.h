@@ -17,7 +17,10 @@ struct runs {
 };
 void runs_add(struct runs *sum, const struct record_row *row);
 struct runs runs_of(const struct record_row *row);
-static inline double runs_mean(const struct runs *runs, double total) { return total / (runs->calls > 1 ? runs->calls : 1); }
+static inline double runs_mean(const struct runs *runs, double total)
+{
+    return total / (runs->calls > 1 ? runs->calls : 1);
+}
 
 /* The rows of one statement in one database, oldest first: one for each interval and plan. */
 struct series {

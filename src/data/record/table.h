@@ -45,7 +45,8 @@ const struct record_row *record_table_at(const struct record_table *table, size_
 const struct record_row *record_table_find(struct record_table *table, const struct record_row *key);
 /* The text of the note that belongs to a row's query and plan; or none. */
 struct bytes record_table_note(struct record_table *table, enum record_part note, const struct record_row *row);
-void record_table_sort(struct record_table *table, int (*compare)(const struct record_row *, const struct record_row *));
+void record_table_sort(struct record_table *table,
+                       int (*compare)(const struct record_row *, const struct record_row *));
 void record_table_put(const struct record_table *table, struct buf *out);
 
 #endif

@@ -151,7 +151,8 @@ static bool record_start(struct execution *e, struct sql_error *err)
         "UPDATE cron.job_state s SET due_ms = %" PRId64 ", runid = nextval('cron.runid_seq') FROM cron.job j "
         "WHERE s.jobid = %" PRId64 " AND s.due_ms = %" PRId64
         " AND s.runid IS NULL AND j.jobid = s.jobid AND j.active AND j.schedule = s.schedule "
-        "AND " LAUNCHES_JOBS " RETURNING s.runid, concat_ws(' ', 'schedule', j.jobid, j.jobname) AS name, j.database, j.username, j.command",
+        "AND " LAUNCHES_JOBS
+        " RETURNING s.runid, concat_ws(' ', 'schedule', j.jobid, j.jobname) AS name, j.database, j.username, j.command",
         MUTATION("scheduled_run_counts_when_it_ends") ? run->last_due_ms : run->due_ms, run->job, run->last_due_ms);
     bool ok = job_session_begin(e->tables, err) && query(e, claim, &claimed, err);
     if (!ok || claimed.count == 0) return end_transaction(e, ok, err);

@@ -114,8 +114,8 @@ void upgrade_post(struct shard *s, struct http_exchange *x, const struct http_re
     struct data_session *session = data_session_open(s->data, r->principal);
     enum status st = holds ? upgrade_hold(s, session, &err) : upgrade_finish(s, session, &err);
     data_session_close(session);
-    if (audit_begin(&audit, holds ? "upgrade_held" : "upgrade_finished", (struct audit_user){access_audited_name(s->access, r->principal)},
-                    st)) {
+    if (audit_begin(&audit, holds ? "upgrade_held" : "upgrade_finished",
+                    (struct audit_user){access_audited_name(s->access, r->principal)}, st)) {
         json_put_u64(&audit.json, "cluster_version", s->catalog->cluster_version);
         audit_end(&audit);
     }

@@ -88,7 +88,10 @@ static void put_period(struct json *j, uint64_t start_ms, const struct record_fi
     json_end_object(j);
 }
 
-static uint64_t minute_of(const struct record_row *row) { return (row->first_ms + row->last_ms) / 2 / RECORD_MINUTE_MS * RECORD_MINUTE_MS; }
+static uint64_t minute_of(const struct record_row *row)
+{
+    return (row->first_ms + row->last_ms) / 2 / RECORD_MINUTE_MS * RECORD_MINUTE_MS;
+}
 
 /* The rows from `first` to `end` are of one statement. Its plan is the one that it used last. */
 static void put_statement(struct page_job *job, struct record_table *table, size_t first, size_t end)
@@ -130,7 +133,8 @@ static void write_statements(void *ctx)
     json_put_u64(&job->json, "now_ms", job->now_ms);
     json_begin_array(&job->json, "statements");
     size_t size = record_table_size(&table);
-    for (size_t first = 0, end = 0; first < size && record_table_at(&table, first)->part == RECORD_STATEMENT; first = end) {
+    for (size_t first = 0, end = 0; first < size && record_table_at(&table, first)->part == RECORD_STATEMENT;
+         first = end) {
         while (end < size && by_statement(record_table_at(&table, first), record_table_at(&table, end)) == 0) end++;
         put_statement(job, &table, first, end);
     }
@@ -148,13 +152,13 @@ static struct record_question question_for(const struct history_page *page, uint
                                         now_ms,
                                         .sight = SEES_CLUSTER};
     bool is_detailed = page->query_id != 0;
-    return (struct record_question){
-        RECORD_PART(RECORD_STATEMENT) | RECORD_PART(RECORD_TEXT) | (is_detailed ? RECORD_PART(RECORD_PLAN) : 0),
-        {now_ms - MIN(page->span_ms, RECORD_KEPT_MS), is_detailed ? RECORD_MINUTE_MS : 0},
-        now_ms + RECORD_MINUTE_MS,
-        .query_id = page->query_id,
-        .sight = page->of_all_users ? SEES_PROJECT : SEES_OWN,
-        .user = bytes_str(page->user)};
+    return (struct record_question){RECORD_PART(RECORD_STATEMENT) | RECORD_PART(RECORD_TEXT) |
+                                        (is_detailed ? RECORD_PART(RECORD_PLAN) : 0),
+                                    {now_ms - MIN(page->span_ms, RECORD_KEPT_MS), is_detailed ? RECORD_MINUTE_MS : 0},
+                                    now_ms + RECORD_MINUTE_MS,
+                                    .query_id = page->query_id,
+                                    .sight = page->of_all_users ? SEES_PROJECT : SEES_OWN,
+                                    .user = bytes_str(page->user)};
 }
 
 enum status console_history(struct shard *s, const struct history_page *page, struct buf *out, struct error *err)

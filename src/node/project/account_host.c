@@ -69,8 +69,9 @@ static void measure_projects(void *shard)
 
 void shard_open_accounts(struct shard *s)
 {
-    accounts_open(s->data, s->index != 0 ? s->node->shards[0].data : NULL,
-                  (struct account_host){measure_disks, measure_projects, sizes_list, shard_compact, recorder_answer, s});
+    accounts_open(
+        s->data, s->index != 0 ? s->node->shards[0].data : NULL,
+        (struct account_host){measure_disks, measure_projects, sizes_list, shard_compact, recorder_answer, s});
 }
 
 /* ---- places ---- */

@@ -53,16 +53,20 @@ static void add_load(struct loads *loads, uint32_t rows, uint64_t partition, con
 {
     const struct catalog_table *table = catalog_table_of_rows(loads->shard->catalog, rows);
     if (table == NULL || table->id == TABLE_CATALOG || partition == 0) return;
-    struct record_row row = {RECORD_LOAD, definition_project(&table->is), .partition = partition,
-                             .object = bytes_str(table->is.name), .first_ms = loads->now_ms - loads->span_ms,
+    struct record_row row = {RECORD_LOAD,
+                             definition_project(&table->is),
+                             .partition = partition,
+                             .object = bytes_str(table->is.name),
+                             .first_ms = loads->now_ms - loads->span_ms,
                              .last_ms = loads->now_ms};
     if (key != NULL) {
         row.key_hash = disguise_hash(loads->shard, key->hash);
         row.prefix = key_owner_prefix(table->is.name, bytes_of(key->key, MIN(key->key_n, HOT_KEY_KEPT)));
     }
-    record_table_add_figures(loads->out, row,
-                             &(struct record_figures){{[FIGURE_PARTITIONS] = count_partitions(loads, rows),
-                                                       [FIGURE_COUNT] = per_s * loads->span_ms / 1000}});
+    record_table_add_figures(
+        loads->out, row,
+        &(struct record_figures){
+            {[FIGURE_PARTITIONS] = count_partitions(loads, rows), [FIGURE_COUNT] = per_s * loads->span_ms / 1000}});
 }
 
 static void add_keys(struct loads *loads, const struct hot_rate *keys, size_t count)
@@ -70,7 +74,8 @@ static void add_keys(struct loads *loads, const struct hot_rate *keys, size_t co
     for (size_t i = 0; i < count; i++) {
         size_t busier = 0;
         uint64_t partition = 0, epoch;
-        for (size_t k = 0; k < count; k++) busier += keys[k].per_s > keys[i].per_s || (keys[k].per_s == keys[i].per_s && k < i);
+        for (size_t k = 0; k < count; k++)
+            busier += keys[k].per_s > keys[i].per_s || (keys[k].per_s == keys[i].per_s && k < i);
         if (keys[i].per_s < KEY_PER_S_MIN || busier >= KEYS_MAX) continue;
         catalog_route(loads->shard->catalog, keys[i].key.table, &keys[i].key.at, &partition, &epoch);
         add_load(loads, keys[i].key.table, partition, &keys[i].key, keys[i].per_s);

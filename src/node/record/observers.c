@@ -29,9 +29,11 @@ static void describe_ddl(const json_t *record, struct buf *objects, struct buf *
     put_word(text, "", field(record, has_statement ? "statement" : "command"));
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *object = json_array_get(list, i);
-        const char *schema = field(object, "schema"), *table = field(object, "table"), *former = field(object, "former_name");
+        const char *schema = field(object, "schema"), *table = field(object, "table"),
+                   *former = field(object, "former_name");
         put_word(objects, ", ", field(object, "kind"));
-        buf_printf(objects, " %s%s%s%s%s", schema, schema[0] != 0 ? "." : "", field(object, "name"), table[0] != 0 ? " on " : "", table);
+        buf_printf(objects, " %s%s%s%s%s", schema, schema[0] != 0 ? "." : "", field(object, "name"),
+                   table[0] != 0 ? " on " : "", table);
         if (former[0] != 0) buf_printf(objects, " (was %s)", former);
         if (!has_statement) put_word(text, ", ", field(object, "action"));
     }
@@ -75,14 +77,15 @@ static void observe_audit(uint32_t project, struct bytes members)
     else if (strcmp(event, "access") == 0) describe_access(record, &objects, &text);
     else describe_other(record, &objects, &text);
     if (event[0] != 0 && strncmp(event, "login", strlen("login")) != 0)
-        record_event((struct record_row){
-            .project = project,
-            .user = project != PROJECT_DEFAULT && mark != NULL ? bytes_of(user, (size_t)(mark - user)) : bytes_str(user),
-            .database = bytes_str(field(record, "database")),
-            .name = bytes_str(event),
-            .code = bytes_str(field(record, "outcome")),
-            .object = buf_view(&objects),
-            .text = buf_view(&text)});
+        record_event((struct record_row){.project = project,
+                                         .user = project != PROJECT_DEFAULT && mark != NULL
+                                                     ? bytes_of(user, (size_t)(mark - user))
+                                                     : bytes_str(user),
+                                         .database = bytes_str(field(record, "database")),
+                                         .name = bytes_str(event),
+                                         .code = bytes_str(field(record, "outcome")),
+                                         .object = buf_view(&objects),
+                                         .text = buf_view(&text)});
     json_decref(record);
     buf_deinit(&whole);
     buf_deinit(&objects);
@@ -93,9 +96,11 @@ static void observe_audit(uint32_t project, struct bytes members)
 
 /* Every project sees those that name no partition. So none of these may speak of a table, a user or a path. */
 static const char *const recorded[] = {
-    "alert.firing",  "alert.resolved",        "cluster.upgraded", "node.clock",      "node.health",      "node.ready",
-    "node.stopping", "node.memory_exhausted", "partition.merged", "partition.split", "partition.stuck",  "plan.change",
-    "raft.role",     "store.full",            "store.lost",       "store.stalled",   "store.unstalled"};
+    "alert.firing",     "alert.resolved",  "cluster.upgraded", "node.clock",
+    "node.health",      "node.ready",      "node.stopping",    "node.memory_exhausted",
+    "partition.merged", "partition.split", "partition.stuck",  "plan.change",
+    "raft.role",        "store.full",      "store.lost",       "store.stalled",
+    "store.unstalled"};
 
 enum { FIRST_LEADERS_TERM = 2 };
 
@@ -111,13 +116,15 @@ static void observe_log(const char *line)
     size_t i = 0;
     while (i < ARRAY_COUNT(recorded) && !bytes_equal(name, bytes_str(recorded[i]))) i++;
     if (i == ARRAY_COUNT(recorded) || line[name.n] == 0) return;
-    if (strcmp(recorded[i], "raft.role") == 0 && (strstr(line, " role=leader") == NULL || number_after(line, " term=") <= FIRST_LEADERS_TERM))
+    if (strcmp(recorded[i], "raft.role") == 0 &&
+        (strstr(line, " role=leader") == NULL || number_after(line, " term=") <= FIRST_LEADERS_TERM))
         return;
     const char *fields = line + name.n + 1, *key = strstr(fields, " at=");
-    record_event((struct record_row){.project = RECORD_EVERY_PROJECT,
-                                     .partition = number_after(line, " partition="),
-                                     .name = name,
-                                     .text = key != NULL ? bytes_of(fields, (size_t)(key - fields)) : bytes_str(fields)});
+    record_event(
+        (struct record_row){.project = RECORD_EVERY_PROJECT,
+                            .partition = number_after(line, " partition="),
+                            .name = name,
+                            .text = key != NULL ? bytes_of(fields, (size_t)(key - fields)) : bytes_str(fields)});
 }
 
 void observers_start(void)

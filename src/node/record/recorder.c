@@ -17,6 +17,7 @@
 #include "data/record/events.h"
 #include "data/record/files.h"
 #include "env/fiber.h"
+#include "node/project/served.h"
 #include "node/record/measures.h"
 #include "node/record/observers.h"
 #include "sql/session/activity/recorded_waits.h"
@@ -28,12 +29,12 @@ enum { SAMPLE_MS = 1000, QUESTIONS_MAX = 8, ANSWER_BYTES_MAX = 8 << 20, QUEUED_B
 struct recorder {
     struct shard *shard;
     struct env_worker *worker;
-    struct record_files *files;  /* the worker's */
-    uint64_t free_bytes;         /* of the disk, at the last write */
-    struct record_table rows;    /* on their way to the worker */
-    struct record_table queued;  /* waits whose blockers have yet to be found */
+    struct record_files *files; /* the worker's */
+    uint64_t free_bytes;        /* of the disk, at the last write */
+    struct record_table rows;   /* on their way to the worker */
+    struct record_table queued; /* waits whose blockers have yet to be found */
     struct node_counts counts;
-    unsigned users, questions;   /* users: other fibers and callbacks that refer to it */
+    unsigned users, questions; /* users: other fibers and callbacks that refer to it */
     bool is_writing, is_finding;
     struct fiber *ending;
 };
@@ -71,10 +72,10 @@ static void arrive(struct shard *s, void *arg)
 {
     struct visit *visit = arg;
     uint64_t now_ms = env_wall_ms(s->node->env);
-    struct data *data;
-    for (size_t at = 0; s->sql != NULL && (data = data_next_project(s->data, &at)) != NULL;) {
+    for (struct link *k = list_first(&s->projects); k != NULL; k = list_next(&s->projects, k)) {
+        struct data *data = CONTAINER_OF(k, struct served_project, link)->data; /* it may have stopped */
         struct sql_engine *sql = data_servers(data)->sql;
-        if (visit->samples) recorded_waits_sample(sql, now_ms, &visit->rows, &visit->queued);
+        if (visit->samples && !data_stopping(data)) recorded_waits_sample(sql, now_ms, &visit->rows, &visit->queued);
         if (!visit->drains) continue;
         recent_runs_drain(statement_stats_kinds(sql), data_project(data), now_ms, &visit->rows);
         recent_runs_drain(backends_kinds(data), data_project(data), now_ms, &visit->rows);
@@ -170,7 +171,8 @@ static void run_job(void *ctx)
     record_files_append(r->files, buf_view(&job->events), now_ms, has_room);
     if (job->tidies)
         record_files_tidy(r->files,
-                          (struct record_projects){BUF_ITEMS(job->projects, uint32_t), BUF_COUNT(job->projects, uint32_t), job->last_project},
+                          (struct record_projects){BUF_ITEMS(job->projects, uint32_t),
+                                                   BUF_COUNT(job->projects, uint32_t), job->last_project},
                           now_ms, has_room);
     if (job->question != NULL) answer(job);
     record_table_clear(&job->rows);
@@ -215,7 +217,8 @@ static void add_loads(void *ctx, struct shard *s, const struct node_report *repo
 
 static void end_step(struct recorder *r, uint64_t time_ms)
 {
-    struct record_row row = {RECORD_NODE, RECORD_EVERY_PROJECT, .first_ms = time_ms - RECORDER_STEP_MS, .last_ms = time_ms};
+    struct record_row row = {RECORD_NODE, RECORD_EVERY_PROJECT, .first_ms = time_ms - RECORDER_STEP_MS,
+                             .last_ms = time_ms};
     measure_node(r->shard, &r->counts, r->free_bytes, row, &r->rows);
     r->users++;
     node_report(r->shard, REPORT_LOADS, add_loads, r);
@@ -243,7 +246,8 @@ static void record(void *ctx)
     uint64_t step = env_wall_ms(env) / RECORDER_STEP_MS;
     measure_node(r->shard, &r->counts, 0, (struct record_row){0}, NULL);
     spawn(r, &r->is_writing, write_rows);
-    while (data_sleep(session, (SAMPLE_MS + 1 - env_wall_ms(env) % SAMPLE_MS) * NS_PER_MS, &(struct error){0}) == ST_OK) {
+    while (data_sleep(session, (SAMPLE_MS + 1 - env_wall_ms(env) % SAMPLE_MS) * NS_PER_MS, &(struct error){0}) ==
+           ST_OK) {
         uint64_t last_step = step;
         step = env_wall_ms(env) / RECORDER_STEP_MS;
         if (record_is_on()) visit_shards(r, true, step != last_step);
@@ -297,7 +301,9 @@ static void take_question(struct shard *s, void *arg)
 {
     struct asking *asking = arg;
     struct recorder *r = asking->job.recorder = s->node->recorder;
-    asking->status = r == NULL || data_stopping(s->data) ? ST_STOPPED : r->questions == QUESTIONS_MAX ? ST_OVERLOADED : ST_OK;
+    asking->status = r == NULL || data_stopping(s->data) ? ST_STOPPED
+                     : r->questions == QUESTIONS_MAX     ? ST_OVERLOADED
+                                                         : ST_OK;
     if (asking->status != ST_OK) {
         node_on_shard(s->node, asking->home->index, return_answer, asking);
         return;

@@ -393,5 +393,6 @@ void table_change_audit(const struct table_change *t)
 {
     const char *action = t->verb == TABLE_CREATE ? "create" : t->verb == TABLE_DROP ? "drop" : "alter";
     if (t->verb != TABLE_LOOK)
-        audit_object((struct audit_user){t->user[0] != 0 ? t->user : NULL, definition_project(&t->definition)}, t->status, action, "key-value table", t->definition.name);
+        audit_object((struct audit_user){t->user[0] != 0 ? t->user : NULL, definition_project(&t->definition)},
+                     t->status, action, "key-value table", t->definition.name);
 }

@@ -107,12 +107,14 @@ static bool ask_again(struct query_service *service, struct asking *a, struct by
 static void warn(struct sql_txn *txn, const struct asking *a)
 {
     static const char *const warnings[] = {
-        [NODE_UNASKED] = "can't be asked until the cluster's upgrade is finished, so its part of the record is left out",
+        [NODE_UNASKED] =
+            "can't be asked until the cluster's upgrade is finished, so its part of the record is left out",
         [NODE_AWAITED] = "did not answer, so its part of the record is left out",
         [NODE_CUT] = "has too many rows for one answer, so some are left out: ask for a shorter time, or longer steps"};
     for (size_t i = 0; i < a->count; i++)
         if (a->states[i] != NODE_ANSWERED)
-            sql_txn_notice(txn, "WARNING", "01000", "node %" PRIu64 " %s", a->answers[i].node_id, warnings[a->states[i]]);
+            sql_txn_notice(txn, "WARNING", "01000", "node %" PRIu64 " %s", a->answers[i].node_id,
+                           warnings[a->states[i]]);
 }
 
 bool record_survey(struct sql_txn *txn, const struct record_question *question, struct arena *arena,

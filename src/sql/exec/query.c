@@ -436,8 +436,8 @@ bool query_begin_timing(struct query_cursor *cursor)
     return true;
 }
 
-bool query_sample_timed_plan(struct query_cursor *cursor, uint64_t took_ns, struct buf *out, uint64_t *out_spilled_bytes,
-                             struct sql_error *err)
+bool query_sample_timed_plan(struct query_cursor *cursor, uint64_t took_ns, struct buf *out,
+                             uint64_t *out_spilled_bytes, struct sql_error *err)
 {
     struct execution *execution = &cursor->execution;
     if (execution->counts == NULL) return true;

@@ -6,7 +6,7 @@
 #include "sql/exec/query.h"
 #include "sql/plan/shape.h"
 
-struct plan_shape query_shape(struct query *query); /* computed once */
+struct plan_shape query_shape(struct query *query);                    /* computed once */
 void query_describe_reads(const struct query *query, struct buf *out); /* as plan_describe_reads */
 
 /* Appends what EXPLAIN (FORMAT JSON) would give, with ? for each number and string of an expression. It may block. */
@@ -15,7 +15,7 @@ bool query_sample_plan(struct sql_txn *txn, const struct query *query, struct bu
 /* Before the first row. Returns false if the query is an EXPLAIN. */
 bool query_begin_timing(struct query_cursor *cursor);
 /* After the last row: as query_sample_plan, with ANALYZE. *out_spilled_bytes includes the workers' files. */
-bool query_sample_timed_plan(struct query_cursor *cursor, uint64_t took_ns, struct buf *out, uint64_t *out_spilled_bytes,
-                             struct sql_error *err);
+bool query_sample_timed_plan(struct query_cursor *cursor, uint64_t took_ns, struct buf *out,
+                             uint64_t *out_spilled_bytes, struct sql_error *err);
 
 #endif

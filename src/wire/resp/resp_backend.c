@@ -67,8 +67,10 @@ void resp_backend_open(struct resp_conn *c)
 /* A script chooses the first word of its errors, so only known ones are recorded. */
 static const char *code_of(struct bytes error)
 {
-    static const char *const codes[] = {"WRONGTYPE", "NOPERM", "NOAUTH",   "NOSCRIPT",  "OOM",       "MOVED",   "CROSSSLOT", "BUSY", "UNAVAILABLE", "OVERLOADED", "TIMEOUT", "CONFLICT", "UNMET",
-                                        "TRYAGAIN",  "UNKNOWN", "READONLY", "EXECABORT", "UNBLOCKED", "NOGROUP", "CLUSTERDOWN"};
+    static const char *const codes[] = {"WRONGTYPE", "NOPERM",    "NOAUTH",    "NOSCRIPT",    "OOM",
+                                        "MOVED",     "CROSSSLOT", "BUSY",      "UNAVAILABLE", "OVERLOADED",
+                                        "TIMEOUT",   "CONFLICT",  "UNMET",     "TRYAGAIN",    "UNKNOWN",
+                                        "READONLY",  "EXECABORT", "UNBLOCKED", "NOGROUP",     "CLUSTERDOWN"};
     for (size_t i = 0; i < ARRAY_COUNT(codes); i++) {
         size_t length = strlen(codes[i]);
         if (error.n > length + 1 && error.p[length + 1] == ' ' && memcmp(error.p + 1, codes[i], length) == 0)

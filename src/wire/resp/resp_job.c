@@ -718,7 +718,8 @@ void resp_job_all(struct resp_conn *c, const struct command *command, const stru
     }
     const struct catalog_table *own = a->all_tables && a->branch == 0 ? NULL : gate_table(d->gate, c->table);
     if (a->op.opcode == KV_FLUSH)
-        audit_object((struct audit_user){resp_access_audited_user(c), c->identity.principal.project}, ST_OK, "flush", "key-value table", own != NULL ? own->is.name : NULL);
+        audit_object((struct audit_user){resp_access_audited_user(c), c->identity.principal.project}, ST_OK, "flush",
+                     "key-value table", own != NULL ? own->is.name : NULL);
     if (keys_have_parts(c->by) && resp_dealt_list(cmd, a->op.opcode, buf_view(&a->body))) {
         all_free(&a->job);
         return;

@@ -17,7 +17,13 @@
 #include "sql/system/cairn/key_owners.h"
 
 #define WHY_SPAN_MS (5 * RECORD_MINUTE_MS)
-enum { WHY_INTERVALS = 30, SLOWER_INTERVALS = 24, FINEST_STEP_MS = 5000, GATHERED_BYTES_MAX = 64 << 20, COLUMNS_MAX = 32 };
+enum {
+    WHY_INTERVALS = 30,
+    SLOWER_INTERVALS = 24,
+    FINEST_STEP_MS = 5000,
+    GATHERED_BYTES_MAX = 64 << 20,
+    COLUMNS_MAX = 32
+};
 
 enum listing_kind { WHY, SLOWER, WHO_CHANGED, FAILURES, STATEMENTS, PLANS, WAITS, EVENTS };
 
@@ -63,14 +69,16 @@ static bool length_argument(struct call *call, const struct value *arguments, si
     if (!is_given(call, arguments, i)) return true;
     __int128 ms = interval_span(interval_of(arguments[i])) / 1000;
     if (ms < 1000 || ms > RECORD_KEPT_MS)
-        return sql_fail(call->context->error, "22023", "the interval of %s must be from 1 second to 14 days", call->function->name);
+        return sql_fail(call->context->error, "22023", "the interval of %s must be from 1 second to 14 days",
+                        call->function->name);
     *out_ms = (uint64_t)ms;
     return true;
 }
 
 static struct record_intervals divided(uint64_t since_ms, uint64_t until_ms, uint64_t count)
 {
-    return (struct record_intervals){since_ms, ((until_ms - MIN(since_ms, until_ms)) / count / FINEST_STEP_MS + 1) * FINEST_STEP_MS};
+    return (struct record_intervals){since_ms, ((until_ms - MIN(since_ms, until_ms)) / count / FINEST_STEP_MS + 1) *
+                                                   FINEST_STEP_MS};
 }
 
 static bool ask_why(struct call *call, const struct value *arguments, uint64_t now_ms, struct record_question *q)
@@ -90,27 +98,32 @@ static bool ask_why(struct call *call, const struct value *arguments, uint64_t n
 static enum record_sight sight_of(struct sql_txn *txn)
 {
     struct sql_error ignored;
-    if (privileges_check_cluster(txn, MAY_ADMINISTER, &ignored)) return SEES_ALL_PROJECTS; /* if this is the default one */
+    if (privileges_check_cluster(txn, MAY_ADMINISTER, &ignored))
+        return SEES_ALL_PROJECTS; /* if this is the default one */
     return privileges_check_cluster(txn, MAY_MONITOR, &ignored) ? SEES_CLUSTER : SEES_OWN;
 }
 
 static bool make_question(struct call *call, const struct value *arguments, struct record_question *q)
 {
-    enum { TEXT = RECORD_PART(RECORD_TEXT), RUNS = RECORD_PART(RECORD_STATEMENT) | TEXT, READS = RECORD_PART(RECORD_READS) };
-    static const uint32_t parts[] = {
-        [WHY] = CAUSES_PARTS,
-        [SLOWER] = RUNS | READS,
-        [WHO_CHANGED] = RECORD_PART(RECORD_EVENT),
-        [FAILURES] = RECORD_PART(RECORD_FAILURE) | RECORD_PART(RECORD_EVENT) | TEXT,
-        [STATEMENTS] = RUNS,
-        [PLANS] = RUNS | READS | RECORD_PART(RECORD_PLAN) | RECORD_PART(RECORD_TIMED_PLAN),
-        [WAITS] = RECORD_PART(RECORD_WAIT) | RECORD_PART(RECORD_HOLDER) | TEXT,
-        [EVENTS] = RECORD_PART(RECORD_EVENT)};
+    enum {
+        TEXT = RECORD_PART(RECORD_TEXT),
+        RUNS = RECORD_PART(RECORD_STATEMENT) | TEXT,
+        READS = RECORD_PART(RECORD_READS)
+    };
+    static const uint32_t parts[] = {[WHY] = CAUSES_PARTS,
+                                     [SLOWER] = RUNS | READS,
+                                     [WHO_CHANGED] = RECORD_PART(RECORD_EVENT),
+                                     [FAILURES] = RECORD_PART(RECORD_FAILURE) | RECORD_PART(RECORD_EVENT) | TEXT,
+                                     [STATEMENTS] = RUNS,
+                                     [PLANS] = RUNS | READS | RECORD_PART(RECORD_PLAN) | RECORD_PART(RECORD_TIMED_PLAN),
+                                     [WAITS] = RECORD_PART(RECORD_WAIT) | RECORD_PART(RECORD_HOLDER) | TEXT,
+                                     [EVENTS] = RECORD_PART(RECORD_EVENT)};
     struct sql_txn *txn = call->context->txn;
     enum listing_kind kind = (enum listing_kind)call->function->variant;
     uint64_t now_ms = env_wall_ms(txn->engine->env);
     /* Without an end it takes all, as other nodes' clocks may be ahead. */
-    *q = (struct record_question){parts[kind], .until_ms = UINT64_MAX, .sight = sight_of(txn), .user = bytes_str(sql_txn_user(txn))};
+    *q = (struct record_question){parts[kind], .until_ms = UINT64_MAX, .sight = sight_of(txn),
+                                  .user = bytes_str(sql_txn_user(txn))};
     if (kind == WHY) return ask_why(call, arguments, now_ms, q);
     if (kind == WHO_CHANGED) {
         if (is_given(call, arguments, 0)) q->word = utf8_clip(value_view(arguments[0]), 1024);
@@ -119,7 +132,8 @@ static bool make_question(struct call *call, const struct value *arguments, stru
         return true;
     }
     uint64_t since_ms = time_argument(call, arguments, 0, now_ms - (kind <= FAILURES ? RECORD_DAY_MS : RECORD_HOUR_MS));
-    q->intervals = kind == SLOWER ? divided(since_ms, now_ms, SLOWER_INTERVALS) : (struct record_intervals){since_ms, kind == EVENTS};
+    q->intervals = kind == SLOWER ? divided(since_ms, now_ms, SLOWER_INTERVALS)
+                                  : (struct record_intervals){since_ms, kind == EVENTS};
     q->earlier_ms = kind == SLOWER ? RECORD_DAY_MS : 0;
     q->until_ms = time_argument(call, arguments, 1, UINT64_MAX);
     q->kinds = kind == FAILURES ? EVENTS_OF_JOBS : EVENTS_ALL;
@@ -145,8 +159,13 @@ static void gather_rows(struct listing *l, const struct record_answer *answer)
     for (struct reader in = reader_of(answer->rows); record_row_next(&in, &row);) {
         if (!record_is_note(row.part) && l->kind != FAILURES && l->kind != PLANS) row.node = answer->node_id;
         if (row.part == RECORD_STATEMENT && l->kind == PLANS)
-            row = (struct record_row){row.part, row.project, .query_id = row.query_id, .plan_id = row.plan_id,
-                                      .first_ms = row.first_ms, .last_ms = row.last_ms, .figures = row.figures};
+            row = (struct record_row){row.part,
+                                      row.project,
+                                      .query_id = row.query_id,
+                                      .plan_id = row.plan_id,
+                                      .first_ms = row.first_ms,
+                                      .last_ms = row.last_ms,
+                                      .figures = row.figures};
         record_table_add(&l->table, &row);
     }
 }
@@ -183,7 +202,8 @@ static bool ask_nodes(struct call *call, struct listing *l)
         !sql_txn_ok(txn, data_offload(txn->side, arrange, l, &txn->data_error), err))
         return false;
     if (l->table.is_cut)
-        sql_txn_notice(txn, "WARNING", "01000", "the nodes have too many rows, so some are left out: ask for a shorter time");
+        sql_txn_notice(txn, "WARNING", "01000",
+                       "the nodes have too many rows, so some are left out: ask for a shorter time");
     return arena_check(call->state_arena, l->table.bytes, err);
 }
 
@@ -200,12 +220,15 @@ static bool ask_of_young_record(struct call *call, struct listing *l)
 
 /* ---- columns ---- */
 
-#define FIELDS(X) \
-    X(rank) X(cause) X(summary) X(advice) X(seconds) X(time) X(began) X(first) X(ended) X(last) X(project) X(node) X(database) \
-    X(protocol) X(usename) X(pid) X(queryid) X(query) X(planid) X(planid_now) X(planid_before) X(plan_changed) X(reads) X(reads_now) \
-    X(reads_before) X(plan) X(timed_plan) X(before_ms) X(now_ms) X(factor) X(kind) X(wait) X(object) X(detail) X(job) X(code) \
-    X(reason) X(blocker_pid) X(blocker_usename) X(blocker_query) X(calls) X(count) X(rows) X(rows_read) X(spilled_bytes) \
-    X(total_ms) X(mean_ms) X(max_ms) X(p50_ms) X(p99_ms) X(locks_ms) X(consensus_ms) X(disk_ms) X(nodes_ms) X(cpu_ms) X(other_ms)
+#define FIELDS(X)                                                                                                      \
+    X(rank)                                                                                                            \
+    X(cause) X(summary) X(advice) X(seconds) X(time) X(began) X(first) X(ended) X(last) X(project) X(node) X(database) \
+        X(protocol) X(usename) X(pid) X(queryid) X(query) X(planid) X(planid_now) X(planid_before) X(plan_changed)     \
+            X(reads) X(reads_now) X(reads_before) X(plan) X(timed_plan) X(before_ms) X(now_ms) X(factor) X(kind)       \
+                X(wait) X(object) X(detail) X(job) X(code) X(reason) X(blocker_pid) X(blocker_usename)                 \
+                    X(blocker_query) X(calls) X(count) X(rows) X(rows_read) X(spilled_bytes) X(total_ms) X(mean_ms)    \
+                        X(max_ms) X(p50_ms) X(p99_ms) X(locks_ms) X(consensus_ms) X(disk_ms) X(nodes_ms) X(cpu_ms)     \
+                            X(other_ms)
 #define AS_ENUM(name) FIELD_##name,
 #define AS_TEXT(name) #name,
 enum field { FIELDS(AS_ENUM) };
@@ -238,7 +261,10 @@ static struct value text_value(const struct item *item, struct bytes text)
 static struct value id_value(uint64_t id) { return id != 0 ? value_int((int64_t)id) : value_null(); }
 static struct value time_value(uint64_t ms) { return value_int((int64_t)ms * 1000 - SQL_EPOCH_UNIX_US); }
 static struct value ms_value(double ns) { return value_float(__builtin_round(ns / 1000) / 1000); }
-static struct value count_value(const struct item *item, int figure) { return value_int((int64_t)MIN(item->figures.of[figure], INT64_MAX)); }
+static struct value count_value(const struct item *item, int figure)
+{
+    return value_int((int64_t)MIN(item->figures.of[figure], INT64_MAX));
+}
 
 static struct value note_value(const struct item *item, enum record_part note, struct record_row row, uint64_t plan_id)
 {
@@ -250,7 +276,9 @@ static struct value project_value(const struct item *item)
 {
     const struct access *access = data_access(data_of(item->context->txn->side));
     if (item->row.project == PROJECT_DEFAULT) return value_string("default");
-    const struct project *project = access != NULL ? policy_project(access_cluster_policy(access), (uint32_t)item->row.project) : NULL;
+    const struct project *project = access != NULL
+                                        ? policy_project(access_cluster_policy(access), (uint32_t)item->row.project)
+                                        : NULL;
     return project != NULL ? value_string(arena_strdup(item->context->arena, project->name)) : value_null();
 }
 
@@ -259,7 +287,8 @@ static struct value object_value(const struct item *item)
 {
     const struct record_row *row = &item->row;
     bool is_own_key = item->cause.is_of_key && row->project == data_project(data_of(item->context->txn->side));
-    struct bytes owner = is_own_key && row->object.n != 0 ? key_owner_name(item->context, row->object, row->prefix) : (struct bytes){0};
+    struct bytes owner = is_own_key && row->object.n != 0 ? key_owner_name(item->context, row->object, row->prefix)
+                                                          : (struct bytes){0};
     return text_value(item, owner.n != 0 ? owner : row->object);
 }
 
@@ -283,7 +312,8 @@ static struct value field_value(const struct item *item, enum field field)
     case FIELD_cause: return value_string(item->cause.name);
     case FIELD_summary: return text_value(item, bytes_str(item->cause.summary));
     case FIELD_advice: return value_string(item->cause.advice);
-    case FIELD_seconds: return ms_value(item->cause.name != NULL ? item->cause.lost_ns / 1000 : 1e6 * (double)figures[FIGURE_COUNT]);
+    case FIELD_seconds:
+        return ms_value(item->cause.name != NULL ? item->cause.lost_ns / 1000 : 1e6 * (double)figures[FIGURE_COUNT]);
     case FIELD_began:
     case FIELD_first: return time_value(row->first_ms);
     case FIELD_time:
@@ -308,7 +338,8 @@ static struct value field_value(const struct item *item, enum field field)
     case FIELD_timed_plan: return note_value(item, RECORD_TIMED_PLAN, *row, row->plan_id);
     case FIELD_before_ms: return ms_value(runs_mean(before, before->total_ns));
     case FIELD_now_ms: return ms_value(runs_mean(now, now->total_ns));
-    case FIELD_factor: return ms_value(1e6 * runs_mean(now, now->total_ns) / MAX(runs_mean(before, before->total_ns), 1));
+    case FIELD_factor:
+        return ms_value(1e6 * runs_mean(now, now->total_ns) / MAX(runs_mean(before, before->total_ns), 1));
     case FIELD_kind:
     case FIELD_wait: return text_value(item, row->name);
     case FIELD_object: return object_value(item);
@@ -330,8 +361,9 @@ static struct value field_value(const struct item *item, enum field field)
     case FIELD_p50_ms: return ms_value(record_quantile_ns(&item->figures, 0.5));
     case FIELD_p99_ms: return ms_value(record_quantile_ns(&item->figures, 0.99));
     default:
-        return row->protocol == PROTOCOL_POSTGRESQL ? ms_value((double)figures[FIGURE_SPENT_NS + (field - FIELD_locks_ms)])
-                                                    : value_null();
+        return row->protocol == PROTOCOL_POSTGRESQL
+                   ? ms_value((double)figures[FIGURE_SPENT_NS + (field - FIELD_locks_ms)])
+                   : value_null();
     }
 }
 
@@ -340,8 +372,13 @@ static bool take_item(const struct listing *l, size_t i, struct item *out)
     if (l->kind == WHY) {
         if (i >= BUF_COUNT(l->items, struct cause)) return false;
         struct cause c = out->cause = BUF_ITEMS(l->items, struct cause)[i];
-        out->row = (struct record_row){.project = c.project, .node = c.node, .query_id = c.query_id, .object = c.object,
-                                       .prefix = c.prefix, .first_ms = c.first_ms, .last_ms = c.last_ms};
+        out->row = (struct record_row){.project = c.project,
+                                       .node = c.node,
+                                       .query_id = c.query_id,
+                                       .object = c.object,
+                                       .prefix = c.prefix,
+                                       .first_ms = c.first_ms,
+                                       .last_ms = c.last_ms};
     } else if (l->kind == SLOWER) {
         if (i >= BUF_COUNT(l->items, struct slowdown)) return false;
         out->slowdown = BUF_ITEMS(l->items, struct slowdown)[i];
@@ -363,7 +400,8 @@ static bool begin(struct call *call, const struct value *arguments, struct listi
     l->kind = (enum listing_kind)call->function->variant;
     for (size_t i = 0; columns[i].name != NULL; i++) {
         ASSERT(i < COLUMNS_MAX);
-        while (strcmp(field_names[l->fields[i]], columns[i].name) != 0) ASSERT(++l->fields[i] < ARRAY_COUNT(field_names));
+        while (strcmp(field_names[l->fields[i]], columns[i].name) != 0)
+            ASSERT(++l->fields[i] < ARRAY_COUNT(field_names));
     }
     arena_on_release(call->state_arena, listing_release, l);
     return make_question(call, arguments, &l->question) && ask_nodes(call, l) &&

@@ -38,8 +38,8 @@ static struct recent_runs *runs_of(struct sql_session *session, struct counted_k
     struct env *env = session->engine->env;
     struct recent_runs *runs = failure != NULL ? recent_runs_of(kinds_of(session), kind, env, 0, failure->sqlstate,
                                                                 recorded_reason(failure))
-                                               : recent_runs_of(kinds_of(session), kind, env,
-                                                                session->recorded.plan_id, NULL, NULL);
+                                               : recent_runs_of(kinds_of(session), kind, env, session->recorded.plan_id,
+                                                                NULL, NULL);
     if (runs != NULL && runs->database[0] == 0)
         snprintf(runs->database, sizeof runs->database, "%s", sql_txn_database(session->txn));
     return runs;
@@ -153,7 +153,8 @@ static bool sample_plan(struct sql_session *session, const struct query *query, 
 {
     struct buf plan = {0};
     struct sql_error error;
-    bool ok = query_size_bytes(query) > SAMPLED_QUERY_BYTES_MAX || query_sample_plan(session->txn, query, &plan, &error);
+    bool ok = query_size_bytes(query) > SAMPLED_QUERY_BYTES_MAX ||
+              query_sample_plan(session->txn, query, &plan, &error);
     if (!ok) buf_clear(&plan);
     struct recent_runs *runs = keep_plan(session, false, &plan);
     if (runs != NULL && runs->reads.n == 0) query_describe_reads(query, &runs->reads);
@@ -170,7 +171,8 @@ bool recorded_run_open_query(struct sql_session *session, struct portal *portal,
     run->plan_id = portal->recorded_plan_id = shape.id;
     run->runs_elsewhere = shape.runs_elsewhere;
     if (kind == NULL || kinds_of(session)->recent_plan_bytes >= RECENT_PLANS_BYTES_MAX) return true;
-    if (kind->wants_timing && query_size_bytes(query) <= SAMPLED_QUERY_BYTES_MAX && query_begin_timing(portal->cursor)) {
+    if (kind->wants_timing && query_size_bytes(query) <= SAMPLED_QUERY_BYTES_MAX &&
+        query_begin_timing(portal->cursor)) {
         kind->wants_timing = false;
         kind->next_timing_ns = run->began_ns + TIME_EVERY_NS;
         run->timed = portal->cursor;
