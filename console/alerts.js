@@ -2,7 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import { cluster } from './cluster.js';
 import { badge, card, fill, h, notice, table } from './dom.js';
-import { duration, moment } from './format.js';
+import { duration } from './format.js';
+import { whyLink } from './question.js';
 
 const toneOf = alert => alert.silenced ? 'plain' : alert.labels.severity === 'critical' ? 'bad' : 'warn';
 const titleOf = ({ labels }) => labels.alertname + (labels.node ? ` on node ${labels.node}` : '');
@@ -17,9 +18,9 @@ export function alertsPage(root) {
   return () => {
     fill(firing, table(['Alert', 'Severity', 'Since', 'What it means', 'What to do'], having('firing').map(alert => [
       h('strong', {}, titleOf(alert)), badge(toneOf(alert), alert.silenced ? 'silenced' : alert.labels.severity),
-      moment(alert.startsAt),
+      whyLink(alert.startsAt),
       `${alert.annotations.summary} ${alert.annotations.detail ?? ''}`.trim(), alert.annotations.action]), 'No alert is firing.'));
     fill(resolved, table(['Alert', 'Began', 'Lasted'], having('resolved').map(alert => [
-      titleOf(alert), moment(alert.startsAt), duration(new Date(alert.endsAt) - new Date(alert.startsAt))]), 'None.'));
+      titleOf(alert), whyLink(alert.startsAt), duration(new Date(alert.endsAt) - new Date(alert.startsAt))]), 'None.'));
   };
 }

@@ -101,18 +101,25 @@ export const OWN_MARK = 'WITH console_page'; // not a comment, which pg_stat_sta
 export const literal = text => `E'${text.replace(/['\\]/g, '$&$&')}'`;
 export const identifier = name => `"${name.replaceAll('"', '""')}"`;
 
+const TIMESTAMPTZ = 1184;
+
 /** The first rows as objects of texts, and how many there are in all. */
-function resultOf({ results: [result], error, notices }) {
+function resultOf({ results: [result], error, notices }, valueOf = text => text) {
   if (error) throw Object.assign(new Error(error.message), { code: error.code });
-  const rows = result.rows.map(row => Object.fromEntries(row.map((value, index) => [result.columns[index].name, value])));
-  return { rows, total: result.row_count, notices: [...new Set(notices)] };
+  const { columns, rows = [], row_count: total } = result;
+  const objectOf = row => Object.fromEntries(columns.map(({ name, type }, index) => [name, valueOf(row[index], type)]));
+  return { rows: rows.map(objectOf), total, notices: [...new Set(notices)] };
 }
 
 /** Runs a SELECT of the console's own, and marks it as such. */
 export const query = async (sql, database, options = {}) => resultOf(await post('sql', { sql: `${OWN_MARK} AS (SELECT) ${sql}`, database, ...options }));
 
-/** Runs reports/NAME.sql, for which a user with the role `monitor` needs no grant on a database. */
-export const report = async (name, ...parameters) => resultOf(await post('report', { name, parameters: parameters.map(String) }));
+/** Runs reports/NAME.sql, for which a user with the role `monitor` needs no grant on a database. Its times are milliseconds. */
+export const report = async (name, ...parameters) => resultOf(await post('report', { name, parameters: parameters.map(String) }),
+  (text, type) => type === TIMESTAMPTZ && text ? Date.parse(text.replace(' ', 'T').replace(/[+-]\d\d$/, '$&:00')) : text);
+
+/** Runs a statement that the user has confirmed, however long it takes. */
+export const change = async (sql, database) => resultOf(await post('sql', { sql, database, patient: true }));
 
 /** Runs it in one database after the other. Gives the `name` of each, with its `rows` or an `error`. */
 export async function queryEachDatabase(sql) {

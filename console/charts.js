@@ -8,7 +8,8 @@ import { STEP_MS } from './history.js';
 
 const TICKS = 4;
 const LINES_MAX = 6;
-const TIME_STEPS_MS = [15000, 30000, 60000, 120000, 300000, 600000, 900000, 21600000];
+const DAY_MS = 86400000;
+const TIME_STEPS_MS = [15000, 30000, 60000, 120000, 300000, 600000, 900000, 3600000, 10800000, 21600000, 2 * DAY_MS, 4 * DAY_MS];
 const color = name => getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
 const clock = (time, timeStyle) => new Date(time).toLocaleTimeString([], { hourCycle: 'h23', timeStyle });
 
@@ -25,8 +26,16 @@ export const UNITS = {
 /** No line would show such a point. */
 const isAlone = ({ dataset, dataIndex }) => dataset?.data[dataIndex - 1]?.y == null && dataset?.data[dataIndex + 1]?.y == null;
 
-function options(format) {
+/** Shades the times from one to the other. */
+const marker = ([from, to]) => ({ id: 'marker', beforeDatasetsDraw({ ctx: context, chartArea: { left, right, top, height }, scales: { x } }) {
+  const [start, end] = [Math.max(x.getPixelForValue(from), left), Math.min(x.getPixelForValue(to), right)];
+  context.fillStyle = `${color('accent')}22`;
+  context.fillRect(start, top, Math.max(end - start, 0), height);
+} });
+
+function options(format, pick) {
   return {
+    onClick: pick && (({ x, y }, _, { chartArea, scales }) => y >= chartArea.top && pick(Math.round(scales.x.getValueForPixel(x)))),
     animation: false,
     maintainAspectRatio: false,
     interaction: { mode: 'index', intersect: false },
@@ -64,13 +73,14 @@ function setScales({ x, y }, datasets, unit, samples) {
     axis.ticks = [];
     for (let value = Math.ceil(axis.min / step) * step; value <= axis.max; value += step) axis.ticks.push({ value });
   };
-  x.ticks.callback = time => clock(time, step < 60000 ? 'medium' : 'short');
+  x.ticks.callback = time => step > DAY_MS ? new Date(time).toLocaleDateString([], { month: 'short', day: 'numeric' }) : clock(time, step < 60000 ? 'medium' : 'short');
   const highest = Math.max(0, ...datasets.flatMap(dataset => dataset.data.map(point => point.y)));
   y.ticks.stepSize = unit.step(highest / TICKS);
   y.max = (Math.floor(highest / y.ticks.stepSize) + 1) * y.ticks.stepSize;
 }
 
-/** Call `update` once the element is in the document. The source has `samples`, and may have their distance `stepMs`. */
+/** Call `update` once the element is in the document. The source has `samples`, and may have their distance `stepMs`, two times that
+ * are `marked`, and a function to `pick` the time of a click. */
 export function lineChart(listLines, unit, source = cluster) {
   const canvas = h('canvas', { role: 'img' });
   let chart;
@@ -79,7 +89,7 @@ export function lineChart(listLines, unit, source = cluster) {
   Chart.defaults.font.size = 11;
 
   function update() {
-    chart ??= new Chart(canvas, { type: 'line', data: { datasets: [] }, options: options(unit.format) });
+    chart ??= new Chart(canvas, { type: 'line', data: { datasets: [] }, options: options(unit.format, source.pick), plugins: source.marked ? [marker(source.marked)] : [] });
     chart.data.datasets = listLines().map((line, index) => {
       const borderColor = color(`series-${line.color % 6}`);
       const data = source.samples.map(sample => ({ x: sample.time, y: line.value(sample) }));

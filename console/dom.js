@@ -44,6 +44,11 @@ export const notice = (tone, title, ...text) => h(`p.notice.${tone}`, {}, h('str
 export const empty = text => h('p.empty', {}, text);
 export const isRefusal = error => error.status === 403 || error.code === '42501';
 export const failure = error => isRefusal(error) ? notice('warn', 'A right is missing.', error.message) : notice('bad', 'Not available.', error.message);
+
+/** For what queryEachDatabase gives. */
+export const leftOut = databases => databases.filter(each => each.error)
+  .map(({ name, error }) => failure({ ...error, message: `The database ${name} is left out: ${error.message}` }));
+
 export const remarks = texts => texts.map(text => h('p.muted', {}, text));
 
 export const nullValue = () => h('i.muted', {}, 'null');
@@ -80,6 +85,11 @@ export const swatch = index => h('span.swatch', { style: { background: seriesCol
 /** Each part is [share of the whole, index of its color]. */
 export const bar = (label, parts) => h('div.bar', { role: 'img', 'aria-label': label, title: label },
   parts.map(([share, color]) => h('span', { style: { width: `${100 * share}%`, background: seriesColor(color) } })));
+
+export function shareBar(share) {
+  const percent = `${Math.round(100 * share)} %`;
+  return h('div.row', {}, bar(percent, [[share, 1]]), percent);
+}
 
 /** Options are [value, text]. Keeps the choice. */
 export function setOptions(select, options) {

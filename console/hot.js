@@ -1,7 +1,7 @@
 // The busiest keys and partitions, summed over the nodes.
 // SPDX-License-Identifier: Apache-2.0
 import { cluster, coverage, fromEachNode } from './cluster.js';
-import { bar, card, h, loader, table } from './dom.js';
+import { card, h, loader, shareBar, table } from './dom.js';
 import { count } from './format.js';
 import { describeKey, tableName } from './names.js';
 
@@ -27,10 +27,7 @@ function keyAndPlace({ table: id, key: text }) {
 async function report() {
   const pages = (await fromEachNode(cluster.project ? 'api/project/hot' : 'hot.json')).map(([, page]) => page);
   const load = pages.reduce((sum, page) => sum + page.load_per_s, 0);
-  const rates = entry => {
-    const share = Math.min(entry.load_per_s / load, 1), percent = `${count(100 * share)} %`;
-    return [count(entry.reads_per_s), count(entry.writes_per_s), h('div.row', {}, bar(percent, [[share, 1]]), percent)];
-  };
+  const rates = entry => [count(entry.reads_per_s), count(entry.writes_per_s), shareBar(Math.min(entry.load_per_s / load, 1))];
   const keys = busiest(pages.flatMap(page => page.keys), key => `${key.table} ${key.hash}`);
   const partitions = busiest(pages.flatMap(page => page.partitions), each => each.partition);
   const remark = `about the last ten seconds · ${coverage(pages.length)}`;

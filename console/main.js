@@ -2,15 +2,19 @@
 // A page is a function that fills an element, and may return a function to be called when the cluster's state changes. It is shown only
 // to users with the role that it `needs`.
 // SPDX-License-Identifier: Apache-2.0
+import { advicePage } from './advice.js';
 import { alertsPage, firingAlerts } from './alerts.js';
 import { isVisitAudited, signOut, signedInAs, switchTo, visited } from './api.js';
 import { backupsPage } from './backups.js';
 import { branchesPage } from './branches.js';
+import { capacityPage } from './capacity.js';
+import { changesPage } from './changes.js';
 import { cluster, hasRole, isDown, lineageOf, overseesProjects, watchCluster } from './cluster.js';
 import { collectionsPage } from './collections.js';
 import { cutPage } from './cut.js';
 import { dashboardPage } from './dashboard.js';
 import { badge, fill, h, notice, setOptions, svg } from './dom.js';
+import { failuresPage } from './failures.js';
 import { filesPage } from './files.js';
 import { counted, moment } from './format.js';
 import { hotPage } from './hot.js';
@@ -25,12 +29,14 @@ import { missingRole } from './rights.js';
 import { sessionsPage } from './sessions.js';
 import { showSignIn } from './sign_in.js';
 import { sizesPage } from './sizes.js';
+import { slowerPage } from './slower.js';
 import { sqlPage } from './sql.js';
 import { statementsPage } from './statements.js';
 import { tablesPage } from './tables.js';
 import { topicsPage } from './topics.js';
 import { usersPage } from './users.js';
 import { viewsPage } from './views.js';
+import { whyPage } from './why.js';
 
 const PROJECT_ICON = 'm12 3 8 4.5v9L12 21l-8-4.5v-9zM4 7.5l8 4.5 8-4.5M12 12v9';
 const GROUPS = {
@@ -55,6 +61,14 @@ const GROUPS = {
     statements: { title: 'Statements', show: statementsPage, inProject: true, icon: 'M4 6h16M4 12h11M4 18h6' },
     jobs: { title: 'Jobs', show: jobsPage, needs: 'admin', inProject: true, icon: 'M3 4h6v6H3zM15 14h6v6h-6zM9 7h9v7' },
     hot: { title: 'Hot keys', show: hotPage, needs: 'monitor', inProject: true, icon: 'M13 3 5 14h6l-1 7 9-12h-6z' },
+  },
+  Diagnosis: {
+    why: { title: 'Why it was slow', show: whyPage, inProject: true, icon: 'M8 9a4 4 0 1 1 6 3.5c-1.5 1-2 1.5-2 3.5M12 20v.1' },
+    slower: { title: 'What got slower', show: slowerPage, inProject: true, icon: 'm3 18 6-6 4 3 8-9M16 6h5v5' },
+    failures: { title: 'Failures', show: failuresPage, inProject: true, icon: 'M21 12a9 9 0 1 1-18 0 9 9 0 0 1 18 0M9 9l6 6M15 9l-6 6' },
+    changes: { title: 'Changes', show: changesPage, inProject: true, icon: 'm4 20 1-5L16 4l4 4L9 19zM13 7l4 4' },
+    advice: { title: 'Advice', show: advicePage, inProject: true, icon: 'M9 17v-2a6 6 0 1 1 6 0v2zM10 21h4' },
+    capacity: { title: 'Capacity', show: capacityPage, needs: 'monitor', inProject: true, icon: 'M4 18a9 9 0 1 1 16 0zM12 14l4-6' },
   },
   Cluster: {
     overview: { title: 'Overview', show: overviewPage, needs: 'monitor', icon: 'M3 12h4l3-8 4 16 3-8h4' },

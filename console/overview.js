@@ -6,6 +6,7 @@ import { cluster, coverage, isDown, isInternal } from './cluster.js';
 import { card, figure, fill, h, notice } from './dom.js';
 import { bytes, count, counted, duration } from './format.js';
 import { nodeName, nodeState, zones } from './nodes.js';
+import { askWhy } from './question.js';
 import { regionCards } from './regions.js';
 
 function figures() {
@@ -37,7 +38,8 @@ function nodeCards() {
 
 export function overviewPage(root) {
   const throughput = lineChart(clusterLines({ reads: 'Reads', writes: 'Writes' }), UNITS.count);
-  const latency = lineChart(clusterLines({ median: 'Median', slow: '99th percentile' }), UNITS.milliseconds);
+  const latency = lineChart(clusterLines({ median: 'Median', slow: '99th percentile' }), UNITS.milliseconds,
+    { get samples() { return cluster.samples; }, pick: askWhy });
   const [cpu, memory, disk] = [lineChart(nodeLines('cores'), UNITS.cores), lineChart(nodeLines('memory'), UNITS.bytes), lineChart(nodeLines('freeDisk'), UNITS.bytes)];
   const [troubles, summary, regions, nodes] = [h('div.stack'), h('div.figures'), h('div.stack'), h('div')];
   const [throughputRemark, latencyRemark] = [h('span'), h('span')];

@@ -24,7 +24,7 @@ const listTables = search => `SELECT t.*, n_live_tup AS rows, pg_table_size(stor
   LEFT JOIN pg_stat_all_tables ON relid = stored ORDER BY nspname, t.relname`;
 
 const definitionQueries = oid => [
-  `SELECT oid::regclass AS name, relkind, obj_description(oid, 'pg_class') AS comment,
+  `SELECT oid::regclass AS name, relname, relkind, obj_description(oid, 'pg_class') AS comment,
     CASE WHEN relkind IN ('v', 'm') THEN pg_get_viewdef(oid, true) END AS view FROM pg_class WHERE oid = ${oid}`,
   `SELECT attname, format_type(atttypid, atttypmod) AS type, attnotnull, attidentity, attgenerated, pg_get_expr(adbin, adrelid) AS default,
     col_description(attrelid, attnum) AS comment, has_column_privilege(attrelid, attnum, 'SELECT') AS readable,
@@ -66,7 +66,7 @@ async function definition(database, oid) {
     : each.confrelid !== '0' && ['to ', link(database, each.confrelid, each.parent)];
   return [
     rowsCard(trail, database, relation, columns),
-    card('Columns', KINDS[relation.relkind], relation.comment && h('p', {}, relation.comment),
+    card('Columns', [KINDS[relation.relkind], ' · ', h('a', { href: `#changes/${encodeURIComponent(relation.relname)}` }, 'Who changed it')], relation.comment && h('p', {}, relation.comment),
       table([['Column', 'mono'], ['Type', 'mono'], 'Nulls', ['Default', 'mono'], 'Comment'],
         columns.map(each => [each.attname, each.type, each.attnotnull === 't' ? 'not null' : '', defaultOf(each), each.comment]), 'No columns.')),
     relation.view && card('Query', '', h('pre', {}, relation.view)),

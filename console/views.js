@@ -1,7 +1,7 @@
 // The continuous views of all databases: how far each is behind, how fast it takes rows, and the pipelines that they form.
 // SPDX-License-Identifier: Apache-2.0
 import { queryEachDatabase } from './api.js';
-import { card, failure, h, loader, numbers, oneAtATime, table } from './dom.js';
+import { card, failure, h, leftOut, loader, numbers, oneAtATime, table } from './dom.js';
 import { count, durationOrDash } from './format.js';
 import { rateMeter } from './rates.js';
 import { viewPipelines } from './view_pipelines.js';
@@ -20,7 +20,7 @@ async function views(rate) {
     ...[view.input_rows, view.late_rows, view.skipped_rows, view.rejected_rows].map(count), view.job && h('a', { href: `#jobs/${view.job}` }, `Job ${view.job}`)]));
   const unread = databases.filter(each => each.error);
   return [
-    unread.map(({ name, error }) => failure({ ...error, message: `The database ${name} is left out: ${error.message}` })),
+    leftOut(databases),
     unread.length < databases.length && card('Continuous views', 'a view without input shows a lag of a second or two', table(
       ['Name', 'Database', ...numbers('Lag', 'Rows a second', 'Rows taken', 'Late', 'Skipped', 'Rejected'), 'Kept by'], rows,
       unread.length > 0 ? 'The other databases have none.' : 'There is none. CREATE MATERIALIZED VIEW … WITH (continuous) makes one.')),

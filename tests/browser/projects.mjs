@@ -7,7 +7,8 @@ const [address, username, password, screenshots] = process.argv.slice(2);
 const EXPECTED = {
   Dashboard: 'app~shop:PASSWORD@', SQL: 'Ctrl+Enter', Tables: 'marker_shop', Collections: '0 collections', Keys: 'marker_shop', Topics: 'no topic', Files: 'marker-shop',
   Views: 'There is none', Branches: 'app~pr42@', Sizes: 'marker-shop', Sessions: 'all nodes', Statements: 'marker_shop', Jobs: 'No job has run',
-  'Hot keys': 'all nodes', Users: 'marker_shop',
+  'Hot keys': 'all nodes', 'Why it was slow': 'likeliest cause first', 'What got slower': 'the worst first', Failures: 'No job failed',
+  Changes: 'marker_shop', Advice: 'Indexes that would help', Capacity: 'Limited by', Users: 'marker_shop',
 };
 
 const browser = await launch();

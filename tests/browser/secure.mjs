@@ -58,7 +58,8 @@ const OF_MONITOR = {
   Projects: ADMIN, SQL: 'Ctrl+Enter', Tables: CONNECT, Collections: CONNECT, Keys: "lacks the grant 'read'",
   Topics: 'topics and consumer groups on which you have the grant read', Files: 'buckets on which you have the grant read', Views: CONNECT,
   Branches: 'Only a user with the role admin', Sizes: CONNECT, Sessions: 'idle in transaction', Statements: 'who uses what', Jobs: ADMIN,
-  'Hot keys': 'all nodes', Overview: '2 of 2', Alerts: 'Resolved', Partitions: 'Leaders by node', Backups: 's3://vault/console', Users: ADMIN,
+  'Hot keys': 'all nodes', 'Why it was slow': 'likeliest cause first', 'What got slower': 'the worst first', Failures: 'No job failed',
+  Changes: 'your own changes', Advice: CONNECT, Capacity: 'Limited by', Overview: '2 of 2', Alerts: 'Resolved', Partitions: 'Leaders by node', Backups: 's3://vault/console', Users: ADMIN,
   'Cut preview': 'Node 2',
 };
 
@@ -71,6 +72,7 @@ async function everyPageAsMonitor() {
 }
 
 const everyPageWithoutRights = async () => walk('guest', await as('guest'), { ...OF_MONITOR, Sessions: CONNECT, Statements: CONNECT,
+  'Why it was slow': CONNECT, 'What got slower': CONNECT, Failures: CONNECT, Changes: CONNECT, Capacity: MONITOR,
   'Hot keys': MONITOR, Overview: MONITOR, Alerts: MONITOR, Partitions: MONITOR, Backups: MONITOR, 'Cut preview': MONITOR });
 
 async function everyPageOnAPhone() {
@@ -80,7 +82,8 @@ async function everyPageOnAPhone() {
   await tab.done('phone-menu');
   const { Projects, SQL, Tables, Collections, Keys, Topics, Files, Views, Branches, Sizes, Sessions, ...others } = { ...OF_MONITOR,
     Projects: 'grandchild', Tables: 'vacant', Collections: '0 collections', Keys: 'No keys', Topics: 'no topic', Files: 'odd/', Views: 'There is none',
-    Branches: 'grandchild', Sizes: 'odd', Sessions: 'confidential', Jobs: 'No job has run', Users: 'watcher' };
+    Branches: 'grandchild', Sizes: 'odd', Sessions: 'confidential', Jobs: 'No job has run', Users: 'watcher',
+    Changes: 'vacant', Advice: 'Indexes that would help' };
   await walk('phone', tab, { Projects, SQL, Tables, Collections, Keys, Topics, Files, Views, Branches, Sizes, Sessions, 'Locks and slots': 'confidential', ...others });
 }
 

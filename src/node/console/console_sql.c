@@ -7,6 +7,7 @@
  * With "trial": true, the text must be one statement, and it runs in a transaction that is rolled back. Plans are asked for so.
  * A long value is cut, and its result then has `is_cut`. With "whole": true, a value may take all the room that the answer has left.
  * With "read_only": true, transactions begin read-only, so that looking at a view changes nothing.
+ * With "patient": true, there is no timeout, as building an index needs.
  *
  * A report is one of the console's own .sql files, and has the same answer. As its text is not the user's, the grant `monitor` is
  * enough to run it: such a user may not connect to any database. It has the user's rights in every other respect. */
@@ -146,7 +147,7 @@ static void put_error(struct json *j, const struct sql_error *error)
 struct order {
     struct bytes text;
     const char *database; /* "" is the default one */
-    bool is_trial, reads_only, wants_whole, is_report;
+    bool is_trial, reads_only, wants_whole, is_patient, is_report;
     struct sql_parameter parameters[PARAMETERS_MAX]; /* of a report */
     size_t parameter_count;
 };
@@ -175,7 +176,8 @@ static bool start_session(struct console_request *r, struct sql_session *session
     sql_session_set_principal(session, principal);
     sql_session_set_client(session, r->origin);
     return (!order->reads_only || sql_session_configure(session, "default_transaction_read_only", "on", err)) &&
-           sql_session_configure(session, "statement_timeout", STATEMENT_TIMEOUT, err) &&
+           sql_session_configure(session, "statement_timeout", order->is_patient ? "0" : STATEMENT_TIMEOUT, err) &&
+           (!order->is_report || sql_session_configure(session, "datestyle", "ISO", err)) &&
            sql_session_configure(session, "application_name", "console", err) &&
            sql_session_start(session, user != NULL ? user : "cairn",
                              order->database[0] != 0 ? order->database : SQL_DEFAULT_DATABASE, err);
@@ -216,7 +218,7 @@ static bool is_set(const struct console_request *r, const char *name)
 enum status console_sql(struct console_request *r)
 {
     return run_order(r, &(struct order){bytes_str(console_field(r, "sql")), console_field(r, "database"),
-                                        is_set(r, "trial"), is_set(r, "read_only"), is_set(r, "whole")});
+                                        is_set(r, "trial"), is_set(r, "read_only"), is_set(r, "whole"), is_set(r, "patient")});
 }
 
 enum status console_report(struct console_request *r)

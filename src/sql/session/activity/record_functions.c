@@ -9,6 +9,7 @@
 #include "data/access/project.h"
 #include "data/record/causes.h"
 #include "scalar/func/support.h"
+#include "scalar/value/array.h"
 #include "scalar/value/datetime.h"
 #include "scalar/value/scalar.h"
 #include "sql/catalog/roles/privileges.h"
@@ -228,7 +229,7 @@ static bool ask_of_young_record(struct call *call, struct listing *l)
                 X(wait) X(object) X(detail) X(job) X(code) X(reason) X(blocker_pid) X(blocker_usename)                 \
                     X(blocker_query) X(calls) X(count) X(rows) X(rows_read) X(spilled_bytes) X(total_ms) X(mean_ms)    \
                         X(max_ms) X(p50_ms) X(p99_ms) X(locks_ms) X(consensus_ms) X(disk_ms) X(nodes_ms) X(cpu_ms)     \
-                            X(other_ms)
+                            X(other_ms) X(histogram)
 #define AS_ENUM(name) FIELD_##name,
 #define AS_TEXT(name) #name,
 enum field { FIELDS(AS_ENUM) };
@@ -301,6 +302,19 @@ static struct value blocker_value(const struct item *item, enum field field)
                                             : note_value(item, RECORD_TEXT, *holder, 0);
 }
 
+/* The number and the count of each bucket that has calls. Unlike percentiles, these can be added up. */
+static struct value histogram_value(const struct item *item)
+{
+    struct value pairs[2 * RUN_TIME_BUCKETS], array;
+    size_t count = 0;
+    for (int64_t bucket = 0; bucket < RUN_TIME_BUCKETS; bucket++) {
+        if (item->figures.of[FIGURE_BUCKETS + bucket] == 0) continue;
+        pairs[count++] = value_int(bucket);
+        pairs[count++] = count_value(item, (enum record_figure)(FIGURE_BUCKETS + bucket));
+    }
+    return array_make(item->context, TYPE_INT8, pairs, count, &array) ? array : value_null();
+}
+
 static struct value field_value(const struct item *item, enum field field)
 {
     const struct record_row *row = &item->row;
@@ -359,6 +373,7 @@ static struct value field_value(const struct item *item, enum field field)
     case FIELD_mean_ms: return ms_value((double)figures[FIGURE_TOTAL_NS] / (double)MAX(figures[FIGURE_COUNT], 1));
     case FIELD_max_ms: return ms_value((double)figures[FIGURE_MAX_NS]);
     case FIELD_p50_ms: return ms_value(record_quantile_ns(&item->figures, 0.5));
+    case FIELD_histogram: return histogram_value(item);
     case FIELD_p99_ms: return ms_value(record_quantile_ns(&item->figures, 0.99));
     default:
         return row->protocol == PROTOCOL_POSTGRESQL
@@ -442,7 +457,8 @@ static const struct function_column
     statement_columns[] = {
         WHEN_AND_WHERE, INT8(queryid), TEXT(query), INT8(planid), INT8(calls), INT8(rows), INT8(rows_read),
         INT8(spilled_bytes), FLOAT8(total_ms), FLOAT8(max_ms), FLOAT8(p50_ms), FLOAT8(p99_ms), FLOAT8(locks_ms),
-        FLOAT8(consensus_ms), FLOAT8(disk_ms), FLOAT8(nodes_ms), FLOAT8(cpu_ms), FLOAT8(other_ms), {0}},
+        FLOAT8(consensus_ms), FLOAT8(disk_ms), FLOAT8(nodes_ms), FLOAT8(cpu_ms), FLOAT8(other_ms),
+        {"histogram", TYPE_INT8_ARRAY}, {0}},
     plan_columns[] = {
         TIME(first), TIME(last), TEXT(project), INT8(queryid), TEXT(query), INT8(planid), INT8(calls), FLOAT8(mean_ms),
         TEXT(reads), {"plan", TYPE_JSON}, {"timed_plan", TYPE_JSON}, {0}},
