@@ -33,6 +33,8 @@ enum cluster_feature {
     FEATURE_DATABASE_GRANTS = CLUSTER_VERSION_7,  /* owners that are no administrators; grants on collections alone */
     FEATURE_KEPT_POSITIONS = CLUSTER_VERSION_7,   /* a cancelled topology keeps its position; its on_lost_input */
     FEATURE_CLOSED_RESTORES = CLUSTER_VERSION_7,  /* a restore closes what it fills, and finishes a single database */
+    FEATURE_QUERY_SETTINGS = CLUSTER_VERSION_7,   /* a database stores settings for a query id */
+    FEATURE_ADVICE = CLUSTER_VERSION_7,           /* shards tell of their reads, their load and their replication streams */
     FEATURE_KNOWN_NAMES = CLUSTER_VERSION_7,     /* a branch records the columns that its mask script was written for */
     FEATURE_READERS_WAIT = CLUSTER_VERSION_7,    /* shards are told when a LOCK closes a relation to readers */
     FEATURE_ROLE_REFERENCES = CLUSTER_VERSION_7, /* definitions record the ids of the roles that they name */

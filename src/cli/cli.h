@@ -92,6 +92,8 @@ int locks_main(int argc, char **argv);
 void locks_help(void);
 int check_main(int argc, char **argv);
 void check_help(void);
+int advise_main(int argc, char **argv);
+void advise_help(void);
 int top_main(int argc, char **argv);
 void top_help(void);
 int undo_main(int argc, char **argv);

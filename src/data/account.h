@@ -13,6 +13,7 @@
 #include "data/access/project.h"
 #include "data/data.h"
 
+struct load_visitor;
 struct stored_objects;
 
 struct account {
@@ -32,6 +33,8 @@ struct account_host {
                               struct error *err);
     /* Answers a question of sql/session/commands/compaction.h for this shard's stores. */
     void (*compact)(void *ctx, struct bytes question, struct buf *answer);
+    /* Tells what this shard's stores are asked for. See data/load_report.h. */
+    void (*report_load)(void *ctx, const struct load_visitor *visitor);
     void *ctx;
 };
 

@@ -26,6 +26,7 @@ static void remove_oldest(struct request_kinds *kinds)
 {
     struct counted_kind *kind = CONTAINER_OF(list_pop_front(&kinds->by_use), struct counted_kind, in_by_use);
     map_remove(&kinds->by_key, kind->key);
+    kinds->evictions += kind->calls != 0;
     counted_kind_hold(&kind, NULL);
 }
 
@@ -35,10 +36,15 @@ void request_kinds_deinit(struct request_kinds *kinds)
     map_deinit(&kinds->by_key);
 }
 
-void request_kinds_reset(struct request_kinds *kinds)
+void request_kinds_reset(struct request_kinds *kinds, struct kind_filter filter)
 {
     for (struct link *link = list_first(&kinds->by_use); link != NULL; link = list_next(&kinds->by_use, link)) {
         struct counted_kind *kind = CONTAINER_OF(link, struct counted_kind, in_by_use);
+        if ((filter.user.n != 0 && !bytes_equal(filter.user, bytes_str(kind->user))) ||
+            (filter.database != 0 && filter.database != kind->database) ||
+            (filter.query_id != 0 && filter.query_id != kind->query_id))
+            continue;
+        kind->work = (struct request_work){};
         kind->calls = kind->rows = kind->total_ns = kind->min_ns = kind->max_ns = 0;
         kind->squares_ms = 0;
     }

@@ -12,6 +12,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "base/run_times.h"
+#include "data/request_work.h"
 
 enum { REQUEST_KINDS_MAX = 2000, SAMPLED_PLANS_BYTES_MAX = 1 << 20 };
 
@@ -24,6 +25,7 @@ struct counted_kind {
     char user[64];     /* empty: none */
     uint64_t calls, rows, total_ns, min_ns, max_ns;
     double squares_ms; /* the sum of the squares of the times */
+    struct request_work work;
     /* The console's history takes these two away every few seconds. */
     struct run_times recent;
     struct buf plan;
@@ -35,11 +37,18 @@ struct request_kinds {
     struct map by_key;
     struct list by_use;     /* the least recently used first */
     size_t plan_bytes_left; /* for sampled plans; whoever takes them away renews it */
+    uint64_t evictions;     /* of kinds that had calls */
 };
 
 void request_kinds_init(struct request_kinds *kinds);
 void request_kinds_deinit(struct request_kinds *kinds);
-void request_kinds_reset(struct request_kinds *kinds); /* sets all figures to 0 */
+/* Sets the figures of the kinds that match to 0. An empty or zero member matches all. */
+struct kind_filter {
+    struct bytes user;
+    uint32_t database;
+    uint64_t query_id;
+};
+void request_kinds_reset(struct request_kinds *kinds, struct kind_filter filter);
 
 struct counted_kind *request_kinds_use(struct request_kinds *kinds, uint64_t key); /* NULL: it has to be added */
 /* The caller sets query_id, protocol and database. `user` may be NULL. */

@@ -27,11 +27,11 @@ struct spill_place data_spill_place(struct data *d)
 struct spill_allowance {
     _Atomic size_t references; /* a fiber that is away from its loop may take one */
     uint64_t bytes, bytes_max;
+    _Atomic uint64_t written_bytes, read_bytes;
 };
 
 void data_set_spill_limit(struct data_session *s, uint64_t bytes)
 {
-    if (s->spill_allowance == NULL && bytes == UINT64_MAX) return;
     if (s->spill_allowance == NULL) {
         s->spill_allowance = mem_zalloc(sizeof *s->spill_allowance);
         s->spill_allowance->references = 1;
@@ -44,6 +44,12 @@ void spill_file_count_for(struct spill_file *file, const struct data_session *s)
     if (s->spill_allowance == NULL || file->allowance != NULL || file->bytes != 0) return;
     file->allowance = s->spill_allowance;
     file->allowance->references++;
+}
+
+void data_spill_totals(const struct data_session *s, uint64_t *out_written, uint64_t *out_read)
+{
+    *out_written = s->spill_allowance != NULL ? s->spill_allowance->written_bytes : 0;
+    *out_read = s->spill_allowance != NULL ? s->spill_allowance->read_bytes : 0;
 }
 
 bool spill_session_frees_space(const struct data_session *s) { return s->frees_space; }
@@ -122,6 +128,7 @@ static enum status charge(const struct spill_file *file, struct file_job *job)
     struct spill_allowance *allowance = file->allowance;
     struct data *d = job->place.data;
     if (allowance != NULL) allowance->bytes += job->size;
+    if (allowance != NULL) allowance->written_bytes += job->size;
     enum status st = d != NULL ? account_add_spill(d, job->size, frees_space(job->place), job->err) : ST_OK;
     if (d != NULL) job->left_to_others = room_for_others(d);
     if (st != ST_OK || allowance == NULL || allowance->bytes <= allowance->bytes_max) return st;
@@ -234,6 +241,7 @@ enum status spill_file_read(struct spill_place place, const struct spill_file *f
     void *stored = block.packed_bytes != 0 ? mem_alloc(block.packed_bytes) : out;
     uint32_t size = block.packed_bytes != 0 ? block.packed_bytes : block.bytes;
     enum status st = run_job(read_job, &(struct file_job){place, &opened, block.offset, stored, size, .err = err});
+    if (file->allowance != NULL) file->allowance->read_bytes += size;
     if (st == ST_OK && crc32c(0, stored, size) != block.crc)
         st = error_set(err, ST_CORRUPT, "a temporary file is damaged");
     if (block.packed_bytes == 0) return st;

@@ -39,8 +39,10 @@ struct spill_file {
 
 /* A limit on the files of one session together, as SQL's temp_file_limit. UINT64_MAX is none. */
 void data_set_spill_limit(struct data_session *s, uint64_t bytes);
-/* If the file is empty and the session has a limit, the file counts for that until it is closed. It may outlive the session. */
+/* If the file is empty and the session has called that, the file counts for that until it is closed. It may outlive the session. */
 void spill_file_count_for(struct spill_file *file, const struct data_session *s);
+/* How much the files that count for the session have written and read so far. */
+void data_spill_totals(const struct data_session *s, uint64_t *out_written, uint64_t *out_read);
 bool spill_session_frees_space(const struct data_session *s);  /* for spill_place.adds_data */
 void spill_allowance_unref(struct spill_allowance *allowance); /* NULL is fine */
 

@@ -169,7 +169,7 @@ def check_relations(port, oracle_port):
         WHERE relkind IN ('r', 'v') GROUP BY 1"""
     connection = connect(port)
     wanted = sorted_rows(oracle_port, listing)
-    got = sorted(row for row in run(connection, listing) if row[0] != "pg_catalog.pg_stat_statements")  # an extension's
+    got = sorted(row for row in run(connection, listing) if "pg_stat_statements" not in row[0])  # an extension's
     assert got == wanted, [row for row in got + wanted if row not in got or row not in wanted]
     for name, _ in wanted:
         with connection.cursor() as cursor:

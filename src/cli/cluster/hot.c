@@ -8,8 +8,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/buf_array.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "cli/cluster/key_names.h"
 #include "cli/cluster/status.h"
 #include "cli/escape.h"
 #include "replica/load/hot.h"
@@ -139,6 +141,21 @@ const char *hot_key_text(const json_t *key, size_t max, char *out)
     return out;
 }
 
+enum { KEY_NAME_BYTES = 300 };
+
+/* As SQL has explained it, or else its bytes. */
+static const char *key_name(const json_t *key, char out[KEY_NAME_BYTES])
+{
+    const char *values = text(key, "values");
+    if (text(key, "object")[0] == 0) return hot_key_text(key, KEY_WIDTH, out);
+    int length = snprintf(out, KEY_NAME_BYTES, "%s%s%s", values, values[0] != 0 ? " in " : "", text(key, "object"));
+    size_t end = KEY_NAME_BYTES - sizeof "…";
+    if (length < KEY_NAME_BYTES) return out;
+    while ((out[end] & 0xc0) == 0x80) end--;
+    memcpy(out + end, "…", sizeof "…");
+    return out;
+}
+
 static bool is_of_project(const struct cluster *c) { return json_object_get(c->seen, "project") != NULL; }
 
 static char *advise(struct view *v) { return v->advice_count < ADVICE_MAX ? v->advice[v->advice_count++] : NULL; }
@@ -185,13 +202,13 @@ bool hot_key_salt(const struct cluster *c, const json_t *key, struct buf *out)
 
 static void advise_key(struct view *v, const struct cluster *c, const struct busy *key)
 {
-    char name[KEY_WIDTH + 40];
+    char name[KEY_NAME_BYTES];
     if (hot_key_is_spread(c, key->told)) return;
     uint64_t load = node_load(c, key->node), share = permille(key->load, load);
     if (load < BUSY_LOAD || share <= HOT_KEY_PERCENT * 10) return;
     char *out = advise(v);
     if (out == NULL) return;
-    hot_key_text(key->told, KEY_WIDTH, name);
+    key_name(key->told, name);
     bool reads = key->reads * 2 >= key->load;
     unsigned copies = hot_key_copies(c, key->told);
     char spread[120] = "";
@@ -354,7 +371,7 @@ static void print_share(uint64_t part, uint64_t of)
 
 static void print_keys(const struct view *v, const struct cluster *c)
 {
-    char reads[32], writes[32], slot[24], name[KEY_WIDTH + 40];
+    char reads[32], writes[32], slot[24], name[KEY_NAME_BYTES];
     for (size_t i = 0; i < MIN(v->key_count, SHOWN); i++) {
         const struct busy *k = &v->keys[i];
         if (permille(k->load, v->load) == 0) break; /* one of many */
@@ -374,7 +391,7 @@ static void print_keys(const struct view *v, const struct cluster *c)
         printf(" %11s %11s  %-10.10s %5s  %9" PRIu64 "  %6" PRIu64 "  %s\n", cli_thousands(k->reads, reads),
                cli_thousands(k->writes, writes), table_name(c, num(k->told, "table")),
                json_object_get(k->told, "slot") != NULL ? slot : "-", num(k->told, "partition"),
-               part != NULL ? part->node : k->node, hot_key_text(k->told, KEY_WIDTH, name));
+               part != NULL ? part->node : k->node, key_name(k->told, name));
     }
 }
 
@@ -421,7 +438,7 @@ static void print_view(const struct view *v, const struct cluster *c)
 static void put_busy(struct json *j, const struct busy *b, uint64_t whole)
 {
     static const char *const same_names[] = {"partition", "table", "slot", "slot_first", "slot_last", "key_bytes"};
-    static const char *const same_texts[] = {"key", "from", "to"};
+    static const char *const same_texts[] = {"key", "object", "values", "from", "to"};
     json_begin_object(j, NULL);
     for (size_t i = 0; i < ARRAY_COUNT(same_texts); i++)
         if (json_object_get(b->told, same_texts[i]) != NULL)
@@ -538,6 +555,22 @@ static int ask_nodes(struct cluster *c)
     return code;
 }
 
+static void name_keys(const struct cluster *c)
+{
+    struct buf keys = {};
+    size_t k;
+    json_t *key;
+    for (size_t i = 0; i < c->count; i++) {
+        json_array_foreach(json_object_get(c->nodes[i].status, "keys"), k, key)
+        {
+            struct key_to_name wanted = {table_name(c, num(key, "table")), text(key, "stored_key"), key};
+            buf_put(&keys, &wanted, sizeof wanted);
+        }
+    }
+    key_names_add(options.address, BUF_ITEMS(keys, struct key_to_name), BUF_COUNT(keys, struct key_to_name));
+    buf_deinit(&keys);
+}
+
 int hot_main(int argc, char **argv)
 {
     options.address = DEFAULT_ADDRESS;
@@ -547,6 +580,7 @@ int hot_main(int argc, char **argv)
         struct cluster c = {0};
         int code = ask_nodes(&c);
         if (code != EXIT_OK) return code;
+        name_keys(&c);
         if (!options.json && isatty(STDOUT_FILENO) && options.watch) printf("\033[H\033[2J");
         else if (!options.json && !first) printf("\n");
         hot_print(&c, options.json);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "cli/cluster/key_names.h"
 #include "cli/cluster/status.h"
 
 #define KEY_COLUMNS 48
@@ -42,6 +43,12 @@ static int by_transaction(const void *a, const void *b)
 static void print_wait(const json_t *lock)
 {
     const char *hex = json_string_value(json_object_get(lock, "key_hex"));
+    const char *values = text(lock, "values");
+    if (text(lock, "object")[0] != 0) {
+        printf("    waits for %s: %s lock on %s%s%s%s\n", transaction_of(lock, "blocked_by"), text(lock, "mode"), text(lock, "object"),
+               values[0] != 0 ? ", " : "", values[0] != 0 && json_object_get(lock, "range_end") != NULL ? "from " : "", values);
+        return;
+    }
     printf("    waits for %s: %s lock on %s%s%.*s of table %s\n", transaction_of(lock, "blocked_by"),
            text(lock, "mode"), json_object_get(lock, "range_end") != NULL ? "the range from " : "",
            hex != NULL ? "0x" : "", KEY_COLUMNS, hex != NULL ? hex : text(lock, "key"), text(lock, "table"));
@@ -94,6 +101,21 @@ static void print_gaps(const json_t *answer)
                json_string_value(json_array_get(left_out, i)));
 }
 
+/* The words show only the keys that are waited for. */
+static void name_keys(const json_t *locks)
+{
+    struct key_to_name *keys = mem_alloc((json_array_size(locks) + 1) * sizeof *keys);
+    size_t count = 0, i;
+    json_t *lock;
+    json_array_foreach(locks, i, lock)
+    {
+        if (options.json || !json_is_true(json_object_get(lock, "granted")))
+            keys[count++] = (struct key_to_name){text(lock, "table"), text(lock, "stored_key"), lock};
+    }
+    key_names_add(options.address, keys, count);
+    mem_free(keys);
+}
+
 int locks_main(int argc, char **argv)
 {
     options.address = DEFAULT_ADDRESS;
@@ -101,6 +123,7 @@ int locks_main(int argc, char **argv)
     if (!cli_options(option_table, ARRAY_COUNT(option_table), &argc, argv, 0)) return EXIT_USAGE;
     json_t *answer = ask_leader(options.address, "GET", "/api/locks");
     if (answer == NULL) return EXIT_FAILED;
+    name_keys(json_object_get(answer, "locks"));
     if (options.json) {
         json_dumpf(answer, stdout, JSON_INDENT(2));
         printf("\n");

@@ -422,12 +422,11 @@ enum status data_hold_ensure(struct data_session *s, struct catalog_hold *hold, 
 /* ---- looking after them ---- */
 
 /* A table that was made after the last measuring is counted from the next one on. */
-enum status data_hold_measure(struct data_session *s, struct catalog_hold *hold, struct error *err)
+static enum status measure_until(struct data_session *s, struct catalog_hold *hold, hlc_t now, struct error *err)
 {
     if (hold->state != HOLD_ACTIVE || hold->need != HOLD_NEEDS_VERSIONS) return ST_OK;
     struct data_session *own = data_session_open(s->data, PRINCIPAL_NODE);
     struct buf tables = {0};
-    hlc_t now = MAX(hlc_from_ms(data_wall_ms(s->data)), hold->measured_to);
     uint64_t bytes = hold->bytes;
     enum status st = ST_OK;
     list_tables(s->data, hold, &tables);
@@ -441,6 +440,25 @@ enum status data_hold_measure(struct data_session *s, struct catalog_hold *hold,
     hold->bytes = bytes;
     hold->measured_to = now;
     return ST_OK;
+}
+
+enum status data_hold_measure(struct data_session *s, struct catalog_hold *hold, struct error *err)
+{
+    return measure_until(s, hold, MAX(hlc_from_ms(data_wall_ms(s->data)), hold->measured_to), err);
+}
+
+enum status data_hold_measure_between(struct data_session *s, const struct catalog_hold *hold, hlc_t after, hlc_t until,
+                                      uint64_t *out, struct error *err)
+{
+    struct catalog_hold part = *hold;
+    /* What the catalog knows is an estimate, but it spares reading all that a reader far behind has missed. */
+    if (after != hold->position || until < hold->measured_to || hold->bytes < 16 * NOTED_BYTES) {
+        part.bytes = 0;
+        part.measured_to = MAX(after, hold->position);
+    }
+    enum status st = part.measured_to < until ? measure_until(s, &part, until, err) : ST_OK;
+    if (st == ST_OK) *out = part.bytes;
+    return st;
 }
 
 /* A window is shortened. Any other hold is lost, if it is too large when it is measured afresh. */

@@ -29,6 +29,9 @@ enum status data_hold_drop(struct data_session *s, const char *name, struct erro
 void data_free_from_holds(struct data_session *s, uint32_t table, hlc_t time);
 /* Brings `bytes` of the caller's copy up to date. */
 enum status data_hold_measure(struct data_session *s, struct catalog_hold *hold, struct error *err);
+/* The bytes of the versions that a hold keeps of the commits after one time, up to another. */
+enum status data_hold_measure_between(struct data_session *s, const struct catalog_hold *hold, hlc_t after, hlc_t until,
+                                      uint64_t *out, struct error *err);
 
 const struct catalog *data_holds(struct data *d); /* this node's catalog, for catalog_next_hold; it may lag */
 const char *data_hold_table_name(struct data *d, const struct catalog_hold *hold); /* NULL: it has been dropped */

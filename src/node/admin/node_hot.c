@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/hex.h"
 #include "base/mem.h"
 #include "data/access/key_privacy.h"
 #include "node/admin/node_pages.h"
@@ -160,6 +161,11 @@ static void put_key(struct json *j, struct shard *s, const struct node_report *r
              (unsigned long long)(hidden ? disguise_hash(s, k->key->hash) : k->key->hash));
     if (hidden) json_put_text(j, "key", ACCESS_HIDDEN_KEY);
     else put_key_text(j, k->key);
+    if (!hidden && s->catalog != NULL && access_keys_hold_values(catalog_table_of_rows(s->catalog, k->key->table))) {
+        char hex[2 * HOT_KEY_KEPT + 1]; /* for cairn.describe_key */
+        hex_format(bytes_of(k->key->key, MIN(k->key->key_n, HOT_KEY_KEPT)), hex);
+        json_put_text(j, "stored_key", hex);
+    }
     json_put_u64(j, "key_bytes", k->key->key_n);
     json_put_text(j, "hash", hash);
     json_put_u64(j, "table", table_id(s, k->key->table));

@@ -5,6 +5,7 @@
  * could not be asked. Another user of the default project is told by "without_projects" why it gets none. */
 #include <stdio.h>
 
+#include "base/hex.h"
 #include "base/mem.h"
 #include "data/access/key_privacy.h"
 #include "data/access/project.h"
@@ -36,6 +37,15 @@ static void put_transaction(struct json *j, const char *name, uint64_t id)
     json_put_text(j, name, id != 0 ? text : NULL);
 }
 
+/* For cairn.describe_key, which reads no more of it. */
+static void put_stored_key(struct json *j, struct bytes key)
+{
+    enum { DESCRIBED_BYTES_MAX = 1024 };
+    char hex[2 * DESCRIBED_BYTES_MAX + 1];
+    hex_format(bytes_of(key.p, MIN(key.n, (size_t)DESCRIBED_BYTES_MAX)), hex);
+    json_put_text(j, "stored_key", hex);
+}
+
 /* `project` is NULL for the login's own. */
 static void put_lock(void *ctx, const char *project, const struct data_lock_info *lock, uint32_t session)
 {
@@ -51,6 +61,7 @@ static void put_lock(void *ctx, const char *project, const struct data_lock_info
     json_put_text(j, "table", table != NULL ? table->is.name : NULL);
     bool hidden = !page->shows_values && access_keys_hold_values(table);
     json_put_bytes(j, "key", hidden ? BYTES_LIT(ACCESS_HIDDEN_KEY) : lock->key);
+    if (!hidden && access_keys_hold_values(table)) put_stored_key(j, lock->key);
     if (lock->is_range) json_put_bytes(j, "range_end", hidden ? BYTES_LIT(ACCESS_HIDDEN_KEY) : lock->range_hi);
     json_put_text(j, "mode", modes[lock->mode]);
     json_put_bool(j, "granted", lock->granted);

@@ -2,8 +2,10 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "node/project/account_host.h"
 
+#include "base/mem.h"
 #include "data/account.h"
 #include "data/disk_use.h"
+#include "data/load_report.h"
 #include "job/sizes.h"
 #include "node/memory/node_memory.h"
 #include "node/node_internal.h"
@@ -66,10 +68,54 @@ static void measure_projects(void *shard)
     if (node_enter(n)) node_on_shard(n, 0, measure_projects_here, NULL);
 }
 
+/* ---- load ---- */
+
+static void report_partition(void *ctx, struct replica *r)
+{
+    static const enum split_outlook outlooks[] = {
+        [LOAD_CUT_AT] = SPLIT_HELPS, [LOAD_CUT_ONE_SLOT] = SPLIT_ONE_KEY, [LOAD_CUT_MOVING] = SPLIT_RISING_KEYS};
+    const struct load_visitor *visitor = ctx;
+    struct replica_load load;
+    struct replica_info info;
+    replica_load(r, &load);
+    if (load_total(&load.rates) == 0) return;
+    replica_info(r, &info);
+    const struct point *place = load.cut.kind == LOAD_CUT_AT ? &load.cut.at : &load.cut.hot;
+    visitor->load(visitor->ctx, &(struct reported_load){info.table, info.partition_id, bytes_of(place->unit, place->n), 0,
+                                 load.rates.reads, load.rates.writes, load_total(&load.rates),
+                                 (unsigned)(load.rates.busy_ns / NS_PER_MS), outlooks[load.cut.kind]});
+}
+
+static void report_keys(struct shard *s, struct host *host, bool of_writes, const struct load_visitor *visitor)
+{
+    struct hot_rate *keys = mem_alloc(HOT_KEYS * sizeof *keys);
+    size_t count = host_hot_keys(host, of_writes, keys);
+    for (const struct hot_rate *hot = keys; hot < keys + count; hot++) {
+        struct load_counts rates = {of_writes ? 0 : hot->per_s, of_writes ? hot->per_s : 0};
+        struct reported_load load = {hot->key.table, .key = bytes_of(hot->key.key, MIN(hot->key.key_n, HOT_KEY_KEPT)),
+                                     .key_hash = hot->key.hash | 1, rates.reads, rates.writes, load_total(&rates)};
+        if (hot->per_s != 0 && catalog_route(s->catalog, hot->key.table, &hot->key.at, &load.partition, &(uint64_t){0}))
+            visitor->load(visitor->ctx, &load);
+    }
+    mem_free(keys);
+}
+
+static void report_load(void *ctx, const struct load_visitor *visitor)
+{
+    struct shard *s = ctx;
+    for (size_t i = 0; s->catalog != NULL && i < s->host_count; i++) {
+        if (s->hosts[i] == NULL) continue;
+        host_each_loaded(s->hosts[i], report_partition, (void *)visitor);
+        report_keys(s, s->hosts[i], false, visitor);
+        report_keys(s, s->hosts[i], true, visitor);
+    }
+    visitor->shard(visitor->ctx, s->busy_permille);
+}
+
 void shard_open_accounts(struct shard *s)
 {
     accounts_open(s->data, s->index != 0 ? s->node->shards[0].data : NULL,
-                  (struct account_host){measure_disks, measure_projects, sizes_list, shard_compact, s});
+                  (struct account_host){measure_disks, measure_projects, sizes_list, shard_compact, report_load, s});
 }
 
 /* ---- places ---- */

@@ -15,8 +15,9 @@
 
 #include "base/mem.h"
 #include "base/status.h"
+#include "scalar/value/key_start.h"
 
-enum { COMMON_MAX = 32, BUCKETS = 50, COMMON_BLOCKS_MIN = 3 };
+enum { COMMON_MAX = DISTRIBUTION_COMMON_MAX, BUCKETS = DISTRIBUTION_BOUNDS_MAX - 1, COMMON_BLOCKS_MIN = 3 };
 enum { WITH_TERMS = 0xff }; /* no representation has this number */
 #define MILLION 1e6
 
@@ -254,4 +255,35 @@ double distribution_below(struct bytes summary, uint32_t type, struct value valu
     if (in.failed || bounds < 2) return -1;
     if (below == 0 || below == bounds) return below != 0;
     return ((double)below - 1 + part_of_bucket(type, low, key, high)) / (double)(bounds - 1);
+}
+
+/* ---- showing ---- */
+
+void distribution_show(struct sql_context *context, struct bytes summary, uint32_t type, double rows, struct shown_distribution *out)
+{
+    struct reader in = reader_of(summary), common = in;
+    struct common_values all;
+    struct bytes last = {};
+    out->bound_count = out->common_count = 0;
+    if (!read_common_values(&in, type, 0, &all)) return;
+    while (reader_left(&in) != 0 && out->bound_count < DISTRIBUTION_BOUNDS_MAX) {
+        struct bytes key = reader_lp(&in);
+        if (in.failed || bytes_equal(key, last)) continue;
+        last = key;
+        out->bound_count += value_of_key_start(context, type, key, &out->bounds[out->bound_count]);
+    }
+    read_terms(&common);
+    reader_bytes(&common, 2);
+    for (size_t i = 0; i < MIN(all.count, (size_t)COMMON_MAX); i++) {
+        uint64_t hash = reader_u64(&common);
+        double fraction = fmin((double)reader_varint(&common) / MILLION, 1);
+        size_t at = 0;
+        while (at < out->bound_count && value_hash(type, out->bounds[at], 0) != hash) at++;
+        /* As in PostgreSQL, a value is not common just because the table is small enough to list all. */
+        if (at == out->bound_count || fraction * rows < 1.5) continue;
+        out->fractions[out->common_count] = fraction;
+        out->common[out->common_count++] = out->bounds[at];
+        memmove(out->bounds + at, out->bounds + at + 1, (--out->bound_count - at) * sizeof *out->bounds);
+    }
+    if (out->bound_count < 2) out->bound_count = 0;
 }

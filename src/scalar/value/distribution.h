@@ -37,4 +37,17 @@ double distribution_below(struct bytes summary, uint32_t type, struct value valu
 bool distribution_extremes(struct bytes summary, double distinct, uint32_t type, double *out_least,
                            double *out_greatest);
 
+enum { DISTRIBUTION_BOUNDS_MAX = 51, DISTRIBUTION_COMMON_MAX = 32 };
+
+/* A summary as pg_stats shows it. A long text has only its start. A common value is stored as a hash, so it is known only if it is
+ * also a bound of the histogram, as each is that has over a fiftieth of the rows. */
+struct shown_distribution {
+    struct value bounds[DISTRIBUTION_BOUNDS_MAX]; /* rising, each once, without the common values */
+    struct value common[DISTRIBUTION_COMMON_MAX]; /* the most common first */
+    double fractions[DISTRIBUTION_COMMON_MAX];    /* of the values that are not NULL */
+    size_t bound_count, common_count;
+};
+/* The values lie in the context's arena, or in the summary. There are none for a type whose keys can't be read back. */
+void distribution_show(struct sql_context *context, struct bytes summary, uint32_t type, double rows, struct shown_distribution *out);
+
 #endif

@@ -12,6 +12,7 @@
 #include "scalar/value/range.h"
 #include "scalar/value/scalar.h"
 #include "scalar/value/vector.h"
+#include "scalar/value/key_start.h"
 
 /* ---- keys ----
  *
@@ -279,6 +280,48 @@ bool value_decode_key(struct arena *arena, uint32_t type, unsigned flags, struct
 {
     *out = take_key((struct key_reader){in, (flags & KEY_DESCENDING) != 0 ? 0xff : 0}, arena, type);
     return !in->failed;
+}
+
+static bool take_start_of_numeric(struct sql_context *context, struct reader *in, struct value *out)
+{
+    static const char *const specials[] = {"-Infinity", NULL, "0", NULL, "Infinity", "NaN"};
+    int sign = reader_u8(in) - KEY_PRESENT;
+    if (sign < -2 || sign > 3) return false;
+    if (specials[sign + 2] != NULL) return value_from_text(context, TYPE_NUMERIC, -1, bytes_str(specials[sign + 2]), out);
+    struct key_reader key = {in, sign < 0 ? 0xff : 0};
+    struct buf text = {};
+    int64_t power = take_key_integer(key);
+    buf_put_text(&text, sign < 0 ? "-." : ".");
+    for (uint8_t pair; reader_left(in) != 0 && (pair = take_byte(key)) != KEY_END;) buf_printf(&text, "%02d", pair - 1);
+    if (text.p[text.n - 1] == '0') text.n--;
+    buf_printf(&text, "e%lld", (long long)power + 1);
+    bool ok = !in->failed && value_from_text(context, TYPE_NUMERIC, -1, buf_view(&text), out);
+    buf_deinit(&text);
+    return ok;
+}
+
+/* The key ends inside the text, or with the two zeros after a text that was cut before it was encoded. */
+static struct value take_start_of_text(struct reader *in)
+{
+    struct sql_error ignored;
+    reader_u8(in);
+    struct bytes text = reader_bytes(in, reader_left(in) != 0 ? strnlen((const char *)in->p, reader_left(in)) : 0);
+    while (text.n != 0 && !sql_check_utf8(text, &ignored)) text.n--;
+    return value_bytes(text);
+}
+
+bool value_of_key_start(struct sql_context *context, uint32_t type, struct bytes key, struct value *out)
+{
+    struct reader in = reader_of(key);
+    enum representation representation = type_representation(type);
+    bool is_text = type == TYPE_TEXT || type == TYPE_VARCHAR || type == TYPE_NAME || representation == REPR_PADDED ||
+                   representation == REPR_CASELESS;
+    if (representation == REPR_NUMERIC) return take_start_of_numeric(context, &in, out);
+    if (is_text) *out = take_start_of_text(&in);
+    else if (representation == REPR_FLOAT) *out = take_key_float((struct key_reader){&in});
+    else if (type_key_is_decodable(type)) *out = take_key((struct key_reader){&in}, context->arena, type);
+    else return false;
+    return !in.failed && !out->null;
 }
 
 /* ---- rows ----

@@ -11,6 +11,7 @@
 #include "scalar/func/text/collator.h"
 #include "scalar/func/text/encodings.h"
 #include "scalar/func/types/json_populate.h"
+#include "scalar/func/types/log_functions.h"
 #include "scalar/func/types/row_functions.h"
 #include "scalar/func/variadic.h"
 #include "scalar/geometry/shape_functions.h"
@@ -22,6 +23,7 @@
 #include "sql/catalog/txn/txn.h"
 #include "sql/procedure/built_in_queries.h"
 #include "sql/procedure/runner.h"
+#include "sql/session/activity/replication_lag.h"
 #include "sql/system/system.h"
 #include "sql/system/views/newer_catalogs.h"
 
@@ -41,6 +43,7 @@ extern const char earth_script[];
 extern const struct type_io tsvector_io, tsquery_io, regconfig_io, regdictionary_io, jsonpath_io;
 
 /* Of sql/system, sql/session and sql/models. */
+extern const struct function advice_functions[];
 extern const struct function added_system_functions[], server_functions[], absent_part_functions[], keyword_functions[],
     acl_functions[], type_measure_functions[];
 extern const struct function session_functions[], privilege_functions[], partition_functions[], policy_functions[],
@@ -159,6 +162,7 @@ static const struct function *tables[] = {
     tsquery_rewrite_functions,
     search_query_functions,
     ctid_functions,
+    advice_functions,
 };
 
 static const struct extension extensions[] = {
@@ -223,6 +227,7 @@ void sql_register_built_ins(const struct function *front_end_functions)
     system_relations_register(system_defined_relation);
     newer_catalogs_register();
     server_version_register(server_version_of);
+    lsn_distance_register(replication_lag_measure);
     current_of_register(cursor_row_functions);
     returned_partition_register(routing_functions);
     routine_runner_register(&procedure_runner);

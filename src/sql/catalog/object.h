@@ -58,7 +58,7 @@ struct relation *object_decode(struct bytes stored); /* NULL if it is corrupt, o
 static inline bool object_is_relation(const struct relation *object)
 {
     if (object->kind == OBJECT_RANGE || object->kind == OBJECT_OPERATOR || object->kind == OBJECT_CAST ||
-        object->kind == OBJECT_SEARCH_CONFIGURATION)
+        object->kind == OBJECT_SEARCH_CONFIGURATION || object->kind == OBJECT_QUERY_SETTINGS)
         return false;
     return object->kind != OBJECT_NAMESPACE && object->kind != OBJECT_ENUM && object->kind != OBJECT_COLLATION &&
            object->kind != OBJECT_DOMAIN && object->kind != OBJECT_EXTENSION && object->kind != OBJECT_ROUTINE &&

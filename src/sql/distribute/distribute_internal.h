@@ -35,7 +35,7 @@ enum message_kind {
     MESSAGE_CLOSE,
     /* Answers. They repeat the header of the request. */
     MESSAGE_DONE,
-    MESSAGE_ROWS,
+    MESSAGE_ROWS, /* those for the gather end with the task's struct request_work so far, each count a u64 */
     MESSAGE_LAST_ROWS,
     MESSAGE_BUSY,
     MESSAGE_FAILED, /* SQLSTATE, message, detail, hint and context, each lp; empty: there is no such task */
@@ -190,6 +190,7 @@ struct task {
     struct shipped_plan shipped;
     struct outbox **outboxes;       /* by plan.number; NULL but for exchanges */
     struct operator_counts *counts; /* the same; NULL unless they are wanted */
+    struct request_work work;       /* of its fibers that have ended */
     struct buf notices;
     struct env_timer expiry;
     bool failed;

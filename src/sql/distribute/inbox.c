@@ -19,6 +19,7 @@ struct stream {
     struct buf arrived, current;
     struct reader unread; /* of `current` */
     unsigned unanswered;
+    struct request_work work; /* that its worker has reported */
 };
 
 struct inbox {
@@ -46,6 +47,17 @@ static void ask(struct inbox *inbox, const struct stream *stream, enum message_k
                                    (uint16_t)producer, stream->sequence, body, inbox->assignment->workers[producer]});
 }
 
+/* Counts the work that a frame for the gather reports, and gives its rows. A worker that has moved begins again at 0. */
+static struct bytes take_work(struct inbox *inbox, struct stream *stream, struct bytes frame)
+{
+    if (inbox->op->plan->exchange != EXCHANGE_GATHER || frame.n < sizeof stream->work) return frame;
+    struct request_work before = stream->work;
+    frame.n -= sizeof stream->work;
+    for (size_t i = 0; i < WORK_COUNTS; i++) stream->work.of[i] = MAX(before.of[i], get_u64(frame.p + frame.n + 8 * i));
+    request_work_add(&inbox->op->execution->runtime->work, before, stream->work);
+    return frame;
+}
+
 static void on_answer(struct listener *listener, const struct message *message)
 {
     struct inbox *inbox = CONTAINER_OF(listener, struct inbox, listener);
@@ -62,12 +74,13 @@ static void on_answer(struct listener *listener, const struct message *message)
         if (!inbox->failed) failure_of(message, &inbox->error);
         inbox->failed = true;
     } else if (!stream->has_arrived) {
+        struct bytes rows = take_work(inbox, stream, message->body);
         buf_clear(&stream->arrived);
-        buf_put_bytes(&stream->arrived, message->body);
+        buf_put_bytes(&stream->arrived, rows);
         stream->has_arrived = true;
         stream->last_arrived = message->kind == MESSAGE_LAST_ROWS;
         stream->sequence++;
-        if (is_repeatable) stream->checksum = hash64(message->body, stream->checksum);
+        if (is_repeatable) stream->checksum = hash64(rows, stream->checksum);
     }
     if (inbox->waiter != NULL) fiber_wake(inbox->waiter);
 }

@@ -10,6 +10,7 @@
 #include "base/mutation.h"
 #include "env/fiber_away.h"
 #include "env/stall.h"
+#include "sql/catalog/txn/usage.h"
 #include "sql/distribute/distribute_internal.h"
 
 #define RESEND_AFTER_NS (300 * NS_PER_MS) /* a frame that was sent later than this is probably on its way */
@@ -185,6 +186,15 @@ static bool catch_up(struct queue *queue)
     return false;
 }
 
+static void put_work(const struct task *task, struct buf *out)
+{
+    struct request_work work = task->work;
+    for (size_t i = 0; i < task->shipped.plan.operator_count; i++)
+        if (task->outboxes[i] != NULL && task->outboxes[i]->worker != NULL)
+            request_work_add(&work, (struct request_work){}, usage_work(&task->outboxes[i]->worker->runtime));
+    for (size_t i = 0; i < WORK_COUNTS; i++) buf_put_u64(out, work.of[i]);
+}
+
 static void send_if_asked(struct queue *queue)
 {
     struct outbox *outbox = queue->outbox;
@@ -204,8 +214,11 @@ static void send_if_asked(struct queue *queue)
         data_spawn(task->service->data, load_first_frame, queue);
         return;
     }
+    size_t rows_bytes = frame->rows.n;
+    if (outbox->plan->exchange == EXCHANGE_GATHER) put_work(task, &frame->rows);
     service_answer(task->service, &queue->request, frame->last ? MESSAGE_LAST_ROWS : MESSAGE_ROWS,
                    buf_view(&frame->rows));
+    frame->rows.n = rows_bytes;
     if (task->counts != NULL && queue->sent_ns == 0 && queue->request.peer.node_id != service_node_id(task->service))
         task->counts[outbox->plan->number].sent_bytes += frame->rows.n;
     queue->sent_ns = service_clock_ns(task->service) | 1;
@@ -420,6 +433,7 @@ static void produce(void *context)
     struct execution *execution = &producer.execution;
     outbox->worker = worker_new(task->service->engine, &task->setup, &task->notices);
     execution_init(execution, &outbox->worker->runtime, &task->shipped.plan, 0, &producer.arena);
+    usage_begin_work(execution->runtime);
     execution->task = task;
     execution->counts = task->counts;
     execution->evaluator.context = runtime_local_context(execution->runtime, NULL, &producer.error);
@@ -435,6 +449,7 @@ static void produce(void *context)
     buf_deinit(&producer.encoded);
     arena_deinit(&producer.scratch);
     arena_deinit(&producer.arena);
+    request_work_add(&task->work, (struct request_work){}, usage_work(&outbox->worker->runtime));
     worker_free(outbox->worker);
     outbox->worker = NULL;
     outbox->fiber = NULL;

@@ -9,7 +9,7 @@
 #include "sql/exec/spill.h"
 #include "sql/plan/split_source.h"
 
-enum { PLAN_FORMAT = 12, NUMBERED_MAX = 1 << 24 }; /* raise the format when a field or an operator's meaning changes */
+enum { PLAN_FORMAT = 13, NUMBERED_MAX = 1 << 24 }; /* raise the format when a field or an operator's meaning changes */
 
 typedef const struct relation *relation_pointer;
 

@@ -411,6 +411,42 @@ bool query_sample_plan(struct sql_txn *txn, const struct query *query, struct bu
     return ok;
 }
 
+void query_measure(struct query_cursor *cursor)
+{
+    ASSERT(!cursor->has_begun);
+    if (cursor->execution.counts == NULL)
+        cursor->execution.counts = ARENA_ARRAY(&cursor->arena, struct operator_counts, cursor->query->plan.operator_count);
+}
+
+bool query_explain_run(struct query_cursor *cursor, const struct plan_log_settings *settings, bool hides_values, struct buf *out,
+                       struct sql_error *err)
+{
+    struct execution *execution = &cursor->execution;
+    const struct query *query = cursor->query;
+    struct arena arena = {};
+    struct builder builder;
+    struct explain_options options = {.analyze = settings->analyze && execution->counts != NULL, .costs = true, .timing = settings->timing,
+                                      .verbose = settings->verbose, .json = settings->json, .mask = hides_values ? mask_constants : NULL,
+                                      .result_count = query->statement.results.count};
+    execution->evaluator.context.error = err;
+    if (options.analyze && !exec_distribution(execution)->report(execution)) return false;
+    builder_init(&builder, &execution_txn(execution)->context, &arena, err);
+    builder.columns = query->columns;
+    builder.column_count = query->column_count;
+    bool ok = plan_explain(&builder, &query->plan, &options, options.analyze ? execution->counts : NULL, 0, out);
+    arena_deinit(&arena);
+    return ok;
+}
+
+double query_cost(const struct query *query)
+{
+    const struct finished_plan *plan = &query->plan;
+    double cost = plan->root->cost;
+    for (size_t i = 0; i < plan->subquery_count; i++) cost += plan->subqueries[i]->finished->cost;
+    for (size_t i = 0; i < plan->cte_count; i++) cost += plan->ctes[i]->finished->cost;
+    return cost;
+}
+
 bool query_next(struct query_cursor *cursor, struct query_batch *out, struct sql_error *err)
 {
     struct execution *execution = &cursor->execution;

@@ -6,6 +6,7 @@
 
 #include "scalar/value/array.h"
 #include "scalar/value/row_types.h"
+#include "sql/catalog/indexes/avoided.h"
 #include "sql/catalog/indexes/key_forms.h"
 #include "sql/catalog/indexes/system_keys.h"
 #include "sql/catalog/indexes/vector_index.h"
@@ -419,6 +420,7 @@ static bool is_readable(const struct request *request, const struct index *index
 {
     const struct scan *scan = request->logical->scan;
     return index->valid && !scan->index_exprs[index - scan->relation->indexes].is_outdated &&
+           !index_is_avoided(request->planner->settings->avoided_indexes, index) &&
            snapshot_can_use_index(request->planner->builder->txn, scan->relation, index);
 }
 
@@ -718,6 +720,7 @@ static struct plan *plan_of_path(const struct request *request, const struct pat
     struct builder *builder = request->planner->builder;
     struct plan *plan = plan_copy(builder, request->logical);
     *plan->scan = path->scan;
+    if (builder->txn->wishes != NULL) note_used_indexes(builder->txn->wishes, plan->scan);
     plan->scan->keys = arena_copy(builder->arena, path->keys, path->scan.key_count * sizeof *path->keys);
     plan->scan->point = reads_one_row(path) && path->scan.index->primary && !path->uses_join;
     plan->scan->exact = path->scan.term_count == 0 && request->filter.count <= path->used.count;
@@ -808,6 +811,7 @@ struct plan *plan_scan(struct planner *planner, const struct plan *logical, stru
         return plan_of_path(&request, &path, 1);
     }
     if (match_row_key(&request, &path)) return plan_of_path(&request, &path, path.rows_read);
+    if (planner->builder->txn->wishes != NULL) note_wished_indexes(planner, logical, request.conditions, join_keys, goal);
     double selectivity = estimate_selectivity(planner, request.conditions, logical->outputs);
     double rows = estimate_clamp(estimate_table_rows(planner, relation) * selectivity);
     struct path by_terms;

@@ -20,6 +20,8 @@
 
 #define RUNS_WORTH_KEEPING 200 /* a subquery that runs less often is left to its index */
 
+struct index_wishes;
+
 struct known_table {
     const struct relation *relation;
     struct table_statistics statistics;
@@ -170,6 +172,12 @@ struct plan *plan_scan(struct planner *planner, const struct plan *logical, stru
 bool scan_can_search_terms(struct planner *planner, const struct plan *logical, struct expr *condition);
 /* Whether a unique index lets at most one row pass, for given values of the columns of other tables. */
 bool scan_gives_one_row(struct planner *planner, const struct plan *logical, struct expr_list conditions);
+
+/* ---- index_wishes.c: only while sql_txn.wishes is set ---- */
+
+void note_wished_indexes(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                         struct expr_list join_keys, struct goal goal);
+void note_used_indexes(struct index_wishes *wishes, const struct scan *scan);
 
 /* ---- unused_joins.c, finish.c ---- */
 

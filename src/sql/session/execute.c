@@ -18,6 +18,7 @@
 #include "sql/catalog/locks/relation_locks.h"
 #include "sql/catalog/lookup_count.h"
 #include "sql/catalog/schema_lease.h"
+#include "sql/session/advice/query_settings.h"
 #include "sql/session/definitions.h"
 #include "sql/session/detached.h"
 #include "sql/session/execute.h"
@@ -254,7 +255,9 @@ static bool run_and_release(struct sql_session *session, struct portal *portal, 
     source->references++; /* EXECUTE gives the portal another statement */
     struct logged_run logged = statement_log_begin(session, portal);
     uint64_t lookups = schema_lookups_made();
+    struct query_settings_scope stored = query_settings_enter(session, session->txn->database->view, portal->statement);
     bool ok = run_portal(session, portal, execute, err);
+    query_settings_leave(session, &stored);
     if (!ok && portal->statement->literals != NULL) err->position = 0; /* it would be one in the general text */
     lookups = schema_lookups_made() - lookups;
     if (lookups >= LOGGED_LOOKUPS_MIN) diag(DIAG_DEBUG, "sql.many_lookups count=%" PRIu64, lookups);

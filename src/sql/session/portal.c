@@ -391,6 +391,7 @@ static bool next_batch(struct sql_session *session, struct portal *portal, struc
     portal->batch_at = 0;
     bool ok = portal->parks ? parked_portal_next(session, portal, err)
                             : query_next(portal->cursor, &portal->batch, err);
+    if (ok && portal->batch.row_count == 0) ok = statement_log_plan(session, portal, err);
     if (!ok || portal->batch.row_count == 0) parked_portal_end(portal);
     if (!ok) {
         portal->batch.row_count = 0;
@@ -486,6 +487,7 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
     portal->cursor = query_open(session->txn, query, portal->parameters, variables != NULL && !portal->parks);
     bool sampled = statement_stats_sample_plan(session, query, err);
     query_unref(query);
+    statement_log_choose_plan(session, portal);
     if (portal->first_row_only) query_limit(portal->cursor, 1);
     /* Sync follows an Execute with a limit, and ends the portal. */
     bool ends_at_limit = session->txn->run->alone && session->txn->run->depth == 0 && !portal->hold;

@@ -30,7 +30,7 @@ struct statement {
     bool no_parameters;
     bool of_cursor, gives_row_keys; /* as in query_options */
     struct plan *plan;              /* or NULL */
-    uint64_t query_id;              /* statement_stats.c; 0 until it first runs */
+    uint64_t query_id;              /* statement_query_id; 0 until it is first needed */
 
     struct explanation *explanation; /* not NULL: it holds `node`; see statement_explaining */
 
@@ -62,7 +62,7 @@ struct plan {
     const struct expr *expression; /* all that it computes, once a routine has evaluated it so; or NULL */
     struct schema_view *view;      /* the last one that it was found to fit */
     struct schema_lookups lookups; /* that planning made */
-    uint64_t settings_hash, policies_hash, statistics_epoch, made_ns;
+    uint64_t settings_hash, overrides_hash, policies_hash, statistics_epoch, made_ns;
     char user[NAME_BYTES_MAX + 1];
     bool self_checking; /* its one table's guard tells if the plan is out of date, so the view needs no refresh first */
 };
@@ -143,6 +143,7 @@ struct portal {
     bool in_use, dropped; /* its statement runs; and has ended the portal's transaction */
     bool simple;          /* of the simple protocol, where a BINARY cursor chooses the format of FETCH */
     uint64_t rows_changed;
+    uint64_t explained_since_ns; /* when its run began, if auto_explain has chosen it; else 0 */
     bool binary, scroll, hold, committed; /* of a cursor */
     bool scrolls_if_short;                /* it has `scroll` only as long as the rows that it has returned are few */
     size_t savepoint_depth;
@@ -209,6 +210,8 @@ struct sql_session {
     struct buf reload;     /* the question of a pg_reload_conf() that the next transaction is to follow */
     char last_query[1024]; /* its beginning, for pg_stat_activity */
     uint64_t last_query_id, last_stats_key;
+    struct request_work work_before;    /* usage_work when the running statement began */
+    const struct replication_sender *sender; /* while it streams a slot's changes; else NULL */
     struct statement_log log;
     struct lock_wait_log lock_waits;
     struct buf audited_statements, audited_texts; /* audit_ddl.c */

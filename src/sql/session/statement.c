@@ -15,6 +15,7 @@
 #include "sql/catalog/roles/row_security.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/parse/tokens.h"
+#include "sql/session/advice/query_settings.h"
 #include "sql/session/definitions.h"
 #include "sql/session/general_plans.h"
 #include "sql/session/session_internal.h"
@@ -389,6 +390,7 @@ static bool plan_fits_settings(const struct sql_session *session, const struct p
 
 static bool plan_is_usable(struct sql_session *session, struct plan *plan)
 {
+    if (plan->overrides_hash != query_settings_hash(session)) return false;
     if (!plan_fits_settings(session, plan) || !plan_fits_view(session, plan)) return false;
     const struct query_description *description = query_describe(plan->query);
     if (description->reads_files || plan->policies_hash != row_security_hash(session->txn, description)) return false;
@@ -409,7 +411,7 @@ static bool may_keep(struct sql_session *session, const struct query *query)
     return true;
 }
 
-bool statement_plan(struct sql_session *session, struct statement *statement, struct variable_source *variables,
+static bool find_or_make_plan(struct sql_session *session, struct statement *statement, struct variable_source *variables,
                     struct plan **out, struct sql_error *err)
 {
     if (statement->plan != NULL && plan_is_usable(session, statement->plan) &&
@@ -449,6 +451,7 @@ bool statement_plan(struct sql_session *session, struct statement *statement, st
                           .view = schema_view_ref(session->txn->names.view),
                           .lookups = lookups,
                           .settings_hash = plan_settings_hash(session),
+                          .overrides_hash = query_settings_hash(session),
                           .policies_hash = row_security_hash(session->txn, description),
                           .statistics_epoch = session->txn->database->statistics_epoch,
                           .made_ns = sql_txn_clock_ns(session->txn)};
@@ -465,6 +468,15 @@ bool statement_plan(struct sql_session *session, struct statement *statement, st
     return true;
 }
 
+bool statement_plan(struct sql_session *session, struct statement *statement, struct variable_source *variables,
+                    struct plan **out, struct sql_error *err)
+{
+    struct query_settings_scope scope = query_settings_enter(session, session->txn->names.view, statement);
+    bool ok = find_or_make_plan(session, statement, variables, out, err);
+    query_settings_leave(session, &scope);
+    return ok;
+}
+
 bool plan_is_current(const struct sql_session *session, const struct plan *plan)
 {
     return plan->view == session->txn->names.view && plan_fits_settings(session, plan);
@@ -473,7 +485,7 @@ bool plan_is_current(const struct sql_session *session, const struct plan *plan)
 bool portal_query(struct sql_session *session, const struct portal *portal, struct variable_source *variables,
                   struct query **out, struct sql_error *err)
 {
-    const struct statement *statement = portal->statement;
+    struct statement *statement = portal->statement;
     struct query *own = NULL;
     if (query_wants_values(portal->plan->query) && plan_is_current(session, portal->plan)) {
         struct query_options options = {.parameter_types = statement->declared_types,
@@ -485,9 +497,11 @@ bool portal_query(struct sql_session *session, const struct portal *portal, stru
         struct query_values values = {query_describe(portal->plan->query), portal->parameters};
         struct sql_error error;
         session->engine->stats.plans++;
+        struct query_settings_scope scope = query_settings_enter(session, session->txn->names.view, statement);
+        bool ok = query_prepare_for(session->txn, statement->node, &options, &values, &own, &error);
+        query_settings_leave(session, &scope);
         /* A value may make an expression fail that the run never computes. The run decides. */
-        if (!query_prepare_for(session->txn, statement->node, &options, &values, &own, &error) &&
-            !sql_error_is_of_values(&error)) {
+        if (!ok && !sql_error_is_of_values(&error)) {
             *err = error;
             return false;
         }

@@ -601,6 +601,14 @@ static bool check_unrestricted(const struct sql_txn *txn, const PgQuery__Node *n
     }
 }
 
+/* These are built in, so there is nothing to load. */
+static bool check_library(const char *path, struct sql_error *err)
+{
+    const char *name = strrchr(path, '/') != NULL ? strrchr(path, '/') + 1 : path;
+    return strcmp(name, "auto_explain") == 0 || strcmp(name, "pg_stat_statements") == 0 || strcmp(name, "plpgsql") == 0 ||
+           sql_unsupported(err, "LOAD of a library other than auto_explain, pg_stat_statements and plpgsql");
+}
+
 bool utility_run(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
     const PgQuery__Node *node = portal->statement->node;
@@ -654,6 +662,7 @@ bool utility_run(struct sql_session *session, struct portal *portal, struct sql_
         return sql_txn_check_alone(session->txn, "ALTER SYSTEM", err) &&
                stored_settings_alter_system(session, node->alter_system_stmt->setstmt, err) &&
                set_tag(portal, "ALTER SYSTEM");
+    case PG_QUERY__NODE__NODE_LOAD_STMT: return check_library(node->load_stmt->filename, err) && set_tag(portal, "LOAD");
     case PG_QUERY__NODE__NODE_CHECK_POINT_STMT:
         return set_tag(portal, "CHECKPOINT"); /* every commit is durable already */
     default: return event_triggers_surround(session, portal, run_ddl, err);

@@ -547,3 +547,5 @@ bool pg_auth_members_rows(struct system_scan *scan)
     }
     return !scan->failed;
 }
+
+const char *system_role_name(struct sql_context *context, uint32_t oid) { return role_name(context, oid); }

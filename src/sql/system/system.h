@@ -18,4 +18,6 @@ const struct relation *system_defined_relation(size_t index); /* for system_rela
 bool system_object_oid(struct sql_context *context, uint32_t type, struct bytes name, uint32_t *out);
 const char *system_object_name(struct sql_context *context, uint32_t type, uint32_t oid);
 
+const char *system_role_name(struct sql_context *context, uint32_t oid); /* NULL if the session sees none */
+
 #endif

@@ -157,6 +157,7 @@ struct stream {
     uint64_t heard_ns, told_ns, saved_ns;
     uint64_t holds_hash; /* of their names and states: a hold that is starting has no position yet */
     bool reply_is_due, ended;
+    struct replication_sender shown;
 };
 
 static uint64_t now_ns(const struct stream *s) { return env_now_ns(s->txn->engine->env); }
@@ -176,6 +177,9 @@ static bool send_change(void *ctx, uint64_t lsn, struct bytes message, struct sq
     pg_message_end(out, begun);
     long_lease_use(&s->slot->lease);
     s->last_sent_lsn = MAX(s->last_sent_lsn, lsn);
+    s->shown.sent_lsn = MAX(s->shown.sent_lsn, lsn);
+    for (size_t i = 0; i < REPLY_STAGES; i++)
+        if (s->shown.stages[i].behind_since_us == 0) s->shown.stages[i].behind_since_us = sql_txn_clock_us(s->txn);
     s->heard_ns = now_ns(s); /* a client that is busy with these may say nothing */
     return pg_send_if_full(s->connection, err);
 }
@@ -186,6 +190,7 @@ static void send_keepalive(struct stream *s)
     size_t begun = pg_message_begin(out, 'd');
     s->told_ns = now_ns(s);
     s->reply_is_due = false;
+    s->shown.sent_lsn = MAX(s->shown.sent_lsn, lsn_after(sent_up_to(s)));
     buf_put_u8(out, 'k');
     buf_put_be64(out, lsn_after(sent_up_to(s)));
     buf_put_be64(out, (uint64_t)sql_txn_clock_us(s->txn));
@@ -202,15 +207,24 @@ static bool keep_alive(void *ctx, struct sql_error *err)
     return pg_wait_until_drained(s->connection, err);
 }
 
+/* A client that has come to an LSN lacks only changes that were committed, and so sent, after its time. */
+static void show_reply(struct stream *s, enum reply_stage stage, uint64_t lsn)
+{
+    int64_t *since_us = &s->shown.stages[stage].behind_since_us;
+    s->shown.stages[stage].lsn = lsn;
+    if (lsn >= s->last_sent_lsn) *since_us = 0;
+    else if (*since_us != 0) *since_us = MAX(*since_us, (int64_t)hlc_us(lsn) - SQL_EPOCH_UNIX_US);
+}
+
 static bool take_feedback(struct stream *s, struct bytes body, struct sql_error *err)
 {
     struct reader in = reader_of(body);
     uint8_t kind = reader_u8(&in);
     if (kind == 'h') return true; /* a standby's oldest transaction means nothing here */
-    reader_be64(&in);
-    hlc_t flushed = ts_before_lsn(reader_be64(&in));
-    reader_be64(&in);
-    reader_be64(&in);
+    for (enum reply_stage stage = 0; stage < REPLY_STAGES; stage++) show_reply(s, stage, reader_be64(&in));
+    hlc_t flushed = ts_before_lsn(s->shown.stages[STAGE_FLUSH].lsn);
+    reader_be64(&in); /* the client's clock */
+    s->shown.replied_us = sql_txn_clock_us(s->txn);
     s->reply_is_due |= reader_u8(&in) != 0;
     if (kind != 'r' || in.failed) return sql_fail(err, "08P01", "invalid message in a replication stream");
     s->confirmed = MAX(s->confirmed, MIN(flushed, sent_up_to(s)));
@@ -279,6 +293,7 @@ static bool run_stream(struct stream *s, struct sql_error *err)
         if (s->ended) return true;
         if (idle != NULL && (slots_have_changed(s) || s->reply_is_due)) versions_end_wait(idle);
         if (!slot_check(s->txn, s->slot, err) || !row_changes_step(s->changes, &idle, err)) return false;
+        s->shown.has_caught_up |= idle != NULL;
         bool tells = s->reply_is_due || now_ns(s) - s->told_ns >= KEEPALIVE_NS;
         if (tells) send_keepalive(s);
         if (tells || idle != NULL) connection_flush(&s->connection->base);
@@ -313,7 +328,10 @@ static bool start(struct pg_connection *connection, const struct replication_com
         pg_message_put(&connection->base.output, 'W', bytes_of(as_text, sizeof as_text));
         connection_flush(&connection->base);
         connection->has_streamed = true;
+        s.shown = (struct replication_sender){s.slot->name, .sent_lsn = lsn_after(s.after)};
+        replication_show_sender(connection->session, &s.shown);
         ok = run_stream(&s, err);
+        replication_show_sender(connection->session, NULL);
         take_last_feedback(&s);
         advance_slot(&s, false);
     }

@@ -30,7 +30,7 @@ INSERT INTO extra VALUES (1, 2, 'drei');
 WITH_ICU = "CREATE COLLATION loose (provider = icu, locale = 'und-u-ks-level2', deterministic = false);"
 COLUMNS = """SELECT relname, relkind, string_agg(attname || ' ' || format_type(atttypid, NULL), ', ' ORDER BY attnum)
   FROM pg_class c JOIN pg_attribute ON attrelid = c.oid WHERE relnamespace = 11 AND relkind IN ('r', 'v') AND attnum > 0
-  AND relname NOT IN ('pg_stat_statements') GROUP BY 1, 2"""
+  AND relname NOT IN ('pg_stat_statements', 'pg_stat_statements_info') GROUP BY 1, 2"""
 # Cairn lists five more in every version.
 SETTINGS = f"""SELECT name, vartype, unit, context FROM pg_settings WHERE name NOT LIKE '%.%'
   AND name NOT IN ('transaction_timeout', 'role', 'is_superuser', 'default_with_oids', 'session_authorization')

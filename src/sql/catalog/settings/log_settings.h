@@ -22,4 +22,13 @@ struct log_settings {
 /* It is quick while the session has none of these settings. */
 struct log_settings sql_settings_of_log(const struct sql_settings *settings);
 
+/* Those of auto_explain. */
+struct plan_log_settings {
+    int64_t min_duration_ms; /* negative: no plan is logged, and the other fields are not set */
+    double sample_rate;
+    bool analyze, timing, verbose, json, nested;
+    const char *severity; /* with which the client gets the plan; NULL: it does not */
+};
+struct plan_log_settings sql_settings_of_plan_log(const struct sql_settings *settings); /* likewise quick */
+
 #endif

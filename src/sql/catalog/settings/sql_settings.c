@@ -15,6 +15,7 @@
 #include "sql/catalog/settings/announced_version.h"
 #include "sql/catalog/settings/authorization.h"
 #include "sql/catalog/settings/log_settings.h"
+#include "sql/catalog/settings/setting_overrides.h"
 #include "sql/catalog/settings/setting_sizes.h"
 #include "sql/catalog/settings/setting_sources.h"
 #include "sql/catalog/settings/spill_limit.h"
@@ -83,12 +84,24 @@ static const char *initial_value(const struct sql_settings *settings, const stru
                                     : versions[version - POSTGRESQL_16][definition->kind == KIND_INTEGER];
 }
 
+static const char *find_override(struct bytes overrides, const char *name)
+{
+    for (size_t at = 0; at < overrides.n;) {
+        const char *own = (const char *)overrides.p + at, *value = own + strlen(own) + 1;
+        if (strcmp(own, name) == 0) return value;
+        at += strlen(own) + strlen(value) + 2;
+    }
+    return NULL;
+}
+
 const char *sql_settings_get(const struct sql_settings *settings, const char *name, const char **out_name)
 {
     const struct setting_definition *definition = setting_definition_find(name);
     const struct setting_value *value = find_value(settings, name);
     if (out_name != NULL) *out_name = definition != NULL ? definition->name : name;
     if (settings->is_standby && definition != NULL && is_on_in_standby(definition->name)) return "on";
+    const char *override = definition != NULL ? find_override(settings->overrides, definition->name) : NULL;
+    if (override != NULL) return override;
     for (int scope = SETTING_LOCAL; value != NULL && scope >= SETTING_STARTUP; scope--)
         if (value->texts[scope] != NULL) return value->texts[scope];
     if (definition == NULL) return value != NULL ? "" : NULL;
@@ -203,6 +216,29 @@ struct log_settings sql_settings_of_log(const struct sql_settings *settings)
     return (struct log_settings){.min_duration_ms = -1};
 }
 
+static const char *severity_for_client(const struct sql_settings *settings, const char *level)
+{
+    const char *least = sql_settings_get(settings, "client_min_messages", NULL);
+    if (strcmp(level, "info") == 0) return "INFO";
+    if (strcmp(level, "warning") == 0) return settings->warnings ? "WARNING" : NULL;
+    if (strcmp(level, "notice") == 0) return settings->notices ? "NOTICE" : NULL;
+    return settings->notices && strcmp(least, "notice") != 0 ? "LOG" : NULL;
+}
+
+struct plan_log_settings sql_settings_of_plan_log(const struct sql_settings *settings)
+{
+    if (find_value(settings, "auto_explain.log_min_duration") == NULL) return (struct plan_log_settings){.min_duration_ms = -1};
+    return (struct plan_log_settings){
+        .min_duration_ms = quantity_of(settings, "auto_explain.log_min_duration"),
+        .sample_rate = strtod(sql_settings_get(settings, "auto_explain.sample_rate", NULL), NULL),
+        .analyze = has_value(settings, "auto_explain.log_analyze", "on"),
+        .timing = has_value(settings, "auto_explain.log_timing", "on"),
+        .verbose = has_value(settings, "auto_explain.log_verbose", "on"),
+        .json = has_value(settings, "auto_explain.log_format", "json"),
+        .nested = has_value(settings, "auto_explain.log_nested_statements", "on"),
+        .severity = severity_for_client(settings, sql_settings_get(settings, "auto_explain.log_level", NULL))};
+}
+
 /* In the order of their enums. */
 static const char *const date_styles[] = {"ISO", "SQL", "Postgres", "German"};
 static const char *const date_orders[] = {"MDY", "DMY", "YMD"};
@@ -223,7 +259,7 @@ static struct text_style style_of(const struct sql_settings *settings)
     return style;
 }
 
-static void derive(struct sql_settings *settings)
+static void derive_fields(struct sql_settings *settings)
 {
     const char *zone = sql_settings_get(settings, "TimeZone", NULL);
     if (strcmp(zone, settings->time_zone.name) != 0) time_zone_find(bytes_str(zone), &settings->time_zone);
@@ -256,6 +292,8 @@ static void derive(struct sql_settings *settings)
     query->nested_loop_disabled = has_value(settings, "enable_nestloop", "off");
     query->table_scan_disabled = has_value(settings, "enable_seqscan", "off");
     query->index_scan_disabled = has_value(settings, "enable_indexscan", "off");
+    const char *avoided = sql_settings_get(settings, "cairn.avoid_indexes", NULL);
+    query->avoided_indexes = *avoided != 0 ? avoided : NULL;
     query->distribute = has_value(settings, "cairn.distribute", "always")  ? DISTRIBUTE_ALWAYS
                         : has_value(settings, "cairn.distribute", "never") ? DISTRIBUTE_NEVER
                                                                            : DISTRIBUTE_AUTO;
@@ -284,9 +322,34 @@ static void derive(struct sql_settings *settings)
                                  hash64(bytes_str(zone), hash64(bytes_of(switches, sizeof switches), 0)));
     static const char *const of_searches[] = {"hnsw.ef_search", "hnsw.iterative_scan", "ivfflat.probes",
                                               "ivfflat.iterative_scan"};
+    if (*avoided != 0) settings->plan_hash = hash64(bytes_str(avoided), settings->plan_hash);
     for (size_t i = 0; i < ARRAY_COUNT(of_searches); i++)
         settings->plan_hash = hash64(bytes_str(sql_settings_get(settings, of_searches[i], NULL)), settings->plan_hash);
+}
+
+static void derive_overridden_fields(struct sql_settings *settings)
+{
+    uint64_t own_hash = settings->plan_hash;
+    derive_fields(settings);
+    settings->plan_hash = own_hash;
+}
+
+static void derive(struct sql_settings *settings)
+{
+    struct bytes overrides = settings->overrides;
+    settings->overrides = (struct bytes){};
+    derive_fields(settings);
+    settings->overrides = overrides;
+    if (overrides.n != 0) derive_overridden_fields(settings);
     settings->reports_due = true;
+}
+
+struct bytes sql_settings_override(struct sql_settings *settings, struct bytes overrides)
+{
+    struct bytes earlier = settings->overrides;
+    settings->overrides = overrides;
+    derive_overridden_fields(settings);
+    return earlier;
 }
 
 void sql_settings_init(struct sql_settings *settings)

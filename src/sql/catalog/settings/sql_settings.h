@@ -22,6 +22,7 @@ struct query_settings {
     /* The planner avoids a method that is disabled where there is another: enable_hashjoin, enable_nestloop,
      * enable_seqscan and enable_indexscan. */
     bool hash_join_disabled, nested_loop_disabled, table_scan_disabled, index_scan_disabled;
+    const char *avoided_indexes; /* cairn.avoid_indexes; NULL: none */
 };
 
 enum sql_isolation { SQL_READ_COMMITTED, SQL_REPEATABLE_READ, SQL_SERIALIZABLE };
@@ -61,6 +62,7 @@ struct sql_settings {
     size_t value_count;
     struct setting_undo *undo;
     size_t undo_count;
+    struct bytes overrides; /* see setting_overrides.h */
     bool reports_due;
     uint64_t reported[16]; /* hashes of what the client was last told */
 };

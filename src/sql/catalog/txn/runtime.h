@@ -9,6 +9,7 @@
 #define CAIRN_SQL_CATALOG_TXN_RUNTIME_H
 
 #include "data/data.h"
+#include "data/request_work.h"
 #include "scalar/value/context.h"
 
 struct query_budget;
@@ -21,6 +22,8 @@ struct sql_runtime {
     struct error *data_error;
     struct sql_context *context; /* on a worker, its `txn` is NULL */
     bool is_worker;
+    struct request_work work; /* read it with usage_work (usage.h) */
+    uint64_t waited_ns;       /* the fiber's waits for reads that `work` has counted, or that came before the statement */
 };
 
 /* All that a worker knows, besides its plan. distribute/worker.c makes it from the gather's message. */

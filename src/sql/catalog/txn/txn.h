@@ -48,6 +48,7 @@ struct sql_run {
     bool shares_snapshot; /* with the statement that it runs inside */
     bool switched_view;   /* it has failed with the definitions of its first choice (session/definitions.h) */
     bool lost_worker;     /* of the client's statement: it sends no more tasks (distribute/repeat.c) */
+    bool has_read_lsns;   /* of the client's statement: see session/activity/replication_lag.h */
     bool is_concurrent;   /* DDL with CONCURRENTLY, behind which writers must not queue for long */
     enum ddl_reach ddl_reach;
 };
@@ -105,6 +106,7 @@ struct sql_txn {
     unsigned open_handlers;               /* blocks of any running routine that would catch an error */
     const struct relation *computed_view; /* the continuous view that may call functions now; or NULL */
     struct touched_objects *touched;      /* by the running DDL, if event triggers want to know; or NULL */
+    struct index_wishes *wishes;          /* where the planner notes them (plan/index_wishes.h); or NULL */
     struct txn_ids ids;
 
     struct sql_run *run; /* the top of the stack */

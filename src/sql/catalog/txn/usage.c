@@ -3,6 +3,9 @@
 #include "sql/catalog/txn/usage.h"
 
 #include "base/mem.h"
+#include "data/spill_file.h"
+#include "env/fiber.h"
+#include "env/fiber_times.h"
 
 enum { UNSWEPT_ENTRIES_MIN = 1024 };
 
@@ -50,10 +53,41 @@ void usage_add(struct sql_runtime *runtime, uint32_t oid, enum usage_count which
     add(database, object_of(runtime, database, oid), which, amount);
 }
 
+static uint64_t fiber_waits_for_reads_ns(void)
+{
+    if (fiber_current() == NULL) return 0; /* unit tests run plans without one */
+    struct fiber_times times = fiber_times(0);
+    return times.ns[TIME_DISK] + times.ns[TIME_NODES];
+}
+
+void usage_begin_work(struct sql_runtime *runtime) { runtime->waited_ns = fiber_waits_for_reads_ns(); }
+
+static void count_work(struct sql_runtime *runtime, struct usage_reading reading)
+{
+    uint64_t now_waited_ns = fiber_waits_for_reads_ns();
+    uint64_t waited_ns = now_waited_ns - MIN(runtime->waited_ns, now_waited_ns);
+    uint64_t blocks = MAX((reading.bytes + WORK_BLOCK_BYTES - 1) / WORK_BLOCK_BYTES, 1);
+    runtime->waited_ns = now_waited_ns;
+    runtime->work.of[WORK_ROWS_READ] += reading.read;
+    runtime->work.of[waited_ns != 0 ? WORK_BLOCKS_READ : WORK_BLOCKS_HIT] += blocks;
+    runtime->work.of[WORK_READ_NS] += waited_ns;
+}
+
+struct request_work usage_work(const struct sql_runtime *runtime)
+{
+    struct request_work work = runtime->work;
+    uint64_t written, read;
+    data_spill_totals(runtime->data, &written, &read);
+    work.of[WORK_SPILLED_BYTES] += written;
+    work.of[WORK_UNSPILLED_BYTES] += read;
+    return work;
+}
+
 void usage_add_reading(struct sql_runtime *runtime, const struct relation *table, const struct index *index,
                        struct usage_reading reading)
 {
     if (reading.scans == 0 && reading.read == 0) return;
+    count_work(runtime, reading);
     struct database_usage *database = database_of(runtime);
     struct object_usage *object = object_of(runtime, database, index != NULL ? index->oid : table->oid);
     add(database, object, USAGE_SCANS, reading.scans);

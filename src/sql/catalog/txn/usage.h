@@ -62,9 +62,15 @@ uint64_t *usage_database_counts(struct sql_txn *txn); /* by enum usage_count */
 /* A scan of the index, or of the whole table if that is NULL, or a part of one. */
 struct usage_reading {
     uint64_t scans, read, fetched;
+    uint64_t bytes; /* of what was read; 0: less than a block */
 };
 void usage_add_reading(struct sql_runtime *runtime, const struct relation *table, const struct index *index,
                        struct usage_reading reading);
+
+/* All that the runtime's statements have read and spilled so far, with what their workers have reported. */
+struct request_work usage_work(const struct sql_runtime *runtime);
+/* Call it on the fiber that is about to run a statement, so that its earlier waits are not taken for reads. */
+void usage_begin_work(struct sql_runtime *runtime);
 
 struct write_sample *usage_write_sample(struct sql_txn *txn); /* of its database */
 

@@ -17,8 +17,10 @@
 #include "sql/session/activity/answers.h"
 #include "sql/session/activity/cancel_request.h"
 #include "sql/session/activity/oversight.h"
+#include "sql/session/activity/replication_lag.h"
 #include "sql/session/activity/share_view.h"
 #include "sql/session/activity/usage_views.h"
+#include "sql/session/advice/load.h"
 #include "sql/session/background/idle_segments.h"
 #include "sql/session/commands/database_clients.h"
 #include "sql/session/commands/stored_settings.h"
@@ -250,13 +252,14 @@ void activity_respond(struct sql_engine *engine, struct bytes question, struct b
         host->compact(host->ctx, question, answer);
     }
     if ((int)kind == ASK_FOR_SNAPSHOTS) cluster_holds_respond(engine->options.data, answer);
+    if (kind == ASK_LOAD) load_respond(engine, answer);
     if (kind == ASK_SHARES) share_view_put(engine, answer);
-    if (kind == ASK_STATEMENTS) statement_stats_put(engine, answer);
-    if (kind == ASK_TO_RESET_STATEMENTS) statement_stats_clear(engine);
+    statement_stats_respond(engine, question, answer);
     void (*put)(const struct sql_session *, struct buf *) = kind == ASK_SESSIONS       ? put_session
                                                             : kind == ASK_LOCKS        ? put_locks
                                                             : kind == ASK_TRANSACTIONS ? blocking_put_transactions
-                                                            : kind == ASK_CLIENTS      ? connection_limits_put_client
+                                                            : kind == ASK_SENDERS ? replication_lag_put_sender
+ : kind == ASK_CLIENTS      ? connection_limits_put_client
                                                                                        : NULL;
     bool whole = kind == ASK_SESSIONS && id == WITH_STATE_CHANGE;
     if (whole) put = put_whole_session;

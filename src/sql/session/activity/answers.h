@@ -32,6 +32,11 @@ enum question {
     ASK_ALL_PROJECTS,     /* with forms of its own: see oversight.c */
     ASK_TO_LEAVE_NAME,    /* with a question of its own form: see database_rename.c */
     ASK_TO_COMPACT,       /* with forms of its own: see commands/compaction.h */
+    ASK_STATEMENT_WORK = 40, /* ASK_STATEMENTS with more columns. This and the next four need FEATURE_ADVICE */
+    ASK_STATEMENTS_INFO,
+    ASK_TO_RESET_SOME,       /* with a question of its own form: see statement_stats.c */
+    ASK_SENDERS,
+    ASK_LOAD,                /* with an answer of its own form: see advice/load.c */
     /* 64 is taken by system/cairn/cluster_holds.h. */
 };
 enum { ANSWER_BYTES_MAX = 8 << 20 }; /* of one shard; further rows are left out */

@@ -8,7 +8,9 @@
 #include "env/file_cipher.h"
 #include "scalar/value/scalar.h"
 #include "sql/catalog/locks/relation_locks.h"
+#include "sql/catalog/txn/error_texts.h"
 #include "sql/catalog/txn/project_scope.h"
+#include "sql/exec/query_sample.h"
 #include "sql/parse/tokens.h"
 #include "sql/session/locks/blocking.h"
 #include "sql/session/session_internal.h"
@@ -24,6 +26,8 @@ enum {
     MESSAGE_BYTES_MAX = 400,
     DETAIL_BYTES_MAX = 250,
     PARAMETERS_BYTES_MAX = 600,
+    PLAN_PART_BYTES = 750, /* each byte may take four */
+    PLAN_PARTS_MAX = 100,
 
     SEARCHED_BYTES_MAX = 8192,      /* of a text, for secrets. Nothing beyond is shown */
     PRINTED_VALUE_BYTES_MAX = 4096, /* a larger parameter is shown by its size */
@@ -278,6 +282,78 @@ void statement_log_end(struct sql_session *session, const struct portal *portal,
     put_session(session, rate, &line);
     if (is_slow && !run->was_logged) put_run(session, portal, run, &line);
     emit(&line);
+}
+
+/* ---- plans ---- */
+
+void statement_log_choose_plan(struct sql_session *session, struct portal *portal)
+{
+    struct plan_log_settings settings = sql_settings_of_plan_log(&session->settings);
+    portal->explained_since_ns = 0;
+    if (settings.min_duration_ms < 0 || (session->txn->run->depth != 0 && !settings.nested) ||
+        portal->plan->description->kind == QUERY_EXPLAIN ||
+        (double)(env_random_u64(session->engine->env) >> 11) >= settings.sample_rate * 0x1p53)
+        return;
+    portal->explained_since_ns = sql_txn_clock_ns(session->txn) | 1;
+    if (settings.analyze) query_measure(portal->cursor);
+}
+
+/* A plan does not fit one line of the log, so each of its own lines gets one. */
+static void log_plan(struct sql_session *session, struct bytes text, bool is_hidden, double took_ms, struct bytes plan)
+{
+    struct log_rate *rate = &session->engine->registry->log_rates.statements;
+    struct buf line = {};
+    if (!may_log(session) || !admit(rate, STATEMENTS_PER_S, sql_txn_clock_ns(session->txn))) return;
+    buf_printf(&line, "sql.plan ms=%.3f", took_ms);
+    put_session(session, rate, &line);
+    put_statement(text, is_hidden, &line);
+    emit(&line);
+    for (unsigned part = 1; plan.n != 0 && part <= PLAN_PARTS_MAX; part++) {
+        const uint8_t *end = memchr(plan.p, '\n', plan.n);
+        size_t length = MIN(end != NULL ? (size_t)(end - plan.p) : plan.n, (size_t)PLAN_PART_BYTES);
+        if (!admit(rate, STATEMENTS_PER_S, sql_txn_clock_ns(session->txn))) return;
+        line = (struct buf){};
+        buf_printf(&line, "sql.plan_line pid=%u", session->key.process_id);
+        put_field(&line, "text", bytes_of(plan.p, length), TEXT_BYTES_MAX);
+        length += plan.p + length == end;
+        plan = bytes_of(plan.p + length, plan.n - length);
+        if (part == PLAN_PARTS_MAX && plan.n != 0) buf_printf(&line, " more_bytes=%zu", plan.n);
+        emit(&line);
+    }
+}
+
+/* In PostgreSQL's form, which programs parse. */
+static void send_plan(struct sql_txn *txn, struct plan_log_settings settings, struct bytes text, double took_ms, struct bytes plan)
+{
+    struct sql_error notice;
+    struct buf message = {};
+    buf_printf(&message, "duration: %.3f ms  plan:\n", took_ms);
+    if (!settings.json) buf_printf(&message, "Query Text: %.*s\n", (int)text.n, (const char *)text.p);
+    buf_put_bytes(&message, bytes_of(plan.p, plan.n - (plan.n != 0 && plan.p[plan.n - 1] == '\n')));
+    buf_put_u8(&message, 0);
+    sql_error_set(&notice, "00000", "plan");
+    error_text_set(txn, &notice, ERROR_MESSAGE, (const char *)message.p);
+    txn->notice(txn, settings.severity, &notice);
+    buf_deinit(&message);
+}
+
+bool statement_log_plan(struct sql_session *session, struct portal *portal, struct sql_error *err)
+{
+    if (portal->explained_since_ns == 0) return true;
+    struct plan_log_settings settings = sql_settings_of_plan_log(&session->settings);
+    uint64_t now_ns = sql_txn_clock_ns(session->txn);
+    double took_ms = (double)(now_ns - MIN(portal->explained_since_ns, now_ns)) / NS_PER_MS;
+    if (settings.min_duration_ms < 0 || took_ms < (double)settings.min_duration_ms) return true;
+    struct bytes text = statement_text(portal->statement);
+    struct buf plan = {};
+    bool is_hidden = hides_values(&session->log) || may_hold_secret(text);
+    /* The plan of a routine that runs as its owner may have values that the client is not meant to see. */
+    bool is_sent = settings.severity != NULL && !session->txn->identity.rules.is_lent;
+    bool ok = query_explain_run(portal->cursor, &settings, is_hidden, &plan, err);
+    if (ok) log_plan(session, text, is_hidden, took_ms, buf_view(&plan));
+    if (ok && is_sent) send_plan(session->txn, settings, text, took_ms, buf_view(&plan));
+    buf_deinit(&plan);
+    return ok;
 }
 
 /* ---- waits for locks ---- */

@@ -1,9 +1,9 @@
 /* statement_log.h - clients' statements in the node's log: those that fail, and those that the session's settings ask for.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   the events sql.failed, sql.statement, sql.duration, sql.lock_wait and sql.message. docs/operations/monitor.md states what they hold.
+ * Purpose:   the events sql.failed, sql.statement, sql.duration, sql.plan, sql.lock_wait and sql.message. docs/operations/monitor.md states what they hold.
  * Bounds:    each shard logs at a limited rate, and the next line counts those that were left out. A line has under 4,000 bytes.
- * Threading: the shard's loop. Nothing blocks. */
+ * Threading: the shard's loop. Only statement_log_plan blocks. */
 #ifndef CAIRN_SQL_SESSION_ACTIVITY_STATEMENT_LOG_H
 #define CAIRN_SQL_SESSION_ACTIVITY_STATEMENT_LOG_H
 
@@ -50,6 +50,10 @@ struct logged_run {
 };
 struct logged_run statement_log_begin(struct sql_session *session, const struct portal *portal);
 void statement_log_end(struct sql_session *session, const struct portal *portal, const struct logged_run *run, bool ok);
+
+/* auto_explain: call the first when a portal has its cursor, and the second after that cursor's last row. */
+void statement_log_choose_plan(struct sql_session *session, struct portal *portal);
+bool statement_log_plan(struct sql_session *session, struct portal *portal, struct sql_error *err);
 
 /* What a routine has raised at the level LOG. */
 void statement_log_message(struct sql_session *session, const struct sql_error *raised);

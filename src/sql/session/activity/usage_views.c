@@ -108,17 +108,15 @@ void usage_forget_gathered(struct sql_session *session)
     session->transaction.usage = NULL;
 }
 
-/* Adds the cluster's count for an oid to `sum`. The variant of the call says which count. */
-static bool add_count(struct call *call, enum usage_request request, uint32_t oid, struct value *sum)
+/* Gives the cluster's counts for an oid; NULL if nothing was counted. */
+static bool find_counts(struct sql_txn *txn, enum usage_request request, uint32_t oid, const uint64_t **out, struct sql_error *err)
 {
-    struct sql_txn *txn = call->context->txn;
     struct sql_session *session = session_of_txn(txn);
     if (session->transaction.usage == NULL) session->transaction.usage = mem_zalloc(sizeof(struct gathered_usage));
     struct gathered_usage *gathered = session->transaction.usage;
     if (!gathered->has[request]) {
         struct buf rows = {0};
-        bool ok = ask(txn, request, 0, &rows, call->context->error) &&
-                  add_up(txn, gathered, request, buf_view(&rows), call->context->error);
+        bool ok = ask(txn, request, 0, &rows, err) && add_up(txn, gathered, request, buf_view(&rows), err);
         buf_deinit(&rows);
         if (!ok) {
             usage_forget_gathered(session);
@@ -126,7 +124,20 @@ static bool add_count(struct call *call, enum usage_request request, uint32_t oi
         }
         gathered->has[request] = true;
     }
-    const uint64_t *sums = map_get(&gathered->sums[request], oid);
+    *out = map_get(&gathered->sums[request], oid);
+    return true;
+}
+
+bool usage_counts_of(struct sql_txn *txn, uint32_t oid, const uint64_t **out, struct sql_error *err)
+{
+    return find_counts(txn, LIST_OBJECTS, oid, out, err);
+}
+
+/* Adds the cluster's count for an oid to `sum`. The variant of the call says which count. */
+static bool add_count(struct call *call, enum usage_request request, uint32_t oid, struct value *sum)
+{
+    const uint64_t *sums;
+    if (!find_counts(call->context->txn, request, oid, &sums, call->context->error)) return false;
     if (sums != NULL) sum->i += (int64_t)sums[call->function->variant];
     return true;
 }

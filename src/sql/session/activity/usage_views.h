@@ -24,6 +24,9 @@ void usage_forget_gathered(struct sql_session *session); /* between statements *
 void usage_respond(struct sql_engine *engine, struct bytes question, struct buf *answer); /* to ASK_USAGE */
 void usage_sweep(struct sql_engine *engine); /* usage_sweep.c; see sql_callbacks.sweep_usage */
 
+/* The counts of a table or an index by enum usage_count, until the statement ends; NULL if all are 0. */
+bool usage_counts_of(struct sql_txn *txn, uint32_t oid, const uint64_t **out, struct sql_error *err);
+
 /* Appends every shard's sample of the transactions in the session's database. */
 bool usage_gather_writes(struct sql_txn *txn, struct buf *out, struct sql_error *err);
 

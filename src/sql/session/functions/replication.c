@@ -48,6 +48,11 @@ const char *replication_export_snapshot(struct sql_session *session, hlc_t time)
     return snapshots_offer(session, time, &session->txn->arena);
 }
 
+void replication_show_sender(struct sql_session *session, const struct replication_sender *sender)
+{
+    session->sender = sender;
+}
+
 /* ---- functions. What they do to slots is no part of the transaction ---- */
 
 const struct function_column created_slot_columns[] = {{"slot_name", TYPE_NAME}, {"lsn", TYPE_PG_LSN}, {0}};
@@ -125,6 +130,7 @@ bool replication_drop_slot(struct call *call, const struct value *arguments, str
 bool replication_current_lsn(struct call *call, const struct value *arguments, struct value *out)
 {
     hlc_t now;
+    call->context->txn->bottom.has_read_lsns = true;
     if (!slots_current_time(call->context->txn, &now, call->context->error)) return false;
     *out = lsn_value(call->context->arena, lsn_after(now));
     return true;

@@ -605,19 +605,21 @@ bool table_scan_complete(struct table_scan *scan, struct table_row *rows, size_t
 /* ---- giving rows ---- */
 
 /* A search that gives up and reads the whole table counts for both: it may have read entries to find that out. */
-static void count_rows(struct table_scan *scan, uint64_t rows)
+static void count_rows(struct table_scan *scan, struct entries entries)
 {
     struct sql_runtime *runtime = scan->runtime;
-    uint64_t scans = scan->uncounted_scans;
+    uint64_t scans = scan->uncounted_scans, rows = entries.count, bytes = 0;
     scan->uncounted_scans = 0;
     if (scan->counting == NOT_COUNTED) return;
+    for (size_t i = 0; i < entries.count; i++) bytes += entries.items[i].key.n + entries.items[i].value.n;
     for (size_t i = 0; i < scan->searched_count; i++)
         usage_add_reading(runtime, scan->relation, scan->searched[i],
-                          (struct usage_reading){scans, scan->terms != NULL ? rows : 0});
+                          (struct usage_reading){scans, scan->terms != NULL ? rows : 0,
+ .bytes = scan->terms != NULL ? bytes : 0});
     if (scan->terms != NULL) usage_add(runtime, scan->relation->oid, USAGE_FETCHED, rows);
     else
         usage_add_reading(runtime, scan->relation, scan->counted_index,
-                          (struct usage_reading){scans, rows, scan->covering == NULL ? rows : 0});
+                          (struct usage_reading){scans, rows, scan->covering == NULL ? rows : 0, bytes});
 }
 
 static void drop_unseen(const struct table_scan *scan, struct entries *entries)
@@ -649,7 +651,7 @@ bool table_scan_next(struct table_scan *scan, const struct table_row **out_rows,
         if (!next_rows(scan, &entries, err)) return false;
         drop_unseen(scan, &entries);
     }
-    count_rows(scan, entries.count);
+    count_rows(scan, entries);
     struct table_row *rows = arena_alloc(&scan->batch_arena, entries.count * sizeof *rows);
     for (size_t i = 0; i < entries.count; i++) {
         rows[i].key = entries.items[i].key;

@@ -159,7 +159,9 @@ static void count_reading(struct segment_scan *scan, const struct relation *rela
     if (counts_for_index(scan))
         index = partition_parent_oid(relation) != 0 ? partition_index(relation, scan->derived->index)
                                                     : scan->derived->index;
-    usage_add_reading(scan->runtime, relation, index, (struct usage_reading){scans, rows, rows});
+    uint64_t values = 0; /* packed ones have no size of their own, so each counts as eight bytes */
+    for (size_t c = 0; rows != 0 && c < relation->column_count; c++) values += scan->wanted[c] ? rows : 0;
+    usage_add_reading(scan->runtime, relation, index, (struct usage_reading){scans, rows, rows, 8 * values});
 }
 
 static size_t rows_in_view(const struct segment_view *view)

@@ -332,14 +332,25 @@ static struct value take_text(struct sql_context *context, struct buf *text)
     return value;
 }
 
+bool describe_stored_key(struct sql_context *context, struct bytes table, struct bytes key, struct value out[2])
+{
+    struct sql_txn *txn = context->txn;
+    struct description d = {context, reader_of(bytes_of(key.p, MIN(key.n, (size_t)KEY_BYTES_MAX)))};
+    enum status st = describe(&d, table, &txn->data_error);
+    out[0] = take_text(context, &d.object);
+    out[1] = take_text(context, &d.key);
+    return sql_txn_ok(txn, st, context->error);
+}
+
+struct value describe_plain_key(struct sql_context *context, struct bytes key)
+{
+    struct buf text = {};
+    put_quoted(key, &text);
+    return take_text(context, &text);
+}
+
 bool describe_key_next(struct call *call, const struct value *args, struct set_state *state, struct value *row)
 {
-    struct sql_txn *txn = call->context->txn;
     if (state->position++ != 0) return end_of_set(state);
-    struct description d = {call->context,
-                            reader_of(bytes_of(args[1].p, MIN((size_t)args[1].n, (size_t)KEY_BYTES_MAX)))};
-    enum status st = describe(&d, value_view(args[0]), &txn->data_error);
-    row[0] = take_text(call->context, &d.object);
-    row[1] = take_text(call->context, &d.key);
-    return sql_txn_ok(txn, st, call->context->error);
+    return describe_stored_key(call->context, value_view(args[0]), value_view(args[1]), row);
 }

@@ -2,6 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/system/functions/query_functions.h"
 
+#include "sql/catalog/settings/announced_version.h"
+
 static const struct function_column sequence_columns[] = {
     {"start_value", TYPE_INT8},  {"minimum_value", TYPE_INT8}, {"maximum_value", TYPE_INT8}, {"increment", TYPE_INT8},
     {"cycle_option", TYPE_BOOL}, {"cache_size", TYPE_INT8},    {"data_type", TYPE_OID},      {0}};
@@ -13,6 +15,17 @@ static const struct function_column version_columns[] = {
     {"requires", TYPE_NAME_ARRAY}, {"comment", TYPE_TEXT},     {0}};
 static const struct function_column published_columns[] = {
     {"pubid", TYPE_OID}, {"relid", TYPE_OID}, {"attrs", TYPE_INT2VECTOR}, {"qual", TYPE_PG_NODE_TREE}, {0}};
+
+static const char *statements_query(struct sql_context *context, const struct value *args)
+{
+    const struct relation *view = catalog_of_version("pg_stat_statements", POSTGRESQL_15);
+    const char *list = "";
+    for (size_t i = 0; i < view->column_count; i++) {
+        bool is_left_out = args[0].i == 0 && strcmp(view->columns[i].name, "query") == 0;
+        list = arena_printf(context->arena, "%s%s%s", list, i != 0 ? ", " : "", is_left_out ? "NULL" : view->columns[i].name);
+    }
+    return arena_printf(context->arena, "SELECT %s FROM pg_stat_statements", list);
+}
 
 /* clang-format off */
 #define ROWS_OF(name, relation) {name, TYPE_RECORD, .view = (relation)}
@@ -98,6 +111,9 @@ const struct query_function catalog_query_functions[] = {
      "WITH t AS (SELECT p.oid, g.* FROM unnest($1) n, pg_get_publication_tables(n) g, pg_publication p WHERE pubname = n) "
      "SELECT * FROM t WHERE NOT EXISTS (SELECT FROM pg_partition_ancestors(t.relid) a "
      "WHERE a.relid <> t.relid AND a.relid IN (SELECT relid FROM t))", .columns = published_columns},
+    {"pg_stat_statements", TYPE_RECORD, {TYPE_BOOL}, .flags = FUNCTION_VOLATILE, .view = "pg_stat_statements",
+     .write_query = statements_query},
+    {"pg_stat_statements_info", TYPE_RECORD, .flags = FUNCTION_VOLATILE, .view = "pg_stat_statements_info"},
     {0},
 };
 /* clang-format on */

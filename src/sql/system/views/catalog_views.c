@@ -117,7 +117,8 @@ static struct column pg_replication_slots_columns[] = {
     C(15, two_phase, BOOL)};
 QUERY(12219, pg_replication_slots, pg_replication_slots_columns,
     "SELECT s.*, 'pgoutput'::name AS plugin, 'logical'::text AS slot_type, d.datname AS database, "
-    "s.confirmed_flush_lsn AS restart_lsn, false AS two_phase "
+    "s.confirmed_flush_lsn AS restart_lsn, false AS two_phase, "
+    "CASE WHEN active THEN (SELECT max(pid) FROM pg_stat_get_wal_senders() w WHERE w.slot_name = s.slot_name) END AS active_pid "
     "FROM pg_get_replication_slots() s JOIN pg_database d ON d.oid = s.datoid");
 
 static struct column pg_rules_columns[] = {
@@ -270,8 +271,8 @@ static struct column pg_stat_replication_columns[] = {
     C(14, replay_lsn, PG_LSN), C(15, write_lag, INTERVAL), C(16, flush_lag, INTERVAL), C(17, replay_lag, INTERVAL),
     ZERO(18, sync_priority, INT4), C(19, sync_state, TEXT), C(20, reply_time, TIMESTAMPTZ)};
 QUERY(12237, pg_stat_replication, pg_stat_replication_columns,
-    "SELECT slot_name::text AS application_name, 'streaming'::text AS state, confirmed_flush_lsn AS flush_lsn, "
-    "'async'::text AS sync_state FROM pg_replication_slots WHERE active");
+    "SELECT w.*, usesysid, usename, application_name, client_addr, client_port, backend_start, 'async'::text AS sync_state "
+    "FROM pg_stat_get_wal_senders() w LEFT JOIN pg_stat_activity USING (pid)");
 
 static struct column pg_stat_replication_slots_columns[] = {
     C(1, slot_name, TEXT), C(2, spill_txns, INT8), C(3, spill_count, INT8), C(4, spill_bytes, INT8),
@@ -292,25 +293,36 @@ QUERY(12240, pg_stat_ssl, pg_stat_ssl_columns,
     "SELECT pid, current_setting('ssl') ssl FROM pg_stat_get_activity(NULL) WHERE client_port IS NOT NULL");
 
 static struct column pg_stat_statements_columns[] = {
-    C(1, userid, OID), C(2, dbid, OID), C(3, toplevel, BOOL), C(4, queryid, INT8), C(5, query, TEXT), C(6, plans, INT8),
-    C(7, total_plan_time, FLOAT8), C(8, min_plan_time, FLOAT8), C(9, max_plan_time, FLOAT8),
-    C(10, mean_plan_time, FLOAT8), C(11, stddev_plan_time, FLOAT8), C(12, calls, INT8), C(13, total_exec_time, FLOAT8),
+    C(1, userid, OID), C(2, dbid, OID), C(3, toplevel, BOOL), C(4, queryid, INT8), C(5, query, TEXT), ZERO(6, plans, INT8),
+    ZERO(7, total_plan_time, FLOAT8), ZERO(8, min_plan_time, FLOAT8), ZERO(9, max_plan_time, FLOAT8),
+    ZERO(10, mean_plan_time, FLOAT8), ZERO(11, stddev_plan_time, FLOAT8), C(12, calls, INT8), C(13, total_exec_time, FLOAT8),
     C(14, min_exec_time, FLOAT8), C(15, max_exec_time, FLOAT8), C(16, mean_exec_time, FLOAT8),
     C(17, stddev_exec_time, FLOAT8), C(18, rows, INT8), C(19, shared_blks_hit, INT8), C(20, shared_blks_read, INT8),
-    C(21, shared_blks_dirtied, INT8), C(22, shared_blks_written, INT8), C(23, local_blks_hit, INT8),
-    C(24, local_blks_read, INT8), C(25, local_blks_dirtied, INT8), C(26, local_blks_written, INT8),
+    ZERO(21, shared_blks_dirtied, INT8), ZERO(22, shared_blks_written, INT8), ZERO(23, local_blks_hit, INT8),
+    ZERO(24, local_blks_read, INT8), ZERO(25, local_blks_dirtied, INT8), ZERO(26, local_blks_written, INT8),
     C(27, temp_blks_read, INT8), C(28, temp_blks_written, INT8), C(29, blk_read_time, FLOAT8),
-    C(30, blk_write_time, FLOAT8), C(31, protocol, TEXT)};
+    ZERO(30, blk_write_time, FLOAT8), C(31, protocol, TEXT), C(32, rows_read, INT8), ZERO(33, temp_blk_read_time, FLOAT8),
+    ZERO(34, temp_blk_write_time, FLOAT8), C(35, wal_records, INT8), ZERO(36, wal_fpi, INT8), C(37, wal_bytes, NUMERIC),
+    ZERO(38, jit_functions, INT8), ZERO(39, jit_generation_time, FLOAT8), ZERO(40, jit_inlining_count, INT8),
+    ZERO(41, jit_inlining_time, FLOAT8), ZERO(42, jit_optimization_count, INT8), ZERO(43, jit_optimization_time, FLOAT8),
+    ZERO(44, jit_emission_count, INT8), ZERO(45, jit_emission_time, FLOAT8)};
 /* Tools add the time of planning to that of execution, which here includes it. So it is 0, as in PostgreSQL by default. */
 QUERY(12400, pg_stat_statements, pg_stat_statements_columns,
-    "SELECT *, (SELECT oid FROM pg_roles WHERE rolname = usename) userid, true toplevel, 0::int8 plans, "
-    "0::float8 total_plan_time, total_exec_time / calls mean_exec_time, "
+    "SELECT *, (SELECT oid FROM pg_roles WHERE rolname = usename) userid, true toplevel, "
+    "total_exec_time / calls mean_exec_time, "
     "sqrt(greatest(squares / calls - (total_exec_time / calls) ^ 2, 0)) stddev_exec_time "
     "FROM (SELECT dbid, usename, queryid, protocol, min(query) query, sum(calls)::int8 calls, "
     "sum(rows)::int8 AS rows, "
     "sum(total_ns)::float8 / 1e6 total_exec_time, min(min_ns)::float8 / 1e6 min_exec_time, "
-    "max(max_ns)::float8 / 1e6 max_exec_time, sum(squares_ms) squares FROM pg_stat_get_statements() "
-    "GROUP BY 1, 2, 3, 4) s");
+    "max(max_ns)::float8 / 1e6 max_exec_time, sum(squares_ms) squares, sum(rows_read)::int8 rows_read, "
+    "sum(blocks_hit)::int8 shared_blks_hit, sum(blocks_read)::int8 shared_blks_read, "
+    "sum(read_ns)::float8 / 1e6 blk_read_time, ceil(sum(spilled_bytes) / 8192)::int8 temp_blks_written, "
+    "ceil(sum(unspilled_bytes) / 8192)::int8 temp_blks_read FROM pg_stat_get_statement_work() GROUP BY 1, 2, 3, 4) s");
+
+static struct column pg_stat_statements_info_columns[] = {C(1, dealloc, INT8), C(2, stats_reset, TIMESTAMPTZ)};
+QUERY(12440, pg_stat_statements_info, pg_stat_statements_info_columns,
+    "SELECT coalesce(sum(evictions), 0)::int8 dealloc, coalesce(max(reset_at), pg_postmaster_start_time()) stats_reset "
+    "FROM pg_stat_get_statements_info()");
 
 QUERY(12243, pg_stat_sys_indexes, pg_stat_all_indexes_columns,
     "SELECT * FROM pg_stat_all_indexes WHERE schemaname IN ('pg_catalog', 'information_schema')");
@@ -459,7 +471,7 @@ const struct relation *const catalog_views[] = {
     &view_pg_stat_progress_analyze, &view_pg_stat_progress_basebackup, &view_pg_stat_progress_cluster,
     &view_pg_stat_progress_vacuum, &view_pg_stat_recovery_prefetch, &view_pg_stat_replication,
     &view_pg_stat_replication_slots, &view_pg_stat_slru, &view_pg_stat_ssl, &view_pg_stat_statements,
-    &view_pg_stat_sys_indexes, &view_pg_stat_sys_tables, &view_pg_stat_user_functions,
+    &view_pg_stat_statements_info, &view_pg_stat_sys_indexes, &view_pg_stat_sys_tables, &view_pg_stat_user_functions,
     &view_pg_stat_user_indexes, &view_pg_stat_user_tables, &view_pg_stat_wal, &view_pg_stat_wal_receiver,
     &view_pg_stat_xact_all_tables, &view_pg_stat_xact_sys_tables, &view_pg_stat_xact_user_functions,
     &view_pg_stat_xact_user_tables, &view_pg_statio_all_indexes, &view_pg_statio_all_sequences,

@@ -79,10 +79,12 @@ static const struct changed_relation {
         PUT(17, dead_tuple_bytes, INT8, max_dead_tuple_bytes), PUT(17, num_dead_item_ids, INT8, dead_tuple_bytes),
         PUT(17, indexes_total, INT8, num_dead_item_ids), PUT(17, indexes_processed, INT8, indexes_total))},
     {"pg_stat_statements", CHANGES(
-        PUT(17, shared_blk_read_time, FLOAT8, temp_blks_written), DROP(17, blk_read_time),
-        PUT(17, shared_blk_write_time, FLOAT8, shared_blk_read_time), DROP(17, blk_write_time),
-        PUT(17, local_blk_read_time, FLOAT8, shared_blk_write_time),
-        PUT(17, local_blk_write_time, FLOAT8, local_blk_read_time))},
+        PUT(17, shared_blk_read_time, FLOAT8, temp_blks_written, .value = "blk_read_time"), DROP(17, blk_read_time),
+        PUT(17, shared_blk_write_time, FLOAT8, shared_blk_read_time, NOT_NULL), DROP(17, blk_write_time),
+        PUT(17, local_blk_read_time, FLOAT8, shared_blk_write_time, NOT_NULL),
+        PUT(17, local_blk_write_time, FLOAT8, local_blk_read_time, NOT_NULL),
+        PUT(17, jit_deform_count, INT8, jit_emission_time, NOT_NULL), PUT(17, jit_deform_time, FLOAT8, jit_deform_count, NOT_NULL),
+        PUT(17, stats_since, TIMESTAMPTZ, jit_deform_time), PUT(17, minmax_stats_since, TIMESTAMPTZ, stats_since))},
     {"pg_stat_subscription", CHANGES(
         PUT(16, leader_pid, INT4, pid), PUT(17, worker_type, TEXT, subname, .value = "'apply'"))},
     {"pg_stat_sys_indexes", of_index_counts},
