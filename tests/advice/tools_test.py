@@ -28,6 +28,7 @@ def check_statements(port):
         return [row[0] for row in run(sql, "SELECT calls FROM pg_stat_statements WHERE query ~ 'FROM counted' "
                                            "AND query !~ 'pg_stat' ORDER BY query")]
 
+    run(sql, "SET cairn.cache_tables = never")
     for _ in range(2):
         run(sql, "SELECT max(pad) FROM counted")
     run(sql, "SELECT pad FROM counted WHERE id = 7")
@@ -119,9 +120,9 @@ def check_senders(port, sender_port):
     run(sql, "INSERT INTO followed VALUES (0)")
     *_, (lsn, _) = raw_messages(stream, 1)
     stream.send_feedback(write_lsn=lsn, flush_lsn=lsn, apply_lsn=lsn, force=True)
-    wait_until(lambda: run(sql, f"""SELECT FROM pg_stat_replication JOIN pg_replication_slots ON pid = active_pid
+    wait_until(lambda: run(sql, f"""SELECT 1 FROM pg_stat_replication JOIN pg_replication_slots ON pid = active_pid
         WHERE pid = {pid} AND usename = 'cairn' AND state = 'streaming' AND client_addr = '127.0.0.1'
-        AND replay_lsn::text = '{lsn >> 32:X}/{lsn & 0xffffffff:X}' AND sent_lsn >= flush_lsn AND write_lsn = flush_lsn
+        AND replay_lsn = '{lsn >> 32:X}/{lsn & 0xffffffff:X}' AND sent_lsn >= flush_lsn AND write_lsn = flush_lsn
         AND reply_time >= backend_start AND sync_state = 'async'"""), "the sender shows the reply")
     return stream
 

@@ -20,6 +20,7 @@
 #include "sql/session/advice/index_advice_internal.h"
 
 enum { PLANNED_MAX = 500, CANDIDATES_MAX = 100, ADVISED_MAX = 20, SEARCHED_SCHEMAS_MAX = 100 };
+enum { TYPED_PARAMETERS_MAX = 128, GUESSES_MAX = 8 };
 #define SAVED_SHARE_MIN 0.3   /* of a statement's cost; estimates are no more exact */
 #define SAVED_COST_MIN  1000. /* in rows read in order: a smaller table needs no index */
 #define FIRST_TRIAL_OID (UINT32_MAX - ADVISED_MAX - 1)
@@ -64,20 +65,37 @@ static void wishes_deinit(struct index_wishes *wishes)
     buf_deinit(&wishes->used);
 }
 
-/* *out_cost is negative if it can't be planned. Fails only if the running statement must. */
-static bool plan(struct advising *advising, const PgQuery__Node *node, struct index_wishes *wishes, double *out_cost)
+/* If it can't be planned, *out_cost is negative, and the context's error says why. Fails only if the running statement must. */
+static bool plan(struct advising *advising, const struct advised_statement *statement, struct index_wishes *wishes, double *out_cost)
 {
     struct sql_txn *txn = advising->context.txn;
     struct query *query = NULL;
-    struct sql_error error;
     if (!sql_txn_poll(txn, advising->context.error)) return false;
     txn->wishes = wishes;
-    bool ok = query_prepare(txn, node, &(struct query_options){}, &query, &error);
+    bool ok = query_prepare(txn, statement->node, &statement->options, &query, advising->context.error);
     txn->wishes = NULL;
     *out_cost = ok ? query_cost(query) : -1;
     if (ok) query_unref(query);
-    if (ok || sql_error_is_of_values(&error)) return true;
-    *advising->context.error = error;
+    return ok || sql_error_is_of_values(advising->context.error);
+}
+
+/* A number had a type of its own, which its parameter lacks, as in `$1 + $2`. So if the error is about a type, the first parameter
+ * without one from the error's place on becomes an integer. False if there is none. */
+static bool guess_type(const struct sql_error *error, struct bytes text, uint32_t *types, size_t *count)
+{
+    static const char *const states[] = {"42725", "42883", "42804", "42P18"};
+    struct sql_token token;
+    bool is_of_type = false;
+    for (size_t i = 0; i < ARRAY_COUNT(states); i++) is_of_type |= strcmp(error->sqlstate, states[i]) == 0;
+    for (size_t at = 0; is_of_type && sql_next_token(text, &at, &token);) {
+        uint64_t number;
+        if (token.kind != SQL_PARAMETER || at < (size_t)error->position || !bytes_to_u64(bytes_of(token.text.p + 1, token.text.n - 1), &number) ||
+            number == 0 || number > TYPED_PARAMETERS_MAX || types[number - 1] != TYPE_NONE)
+            continue;
+        types[number - 1] = TYPE_INT4;
+        *count = MAX(*count, (size_t)number);
+        return true;
+    }
     return false;
 }
 
@@ -89,19 +107,36 @@ static bool reads_tables(const char *text)
             (sql_token_among(first, "insert") && strcasestr(text, "select") != NULL));
 }
 
-static const PgQuery__Node *parse(struct advising *advising, const char *text)
+static const PgQuery__Node *parse(struct bytes text, struct arena *arena)
+{
+    struct sql_error ignored;
+    PgQuery__ParseResult *tree;
+    if (!sql_parse(text, arena, &tree, &ignored) || tree->n_stmts != 1) return NULL;
+    const PgQuery__Node *node = tree->stmts[0]->stmt;
+    if (node->node_case == PG_QUERY__NODE__NODE_PREPARE_STMT) node = node->prepare_stmt->query;
+    else if (node->node_case == PG_QUERY__NODE__NODE_DECLARE_CURSOR_STMT) node = node->declare_cursor_stmt->query;
+    return statement_is_query(node) ? node : NULL;
+}
+
+/* Leaves its `node` NULL if it can't be planned. */
+static bool plan_first(struct advising *advising, struct advised_statement *statement)
 {
     struct arena *arena = advising->context.arena;
     struct buf restored = {};
-    struct sql_error ignored;
-    PgQuery__ParseResult *tree;
-    workload_restore_syntax(bytes_str(text), &restored);
-    bool ok = sql_parse(bytes_str(arena_string(arena, buf_view(&restored))), arena, &tree, &ignored) && tree->n_stmts == 1;
+    uint32_t *types = ARENA_ARRAY(arena, uint32_t, TYPED_PARAMETERS_MAX);
+    workload_restore_syntax(bytes_str(statement->ran->text), &restored);
+    struct bytes text = bytes_str(arena_string(arena, buf_view(&restored)));
     buf_deinit(&restored);
-    const PgQuery__Node *node = ok ? tree->stmts[0]->stmt : NULL;
-    if (ok && node->node_case == PG_QUERY__NODE__NODE_PREPARE_STMT) node = node->prepare_stmt->query;
-    else if (ok && node->node_case == PG_QUERY__NODE__NODE_DECLARE_CURSOR_STMT) node = node->declare_cursor_stmt->query;
-    return statement_is_query(node) ? node : NULL;
+    statement->node = parse(text, arena);
+    statement->options.parameter_types = types;
+    for (int guesses = 0; statement->node != NULL; guesses++) {
+        if (!plan(advising, statement, &statement->wishes, &statement->first_cost)) return false;
+        if (statement->first_cost >= 0) break;
+        if (guesses == GUESSES_MAX || !guess_type(advising->context.error, text, types, &statement->options.parameter_count))
+            statement->node = NULL;
+    }
+    statement->cost = statement->first_cost;
+    return arena_check(arena, 0, advising->context.error);
 }
 
 static bool plan_workload(struct advising *advising, struct workload workload)
@@ -112,12 +147,7 @@ static bool plan_workload(struct advising *advising, struct workload workload)
         if (!reads_tables(workload.statements[i].text)) continue;
         struct advised_statement *statement = &advising->statements[advising->statement_count++];
         statement->ran = &workload.statements[i];
-        statement->node = tried++ < PLANNED_MAX ? parse(advising, statement->ran->text) : NULL;
-        if (!arena_check(advising->context.arena, 0, advising->context.error) ||
-            (statement->node != NULL && !plan(advising, statement->node, &statement->wishes, &statement->first_cost)))
-            return false;
-        if (statement->first_cost < 0) statement->node = NULL;
-        statement->cost = statement->first_cost;
+        if (tried++ < PLANNED_MAX && !plan_first(advising, statement)) return false;
         left_out += statement->node == NULL;
     }
     if (left_out != 0)
@@ -177,7 +207,7 @@ static bool try_index(struct advising *advising, struct candidate *candidate, ui
         double cost;
         costs[i] = statement->cost;
         if (statement->node == NULL || !index_wishes_use(&statement->wishes, candidate->index.table_oid)) continue;
-        bool ok = plan(advising, statement->node, &wishes, &cost), is_used = index_wishes_use(&wishes, oid);
+        bool ok = plan(advising, statement, &wishes, &cost), is_used = index_wishes_use(&wishes, oid);
         wishes_deinit(&wishes);
         if (!ok) return false;
         if (cost < 0 || !is_used || statement->cost - cost < MAX(SAVED_COST_MIN, SAVED_SHARE_MIN * statement->cost)) continue;

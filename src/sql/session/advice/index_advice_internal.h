@@ -3,6 +3,7 @@
 #ifndef CAIRN_SQL_SESSION_ADVICE_INDEX_ADVICE_INTERNAL_H
 #define CAIRN_SQL_SESSION_ADVICE_INDEX_ADVICE_INTERNAL_H
 
+#include "sql/catalog/description.h"
 #include "sql/catalog/txn/txn.h"
 #include "sql/parse/parse.h"
 #include "sql/plan/index_wishes.h"
@@ -11,6 +12,7 @@
 struct advised_statement {
     const struct workload_statement *ran;
     const PgQuery__Node *node; /* NULL: it is not planned, so nothing is known of what it reads */
+    struct query_options options; /* with the types that have been guessed for its parameters */
     struct index_wishes wishes;
     double first_cost, cost; /* as it is, and with the indexes that have been advised so far */
 };

@@ -4,6 +4,7 @@
  * Dropping an index that is needed does far more harm than keeping one that is not. So an index counts as unused only if its table is
  * in use, no node has counted a scan of it, and no statement of the workload may read it. */
 #include <inttypes.h>
+#include <strings.h>
 
 #include "sql/catalog/partitions/partitions.h"
 #include "sql/catalog/roles/privileges.h"
@@ -78,27 +79,33 @@ static bool add_use(struct advising *advising, const struct relation *table, con
     return true;
 }
 
-/* A statement that was not planned may read any index of a table that it names. */
+/* A statement that was not planned may read any index of a table that it names, except as the target of INSERT. */
+static bool may_read(const char *text, const struct relation *table)
+{
+    const char *query = strncasecmp(text, "insert", strlen("insert")) == 0 ? strcasestr(text, "select") : NULL;
+    return strcasestr(query != NULL ? query : text, table->name) != NULL;
+}
+
 static bool workload_reads(const struct advising *advising, const struct relation *table, uint32_t oid)
 {
     for (const struct advised_statement *s = advising->statements; s < advising->statements + advising->statement_count; s++)
-        if (s->node != NULL ? index_wishes_use(&s->wishes, oid) : strcasestr(s->ran->text, table->name) != NULL) return true;
+        if (s->node != NULL ? index_wishes_use(&s->wishes, oid) : may_read(s->ran->text, table)) return true;
     return false;
 }
 
 /* *out_unused has a flag for each index. */
 static bool find_unused(struct advising *advising, const struct relation *table, struct use *out_use, bool *out_unused)
 {
+    bool is_in_use = workload_reads(advising, table, table->oid); /* its whole scans don't tell: building an index is one */
     if (!add_use(advising, table, NULL, out_use)) return false;
     for (size_t i = 0; i < table->index_count; i++) {
         const struct index *index = &table->indexes[i];
         struct use use = {};
         if (!add_use(advising, table, index, &use)) return false;
-        out_use->scans += use.scans;
+        is_in_use |= use.scans != 0;
         out_unused[i] = use.scans == 0 && index->valid && !enforces_rule(table, index) && !serves_foreign_key(table, index) &&
                         !workload_reads(advising, table, index->oid);
     }
-    bool is_in_use = out_use->scans != 0 || workload_reads(advising, table, table->oid);
     for (size_t i = 0; i < table->index_count; i++) out_unused[i] &= is_in_use;
     return true;
 }
