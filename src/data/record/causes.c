@@ -15,13 +15,22 @@
 #define WITH_EVIDENCE_NS 1e8 /* so little is worth naming if a plan has changed or has spilled */
 #define BUSY_SESSIONS    1.5 /* a statement that keeps so many busy is a load */
 #define INDEX_MARK       " by index "
-enum { CAUSES_MAX = 50, BLOCKED_SAMPLES_MIN = 2, LONG_SAMPLES_MIN = 5, MORE_TIMES = 4 };
+enum { CAUSES_MAX = 50, BLOCKED_SAMPLES_MIN = 2, LONG_HOLD_MS = 2900, LONG_SAMPLES_MIN = 5, MORE_TIMES = 4 };
 
 struct unexplained *unexplained_of(struct search *s, uint64_t project)
 {
     if (map_get(&s->unexplained, project) == NULL)
         map_set(&s->unexplained, project, ARENA_NEW(s->arena, struct unexplained));
     return map_get(&s->unexplained, project);
+}
+
+static void add_unexplained(struct search *s, uint64_t project, double ns, bool is_of_writing)
+{
+    const uint64_t projects[] = {project, RECORD_EVERY_PROJECT};
+    for (size_t i = 0; i < ARRAY_COUNT(projects); i++) {
+        unexplained_of(s, projects[i])->all_ns += ns;
+        if (is_of_writing) unexplained_of(s, projects[i])->writing_ns += ns;
+    }
 }
 
 const char *time_text(struct search *s, double ns)
@@ -45,6 +54,7 @@ struct blockage {
     const struct record_row *wait; /* the one with the most samples */
     struct runs samples;
     struct map sessions;
+    struct map blockers; /* struct runs, by transaction */
 };
 
 static const char *describe_holder(struct search *s, const struct record_row *holder)
@@ -61,20 +71,36 @@ static const char *describe_holder(struct search *s, const struct record_row *ho
                         TEXT_OF(text));
 }
 
+/* Whether the sessions mostly waited for a few transactions or for long ones, and not for their turn. */
+static bool has_culprit(const struct blockage *b)
+{
+    double behind_long = 0;
+    uint64_t transaction;
+    void *found;
+    for (size_t at = 0; map_each(&b->blockers, &at, &transaction, &found);) {
+        const struct runs *behind = found;
+        if (transaction != 0 && (b->blockers.count <= 2 || behind->last_ms - behind->first_ms >= LONG_HOLD_MS))
+            behind_long += behind->calls;
+    }
+    return 2 * behind_long >= b->samples.calls;
+}
+
 static void name_blockage(struct search *s, const struct blockage *b, const struct record_row *holder)
 {
     const struct record_row *wait = b->wait;
-    bool is_idle = holder != NULL && !bytes_equal(holder->name, BYTES_LIT(RECORD_RUNNING));
-    add_cause(s, (struct cause){"lock",
-                                arena_printf(s->arena, "%zu session%s waited %.0f s in all for the %.*s of %s",
-                                             b->sessions.count, b->sessions.count == 1 ? "" : "s", b->samples.calls,
-                                             TEXT_OF(wait->name), describe_holder(s, holder)),
-                                is_idle ? "End that transaction sooner, or set idle_in_transaction_session_timeout."
-                                        : "Make that transaction shorter, or set lock_timeout for those that wait.",
-                                b->samples.calls * SECOND_NS, .first_ms = b->samples.first_ms,
-                                .last_ms = b->samples.last_ms, .project = wait->project,
-                                .node = holder != NULL ? holder->node : 0, .query_id = wait->query_id,
-                                .object = wait->object, .is_of_key = true, .prefix = wait->prefix});
+    bool is_idle = holder != NULL && !bytes_equal(holder->name, BYTES_LIT(RECORD_RUNNING)), is_queue = !has_culprit(b);
+    struct cause cause = {is_queue ? "lock queue" : "lock", .lost_ns = b->samples.calls * SECOND_NS, .is_symptom = is_queue,
+                          .first_ms = b->samples.first_ms, .last_ms = b->samples.last_ms, .project = wait->project,
+                          .node = holder != NULL && !is_queue ? holder->node : 0, .query_id = wait->query_id,
+                          .object = wait->object, .is_of_key = true, .prefix = wait->prefix};
+    cause.summary = arena_printf(s->arena, "%zu session%s waited %.0f s in all for the %.*s of %s", b->sessions.count,
+                                 b->sessions.count == 1 ? "" : "s", b->samples.calls, TEXT_OF(wait->name),
+                                 is_queue ? "one short transaction after another" : describe_holder(s, holder));
+    cause.advice = is_queue  ? "Let fewer sessions change the same rows at once, or lock those rows last."
+                   : is_idle ? "End that transaction sooner, or set idle_in_transaction_session_timeout."
+                             : "Make that transaction shorter, or set lock_timeout for those that wait.";
+    if (is_queue) add_unexplained(s, wait->project, cause.lost_ns, true);
+    add_cause(s, cause);
 }
 
 static void add_to_blockage(struct search *s, struct map *blockages, uint64_t key, const struct record_row *wait)
@@ -84,6 +110,7 @@ static void add_to_blockage(struct search *s, struct map *blockages, uint64_t ke
     if (b->wait == NULL || count_of(wait) > count_of(b->wait)) b->wait = wait;
     runs_add(&b->samples, wait);
     map_set(&b->sessions, wait->process_id, b);
+    runs_add(runs_in(s, &b->blockers, wait->blocker), wait);
     runs_add(runs_in(s, &s->blocked, statement_key(wait)), wait);
 }
 
@@ -114,6 +141,7 @@ static void find_locks(struct search *s)
         struct blockage *b = found;
         if (b->samples.calls >= BLOCKED_SAMPLES_MIN) name_blockage(s, b, map_get(&holders, b->wait->blocker));
         map_deinit(&b->sessions);
+        map_deinit(&b->blockers);
     }
     map_deinit(&holders);
     map_deinit(&blockages);
@@ -250,11 +278,7 @@ static void name_symptom(struct examination *e, const char *name, const struct r
         if (more_ns > most_ns) most = kind;
         most_ns = MAX(most_ns, more_ns);
     }
-    const uint64_t projects[] = {e->cause.project, RECORD_EVERY_PROJECT};
-    for (size_t i = 0; i < ARRAY_COUNT(projects); i++) {
-        unexplained_of(s, projects[i])->all_ns += e->cause.lost_ns;
-        if (most <= TIME_DISK || most_ns == 0) unexplained_of(s, projects[i])->writing_ns += e->cause.lost_ns;
-    }
+    add_unexplained(s, e->cause.project, e->cause.lost_ns, most <= TIME_DISK || most_ns == 0);
     e->cause.is_symptom = true;
     if (e->cause.lost_ns < WORTH_NAMING_NS) return;
     conclude(e, name,

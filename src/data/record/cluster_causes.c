@@ -14,7 +14,7 @@
 #define SKEWED_SHARE 0.6
 #define SHARE_TIMES  1.8
 #define SLOW_SYNC_NS 5e7
-enum { REQUESTS_PER_S_MIN = 10, PARTITIONS_MIN = 2, SYNC_TIMES = 4 };
+enum { REQUESTS_PER_S_MIN = 4, PARTITIONS_MIN = 2, SYNC_TIMES = 4 };
 
 /* ---- keys and partitions ---- */
 

@@ -5,7 +5,7 @@
 #include "node/admin/node_pages.h"
 #include "sql/system/cairn/key_owners.h"
 
-enum { PARTITION_PER_S_MIN = 2, KEY_PER_S_MIN = 5, KEYS_MAX = 4 }; /* the last of a shard's reads, and of its writes */
+enum { PARTITION_PER_S_MIN = 1, KEY_PER_S_MIN = 2, KEYS_MAX = 4 }; /* the last of a shard's reads, and of its writes */
 
 void measure_node(const struct shard *s, struct node_counts *counts, uint64_t free_bytes, struct record_row row,
                   struct record_table *out)

@@ -5,7 +5,7 @@ been merged, and after 14 days the record is gone. No value of the data is in it
 # SPDX-License-Identifier: Apache-2.0
 # test-build: release faults_preload
 # test-sanitizer: no, as its runtime refuses to start behind another preloaded library
-# test-rotation: no, as it takes over four minutes
+# test-kind: alone
 import random
 import struct
 import sys
@@ -50,7 +50,7 @@ def by_page():
 
 
 def report():
-    return "SELECT count(*) FROM (SELECT md5(g::text) FROM generate_series(1, 30000) g ORDER BY 1 OFFSET 0) s"
+    return "SELECT count(*) FROM (SELECT md5(g::text) FROM generate_series(1, 20000) g ORDER BY 1 OFFSET 0) s"
 
 
 def count(names=1000):
@@ -95,7 +95,6 @@ def calm(seconds):
 def lose_index():
     run(admin, "DROP INDEX orders_customer")
     load(INCIDENT_SECONDS, by_customer, pause=0.02)
-    run(admin, "CREATE INDEX orders_customer_again ON orders (customer)")
 
 
 def change_plan():
@@ -182,9 +181,10 @@ def timed(action, *arguments):
 
 
 def check_each_is_named():
+    for name, when in {"calm": calm_time, **times}.items():
+        print(f"== {name}", command(cluster.nodes[0], shop, *window(*when)).stdout, sep="\n", flush=True)
     for name, (_, expected) in PLANTED.items():
         found = causes(*times[name])
-        print(name, command(cluster.nodes[0], shop, *window(*times[name])).stdout, sep="\n", flush=True)
         named = [cause for cause in found if cause["cause"] in PLANTED]
         assert named and named[0]["cause"] == name, (name, found)
         assert all(text in named[0][field] for field, text in expected.items()), (name, named[0])
