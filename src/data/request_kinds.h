@@ -11,10 +11,11 @@
 #include "base/latency.h"
 #include "base/list.h"
 #include "base/map.h"
-#include "base/run_times.h"
 #include "data/request_work.h"
 
-enum { REQUEST_KINDS_MAX = 2000, SAMPLED_PLANS_BYTES_MAX = 1 << 20 };
+enum { REQUEST_KINDS_MAX = 2000 };
+
+struct recent_runs;
 
 struct counted_kind {
     struct link in_by_use;
@@ -26,17 +27,23 @@ struct counted_kind {
     uint64_t calls, rows, total_ns, min_ns, max_ns;
     double squares_ms; /* the sum of the squares of the times */
     struct request_work work;
-    /* The console's history takes these two away every few seconds. */
-    struct run_times recent;
-    struct buf plan;
-    uint64_t next_plan_ns; /* when a plan is to be sampled again */
+
+    /* For the record. */
+    struct recent_runs *recent;
+    struct sampled_plan {
+        uint64_t id, again_ns;
+    } plans[4];
+    uint64_t next_timing_ns;
+    bool wants_timing; /* a run was slow, so the next is timed */
+
     char text[];
 };
 
 struct request_kinds {
     struct map by_key;
-    struct list by_use;     /* the least recently used first */
-    size_t plan_bytes_left; /* for sampled plans; whoever takes them away renews it */
+    struct list by_use; /* the least recently used first */
+    struct list recent; /* struct recent_runs */
+    size_t recent_count, recent_plan_bytes;
     uint64_t evictions;     /* of kinds that had calls */
 };
 

@@ -9,6 +9,7 @@
 #include "job/sizes.h"
 #include "node/memory/node_memory.h"
 #include "node/node_internal.h"
+#include "node/record/recorder.h"
 #include "node/shard_compact.h"
 #include "replica/host/table_size.h"
 
@@ -114,8 +115,9 @@ static void report_load(void *ctx, const struct load_visitor *visitor)
 
 void shard_open_accounts(struct shard *s)
 {
-    accounts_open(s->data, s->index != 0 ? s->node->shards[0].data : NULL,
-                  (struct account_host){measure_disks, measure_projects, sizes_list, shard_compact, report_load, s});
+    accounts_open(
+        s->data, s->index != 0 ? s->node->shards[0].data : NULL,
+        (struct account_host){measure_disks, measure_projects, sizes_list, shard_compact, recorder_answer, report_load, s});
 }
 
 /* ---- places ---- */

@@ -54,6 +54,7 @@ extern const struct function id_functions[], event_trigger_functions[], system_u
 extern const struct function oversight_functions[], verifier_functions[], cursor_row_functions[],
     token_type_functions[];
 extern const struct function routing_functions[];
+extern const struct function record_functions[];
 extern const struct function job_functions[];          /* of sql/schedule */
 extern const struct function search_query_functions[]; /* of sql/procedure */
 extern const struct function ctid_functions[];         /* of sql/plan */
@@ -162,6 +163,7 @@ static const struct function *tables[] = {
     tsquery_rewrite_functions,
     search_query_functions,
     ctid_functions,
+    record_functions,
     advice_functions,
 };
 

@@ -256,7 +256,9 @@ static bool run_and_release(struct sql_session *session, struct portal *portal, 
     struct logged_run logged = statement_log_begin(session, portal);
     uint64_t lookups = schema_lookups_made();
     struct query_settings_scope stored = query_settings_enter(session, session->txn->database->view, portal->statement);
+    recorded_run_begin(session, portal);
     bool ok = run_portal(session, portal, execute, err);
+    recorded_run_end(session, ok ? NULL : err);
     query_settings_leave(session, &stored);
     if (!ok && portal->statement->literals != NULL) err->position = 0; /* it would be one in the general text */
     lookups = schema_lookups_made() - lookups;

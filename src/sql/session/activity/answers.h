@@ -37,7 +37,7 @@ enum question {
     ASK_TO_RESET_SOME,       /* with a question of its own form: see statement_stats.c */
     ASK_SENDERS,
     ASK_LOAD,                /* with an answer of its own form: see advice/load.c */
-    /* 64 is taken by system/cairn/cluster_holds.h. */
+    /* 64 is taken by system/cairn/cluster_holds.h, and 65 by distribute/record_survey.h. */
 };
 enum { ANSWER_BYTES_MAX = 8 << 20 }; /* of one shard; further rows are left out */
 

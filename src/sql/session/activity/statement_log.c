@@ -295,7 +295,7 @@ void statement_log_choose_plan(struct sql_session *session, struct portal *porta
         (double)(env_random_u64(session->engine->env) >> 11) >= settings.sample_rate * 0x1p53)
         return;
     portal->explained_since_ns = sql_txn_clock_ns(session->txn) | 1;
-    if (settings.analyze) query_measure(portal->cursor);
+    if (settings.analyze) query_begin_timing(portal->cursor);
 }
 
 /* A plan does not fit one line of the log, so each of its own lines gets one. */
