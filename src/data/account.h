@@ -14,6 +14,7 @@
 #include "data/data.h"
 
 struct record_question;
+struct load_visitor;
 struct stored_objects;
 
 struct account {
@@ -36,6 +37,8 @@ struct account_host {
     /* recorder_answer */
     enum status (*read_record)(void *ctx, const struct record_question *question, struct buf *out, bool *out_is_cut,
                                struct error *err);
+    /* Tells what this shard's stores are asked for. See data/load_report.h. */
+    void (*report_load)(void *ctx, const struct load_visitor *visitor);
     void *ctx;
 };
 

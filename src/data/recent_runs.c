@@ -56,8 +56,8 @@ static void put_runs(const struct recent_runs *runs, bool is_named, uint32_t pro
                                       [FIGURE_COUNT] = runs->times.calls,
                                       [FIGURE_TOTAL_NS] = runs->times.total_ns,
                                       [FIGURE_ROWS] = runs->times.rows,
-                                      [FIGURE_ROWS_READ] = runs->work.rows_read,
-                                      [FIGURE_SPILLED_BYTES] = runs->work.spilled_bytes}};
+                                      [FIGURE_ROWS_READ] = runs->work.of[WORK_ROWS_READ],
+                                      [FIGURE_SPILLED_BYTES] = runs->work.of[WORK_SPILLED_BYTES]}};
     for (size_t i = 0; i < TIME_KINDS; i++) figures.of[FIGURE_SPENT_NS + i] = runs->spent.ns[i];
     for (size_t i = 0; i < RUN_TIME_BUCKETS; i++) figures.of[FIGURE_BUCKETS + i] = runs->times.buckets[i];
     struct record_row row = {runs->code[0] != 0 ? RECORD_FAILURE : RECORD_STATEMENT,

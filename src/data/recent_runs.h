@@ -11,7 +11,6 @@
 #include "data/record/table.h"
 #include "data/request_kinds.h"
 #include "env/fiber_times.h"
-#include "env/fiber_work.h"
 
 struct env;
 
@@ -27,7 +26,7 @@ struct recent_runs {
 
     struct run_times times;
     struct fiber_times spent;
-    struct fiber_work work;
+    struct request_work work;
     struct buf reads, plan, timed_plan; /* mostly empty */
 };
 

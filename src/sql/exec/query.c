@@ -437,15 +437,42 @@ bool query_begin_timing(struct query_cursor *cursor)
 }
 
 bool query_sample_timed_plan(struct query_cursor *cursor, uint64_t took_ns, struct buf *out,
-                             uint64_t *out_spilled_bytes, struct sql_error *err)
+                             struct sql_error *err)
 {
     struct execution *execution = &cursor->execution;
     if (execution->counts == NULL) return true;
     execution->evaluator.context.error = err;
     if (!exec_distribution(execution)->report(execution)) return false;
-    for (size_t i = 0; i < cursor->query->plan.operator_count; i++)
-        *out_spilled_bytes += execution->counts[i].spilled_bytes;
     return explain_masked(execution_txn(execution), cursor->query, execution->counts, took_ns, out, err);
+}
+
+bool query_explain_run(struct query_cursor *cursor, const struct plan_log_settings *settings, bool hides_values, struct buf *out,
+                       struct sql_error *err)
+{
+    struct execution *execution = &cursor->execution;
+    const struct query *query = cursor->query;
+    struct arena arena = {};
+    struct builder builder;
+    struct explain_options options = {.analyze = settings->analyze && execution->counts != NULL, .costs = true, .timing = settings->timing,
+                                      .verbose = settings->verbose, .json = settings->json, .mask = hides_values ? mask_constants : NULL,
+                                      .result_count = query->statement.results.count};
+    execution->evaluator.context.error = err;
+    if (options.analyze && !exec_distribution(execution)->report(execution)) return false;
+    builder_init(&builder, &execution_txn(execution)->context, &arena, err);
+    builder.columns = query->columns;
+    builder.column_count = query->column_count;
+    bool ok = plan_explain(&builder, &query->plan, &options, options.analyze ? execution->counts : NULL, 0, out);
+    arena_deinit(&arena);
+    return ok;
+}
+
+double query_cost(const struct query *query)
+{
+    const struct finished_plan *plan = &query->plan;
+    double cost = plan->root->cost;
+    for (size_t i = 0; i < plan->subquery_count; i++) cost += plan->subqueries[i]->finished->cost;
+    for (size_t i = 0; i < plan->cte_count; i++) cost += plan->ctes[i]->finished->cost;
+    return cost;
 }
 
 bool query_next(struct query_cursor *cursor, struct query_batch *out, struct sql_error *err)

@@ -8,6 +8,7 @@
 #include "data/recent_runs.h"
 #include "data/record/events.h"
 #include "env/fiber.h"
+#include "sql/catalog/txn/usage.h"
 #include "sql/exec/query_sample.h"
 #include "sql/parse/conditions.h"
 #include "sql/session/session_internal.h"
@@ -63,7 +64,6 @@ void recorded_run_begin(struct sql_session *session, const struct portal *portal
     run->plan_id = portal->recorded_plan_id;
     run->began_ns = sql_txn_clock_ns(session->txn);
     run->times = fiber_times(run->began_ns);
-    run->work = *fiber_work();
 }
 
 /* Timing keeps a query's workers on their event loops. So such a query is timed only once it has become slower. */
@@ -81,12 +81,10 @@ void recorded_run_end(struct sql_session *session, const struct sql_error *failu
     if (runs != NULL) {
         uint64_t now_ns = sql_txn_clock_ns(session->txn), took_ns = now_ns - run->began_ns;
         struct fiber_times times = fiber_times(now_ns);
-        const struct fiber_work *work = fiber_work();
         run_times_count(&runs->times, run->is_call || failure != NULL, took_ns);
         runs->times.rows += run->rows;
         for (size_t i = 0; i < TIME_KINDS; i++) runs->spent.ns[i] += times.ns[i] - run->times.ns[i];
-        runs->work.rows_read += work->rows_read - run->work.rows_read;
-        runs->work.spilled_bytes += MAX(work->spilled_bytes - run->work.spilled_bytes, run->timed_spilled_bytes);
+        request_work_add(&runs->work, session->work_before, usage_work(&session->txn->runtime));
         if (failure == NULL && is_slow(run, kind, took_ns) && now_ns >= kind->next_timing_ns) kind->wants_timing = true;
         run->has_failed = failure != NULL;
     }
@@ -188,7 +186,7 @@ bool recorded_run_end_query(struct sql_session *session, struct query_cursor *cu
     if (run->timed != cursor) return true;
     run->timed = NULL;
     bool ok = query_sample_timed_plan(cursor, sql_txn_clock_ns(session->txn) - run->began_ns, &plan,
-                                      &run->timed_spilled_bytes, &error);
+                                      &error);
     if (!ok) buf_clear(&plan);
     keep_plan(session, true, &plan);
     return ok || pass_on_interruption(&error, err);

@@ -6,7 +6,6 @@
 #define CAIRN_SQL_SESSION_ACTIVITY_RECORDED_RUN_H
 
 #include "env/fiber_times.h"
-#include "env/fiber_work.h"
 
 struct portal;
 struct query;
@@ -18,9 +17,7 @@ struct sql_session;
 struct recorded_run {
     uint64_t began_ns; /* 0: it is not recorded */
     struct fiber_times times;
-    struct fiber_work work;
     uint64_t plan_id, rows;
-    uint64_t timed_spilled_bytes; /* on all nodes */
     const struct query_cursor *timed;
     bool is_call, runs_elsewhere;
     bool has_failed; /* the error that the client gets next is recorded already */
