@@ -22,12 +22,13 @@ export function addHistory(node, page) {
 
 const sum = numbers => numbers.reduce((total, number) => total + number, 0);
 
-/** Gives the start of a bucket above a quarter of a second. Those are so wide that interpolating would name a time that no request took. */
+/** The first request of a bucket lies at its start. So do all above a quarter of a second, where buckets are so wide that interpolating
+ * would name a time that no request took. */
 function quantile(buckets, share) {
   let wanted = share * sum(buckets);
   for (const [index, number] of buckets.entries()) {
     const lower = boundsMs[index - 1] ?? 0, upper = lower < 250 ? boundsMs[index] : lower;
-    if (number > 0 && wanted <= number) return lower + (upper - lower) * wanted / number;
+    if (number > 0 && wanted <= number) return lower + (upper - lower) * (Math.ceil(wanted) - 1) / number;
     wanted -= number;
   }
   return null;

@@ -102,10 +102,15 @@ def history_is_kept(user):
     assert all(later[0] > time for later in samples(time))
 
 
-def statements(which=0, user=None):
-    status, _, body = request("GET", f"/api/console/statements/3600000/{which}", user=user)
-    assert status == 200, body
-    return json.loads(body)["statements"]
+def report(name, *parameters, user=None):
+    answer = post("report", user=user, name=name, parameters=parameters)
+    assert "error" not in answer, answer
+    [result] = answer["results"]
+    return [dict(zip((column["name"] for column in result["columns"]), row)) for row in result["rows"]]
+
+
+def statements(user=None):
+    return [each for each in report("statements", "-infinity", "", user=user) if "n +" in each["query"]]
 
 
 def run_statements():
@@ -117,22 +122,19 @@ def run_statements():
 
 
 def history_survives_a_restart():
-    def recorded():
-        return [each["id"] for each in statements() if "n +" in each["text"] and each["periods"][0]["calls"] == 4]
-
     def samples():
         return json.loads(request("GET", "/api/console/history/0")[2])["samples"]
 
-    [which] = wait_until(recorded, "the statement is in the history")
-    [before], first_sample = statements(which), samples()[0]
-    assert sum(count for period in before["periods"] for _, count in period["buckets"]) == 4
-    assert json.loads(before["plan"])[0]["Plan"]
-    assert "s = ?" in before["plan"] and "secret" not in before["plan"], before
+    [before], first_sample = statements(), wait_until(samples, "there is a sample")[0]
+    assert sum(map(int, before["histogram"].split()[1::2])) == int(before["calls"]) == 4, before
+    plans = report("plans", before["queryid"], "default", "-infinity")
+    assert plans and all("s = ?" in each["plan"] and "secret" not in each["plan"] for each in plans), plans
     node.stop()
     node.start()
     node.wait_ready()
     cluster.wait_healthy()
-    wait_until(lambda: statements(which) == [before] and samples()[0] == first_sample, "the history is back")
+    wait_until(lambda: statements() and samples()[0] == first_sample, "the history is back")
+    assert statements()[0]["calls"] == "4"
 
 
 def topics_are_listed():
@@ -287,15 +289,14 @@ def grants_apply():
     post("file", 403, "guest", bucket="texts", key="a//b")
     assert post("files", user="guest")["entries"] == []
     assert post("report", user="guest", name="sessions")["error"]["code"] == "42501"
-    for path in ("nodes/2/hot.json", "history/0", "statements/1/0"):
+    for path in ("nodes/2/hot.json", "history/0"):
         assert request("GET", f"/api/console/{path}", user="guest")[0] == 403
     assert post("topics", user="guest") == {"offsets": [], "topics": [], "cut": False}
     cairn("user", "grant", "guest", "--role", "monitor", CAIRN_USER="root", CAIRN_PASSWORD="a password")
     wait_until(lambda: request("GET", "/api/console/history/0", user="guest")[0] == 200, "the grant applies")
     assert "error" not in post("report", user="guest", name="sessions")
     assert post("sql", user="guest", sql="SELECT 1")["error"]["code"] == "42501", "only reports need no CONNECT"
-    assert {each["user"] for each in statements(user="guest")} <= {"guest"}
-    assert any("n +" in each["text"] for each in statements(user="root"))
+    assert statements("root") and not statements("guest")
     history_is_kept("root")
     other_nodes_report("root")
 

@@ -90,7 +90,7 @@ def listed_routes():
     routes |= {f"POST /api/console/{name}": "ROUTE_OF_PROJECT" in rest
                for name, rest in rows("node/console/console.c", r'\{"(\w+)", console_([^}]*)')}
     routes |= {f"POST /api/backup/{verb}": False for verb in rows("backup/server/server.c", r'\{"([\w-]+)", serve_')}
-    routes |= {f"GET /api/console/{page}": False for page in ("history/0", "statements/1000/0", "nodes/1/hot.json")}
+    routes |= {f"GET /api/console/{page}": False for page in ("history/0", "nodes/1/hot.json")}
     return routes | {f"{method} {path.replace('ID', '1')}": True
                      for method, paths in rows("node/node_jobs.c", r"\* (GET|POST) +(/api/jobs.*)")
                      for path in re.findall(r"/[\w/]+", paths)}

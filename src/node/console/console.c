@@ -3,8 +3,7 @@
  *
  * GET  /console/FILE                 the embedded files
  * GET  /api/console/history/TIME     this node's samples after that time, in milliseconds
- * GET  /api/console/statements/MS/ID its statements of the last milliseconds: one in detail, or with the id 0 all
- * GET  /api/console/nodes/ID/PAGE    another node's hot.json, moves.json, api/project/hot or one of the two pages above
+ * GET  /api/console/nodes/ID/PAGE    another node's hot.json, moves.json, api/project/hot or the page above
  * POST /api/console/NAME             see `routes`
  * GET  /                             sends a browser to the console */
 #include <stdio.h>
@@ -83,30 +82,19 @@ static void serve_embedded(struct http_transfer *t, const char *name)
 
 /* ---- history ---- */
 
-static bool is_history(const char *path, struct history_page *out)
+static bool is_history(const char *path, uint64_t *out_after_ms)
 {
-    const char *time = after(path, API_ROUTE "history/"), *span = after(path, API_ROUTE "statements/");
-    const char *slash = span != NULL ? strchr(span, '/') : NULL;
-    *out = (struct history_page){.of_statements = slash != NULL};
-    if (slash == NULL) return time != NULL && bytes_to_u64(bytes_str(time), &out->after_ms);
-    return bytes_to_u64(bytes_of(span, (size_t)(slash - span)), &out->span_ms) &&
-           bytes_to_u64(bytes_str(slash + 1), &out->query_id);
+    const char *time = after(path, API_ROUTE "history/");
+    return time != NULL && bytes_to_u64(bytes_str(time), out_after_ms);
 }
 
-static void serve_history(struct shard *s, struct http_transfer *t, const char *peer, struct history_page *wanted)
+static void serve_history(struct shard *s, struct http_transfer *t, const char *peer, uint64_t after_ms)
 {
     struct principal principal;
     struct error err = {0};
     struct buf page = {0};
     int status = transfer_admit(s, t, peer, ROUTE_OF_CLUSTER, MAY_MONITOR, &principal, &err);
-    if (status == 200) { /* other users' statements are for administrators alone */
-        const char *user = access_name(s->access, principal);
-        snprintf(wanted->user, sizeof wanted->user, "%s", user != NULL ? user : "");
-        wanted->of_all_users = wanted->of_statements &&
-                               access_check(s->access, principal, (struct access_object){ON_CLUSTER}, MAY_ADMINISTER,
-                                            &err) == ST_OK;
-        if (console_history(s, wanted, &page, &err) != ST_OK) status = 503;
-    }
+    if (status == 200 && console_history(s, after_ms, &page, &err) != ST_OK) status = 503;
     transfer_finish(t, status, JSON_TYPE, buf_view(&page), &err);
     buf_deinit(&page);
 }
@@ -121,7 +109,7 @@ static int fetch_page(struct shard *s, const struct http_head *head, struct prin
     const char *page = route + strcspn(route, "/"), *authorization = pairs_get(head->headers, "authorization");
     char address[CATALOG_NAME_MAX + 1];
     uint64_t id = 0;
-    bool is_page = is_history(page, &(struct history_page){0}) || strcmp(page, "/hot.json") == 0 ||
+    bool is_page = is_history(page, &(uint64_t){0}) || strcmp(page, "/hot.json") == 0 ||
                    strcmp(page, "/moves.json") == 0 || strcmp(page, PROJECT_HOT_PATH) == 0;
     bool is_id = bytes_to_u64(bytes_of(route, (size_t)(page - route)), &id);
     const struct catalog_node *node = is_id && s->catalog != NULL ? catalog_node(s->catalog, id) : NULL;
@@ -234,7 +222,7 @@ static void serve_entrance(struct http_transfer *t)
 void console_serve(struct shard *s, struct http_transfer *t, const char *peer)
 {
     const char *path = http_transfer_head(t)->path, *rest;
-    struct history_page history;
+    uint64_t after_ms;
     http_transfer_header(t, "Content-Security-Policy", SECURITY_POLICY);
     http_transfer_header(t, "X-Content-Type-Options", "nosniff");
     http_transfer_header(t, "Cache-Control", "no-store");
@@ -242,8 +230,8 @@ void console_serve(struct shard *s, struct http_transfer *t, const char *peer)
         serve_embedded(t, rest[0] != 0 ? rest : "index.html");
     } else if ((rest = after(path, API_ROUTE "nodes/")) != NULL) {
         serve_peer_page(s, t, peer, rest);
-    } else if (is_history(path, &history) && reads(http_transfer_head(t))) {
-        serve_history(s, t, peer, &history);
+    } else if (is_history(path, &after_ms) && reads(http_transfer_head(t))) {
+        serve_history(s, t, peer, after_ms);
     } else if ((rest = after(path, API_ROUTE)) != NULL) {
         serve_request(s, t, peer, rest);
     } else {

@@ -42,14 +42,7 @@ enum status console_value(struct console_request *r);
 enum status console_backups(struct console_request *r);
 enum status console_topics(struct console_request *r);
 
-struct history_page {
-    bool of_statements;
-    uint64_t after_ms;          /* of the samples */
-    uint64_t span_ms, query_id; /* of the statements. The id 0 gives all, each as one period */
-    bool of_all_users;
-    char user[ROLE_NAME_MAX + 1];
-};
-enum status console_history(struct shard *s, const struct history_page *page, struct buf *out,
-                            struct error *err); /* as JSON */
+/* As JSON. */
+enum status console_history(struct shard *s, uint64_t after_ms, struct buf *out, struct error *err);
 
 #endif
