@@ -51,7 +51,8 @@ async function explanation(time, spanMs) {
 
 /** How many requests were under way on average, and in what. A request counts in the step in which it ended. */
 async function busySamples(time, spanMs, stepMs) {
-  const { rows } = await report('busy', ...around(time ?? Date.now(), SPANS_CHARTED * spanMs).map(timestamp), interval(stepMs));
+  const bounds = around(time ?? Date.now(), SPANS_CHARTED * spanMs).map(each => timestamp(Math.ceil(each / stepMs) * stepMs)); // as the record's steps lie
+  const { rows } = await report('busy', ...bounds, interval(stepMs));
   return rows.map(row => ({ time: row.step + stepMs / 2, ...Object.fromEntries(Object.keys(LINES).map(field => [field, row[field] / stepMs])) }));
 }
 
@@ -61,7 +62,7 @@ export function whyPage(root, argument) {
   const spanMs = Object.values(SPANS).find(each => each === Number(span)) ?? DEFAULT_SPAN_MS, stepMs = Math.max(SPANS_CHARTED * spanMs / STEPS_CHARTED, 60000);
   const timeInput = h('input', { type: 'datetime-local', step: 1, value: time && localText(time) });
   const spanInput = h('select', {}, Object.entries(SPANS).map(([text, value]) => h('option', { value, selected: value === spanMs }, text)));
-  const [source, result] = [{ samples: [], stepMs, pick: ask, marked: around(time ?? Date.now(), spanMs) }, h('div.stack', {}, empty('Asking the nodes…'))];
+  const [source, result] = [{ samples: [], stepMs, pick: picked => ask(Math.min(picked, Date.now())), marked: around(time ?? Date.now(), spanMs) }, h('div.stack', {}, empty('Asking the nodes…'))];
   const [chart, load] = [lineChart(clusterLines(LINES), UNITS.cores, source), loader(result)];
 
   function show() {

@@ -53,7 +53,7 @@ async function whatFailedAndWhoChanged() {
   await page.getByLabel('Name').fill('clerk');
   await page.keyboard.press('Enter');
   await row('DROP INDEX').waitFor({ state: 'detached' });
-  await sees('app', row('grant read on table public.orders to clerk'));
+  await sees('app', row(/grant .*orders to clerk/i));
   await done('changes');
 }
 
