@@ -1,7 +1,7 @@
 // The requests that failed or timed out, and the failed runs of jobs.
 // SPDX-License-Identifier: Apache-2.0
 import { report } from './api.js';
-import { card, fill, h, loader, numbers } from './dom.js';
+import { card, fill, h, loader, numbers, remarks } from './dom.js';
 import { count } from './format.js';
 import { PERIODS, extent, gaps, interval, periodChoice, projectTable, questionForm, statementLink, whyLink } from './question.js';
 import { limitedWithout } from './rights.js';
@@ -13,11 +13,11 @@ const times = ({ first, last, count: number }) => [count(number), [whyLink(last)
 
 async function failures() {
   const answer = await report('failures', interval(choice.period.ms)), common = ['User', 'Error', ...numbers('Times'), 'Last'];
-  return [gaps(answer),
+  return [gaps(answer), remarks([extent(answer, 'kind')]),
     card('Jobs', '', projectTable(['Job', ...common], answer.rows.filter(row => row.job), row => [row.job, row.usename, cause(row), ...times(row)], 'No job failed.')),
-    card('Requests', extent(answer, 'kind'), projectTable([['Statement', 'mono long'], 'Protocol', ...common], answer.rows.filter(row => !row.job),
+    card('Requests', '', projectTable([['Statement', 'mono long'], 'Protocol', ...common], answer.rows.filter(row => !row.job),
       row => [statementLink(row), row.protocol, row.usename, cause(row), ...times(row)], 'No request failed.')),
-    h('p.muted', {}, 'The record keeps an error’s code but not its message, which can hold data.')];
+    remarks(['The record keeps an error’s code but not its message, which can hold data.'])];
 }
 
 export function failuresPage(root) {

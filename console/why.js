@@ -11,7 +11,7 @@ import { statementsCard } from './statements.js';
 
 const SPANS = { '1 minute': 60000, '5 minutes': 300000, '30 minutes': 1800000, '3 hours': 10800000 };
 const DEFAULT_SPAN_MS = SPANS['5 minutes'];
-const SPANS_CHARTED = 12, STEPS_CHARTED = 60;
+const SPANS_CHARTED = 12, STEPS_CHARTED = 60, STATEMENTS_SHOWN = 10;
 const LINES = { total_ms: 'All', locks_ms: 'Locks', cpu_ms: 'CPU', disk_ms: 'Disk', consensus_ms: 'Consensus', nodes_ms: 'Other nodes' };
 
 /** From a time to the value of an input, which is in the browser's zone. */
@@ -46,7 +46,7 @@ async function explanation(time, spanMs) {
   const [causes, statements, waits, events] = answers;
   return [gaps(...answers), remarks([`From ${moment(since)} to ${moment(until)}, the likeliest cause first.`]),
     causes.rows.length > 0 ? causes.rows.map(causeCard) : h('div.card', {}, empty('The record shows no cause of slowness in this time.')),
-    statementsCard(statements), waitsCard(waits), eventsCard(events)];
+    waitsCard(waits), statementsCard({ rows: statements.rows.slice(0, STATEMENTS_SHOWN) }), eventsCard(events)];
 }
 
 /** How many requests were under way on average, and in what. A request counts in the step in which it ended. */

@@ -109,32 +109,36 @@ def report(name, *parameters, user=None):
     return [dict(zip((column["name"] for column in result["columns"]), row)) for row in result["rows"]]
 
 
-def statements(user=None):
-    return [each for each in report("statements", "-infinity", "", user=user) if "n +" in each["query"]]
+def runs(user=None):
+    parts = report("statement", query_id, "default", "-infinity", "1 hour", user=user)
+    return [step for part in parts for step in json.loads(part["steps"])]
 
 
 def run_statements():
     for number in ("1", "-1", " -1.5e-3", "- .5"):
         assert "error" not in post("sql", sql=f"SELECT n +{number}, n -1 FROM t WHERE s = 'secret'")
-    found = post("sql", sql="SELECT query, calls FROM pg_stat_statements WHERE query LIKE 'SELECT n +%'")
-    [[text, calls]] = found["results"][0]["rows"]
+    found = post("sql", sql="SELECT query, calls, queryid FROM pg_stat_statements WHERE query LIKE 'SELECT n +%'")
+    [[text, calls, found_id]] = found["results"][0]["rows"]
     assert (text.replace("+ ", "+"), calls) == ("SELECT n +$1, n -$2 FROM t WHERE s = $3", "4"), found
+    return found_id
 
 
 def history_survives_a_restart():
     def samples():
         return json.loads(request("GET", "/api/console/history/0")[2])["samples"]
 
-    [before], first_sample = statements(), wait_until(samples, "there is a sample")[0]
-    assert sum(map(int, before["histogram"].split()[1::2])) == int(before["calls"]) == 4, before
-    plans = report("plans", before["queryid"], "default", "-infinity")
+    def counted():
+        return sum(int(count) for step in runs() for count in step["histogram"].split()[1::2])
+
+    first_sample = wait_until(samples, "there is a sample")[0]
+    assert counted() == 4, runs()
+    plans = report("plans", query_id, "default", "-infinity")
     assert plans and all("s = ?" in each["plan"] and "secret" not in each["plan"] for each in plans), plans
     node.stop()
     node.start()
     node.wait_ready()
     cluster.wait_healthy()
-    wait_until(lambda: statements() and samples()[0] == first_sample, "the history is back")
-    assert statements()[0]["calls"] == "4"
+    wait_until(lambda: counted() == 4 and samples()[0] == first_sample, "the history is back")
 
 
 def topics_are_listed():
@@ -232,6 +236,7 @@ def files_are_listed():
 def reports_run():
     assert ["1", "cairn"] in post("report", name="databases")["results"][0]["rows"]
     assert post("report", name="shares", parameters=["' OR true"])["results"][0]["rows"] == []
+    assert report("statements", "-infinity", "")
     assert "error" in post("report", name="shares")
     post("report", 404, name="absent")
     for parameters in [1], ["x"] * 5:
@@ -296,7 +301,7 @@ def grants_apply():
     wait_until(lambda: request("GET", "/api/console/history/0", user="guest")[0] == 200, "the grant applies")
     assert "error" not in post("report", user="guest", name="sessions")
     assert post("sql", user="guest", sql="SELECT 1")["error"]["code"] == "42501", "only reports need no CONNECT"
-    assert statements("root") and not statements("guest")
+    assert runs("root") and not runs("guest")
     history_is_kept("root")
     other_nodes_report("root")
 
@@ -305,7 +310,7 @@ with Cluster(sys.argv[1], 2) as cluster:
     node = cluster.nodes[0]
     every_file_is_served()
     sql_runs()
-    run_statements()
+    query_id = run_statements()
     topics_are_listed()
     a_trial_changes_nothing()
     backups_are_reported()
