@@ -34,11 +34,11 @@ enum cluster_feature {
     FEATURE_KEPT_POSITIONS = CLUSTER_VERSION_7,   /* a cancelled topology keeps its position; its on_lost_input */
     FEATURE_CLOSED_RESTORES = CLUSTER_VERSION_7,  /* a restore closes what it fills, and finishes a single database */
     FEATURE_QUERY_SETTINGS = CLUSTER_VERSION_7,   /* a database stores settings for a query id */
-    FEATURE_ADVICE = CLUSTER_VERSION_7,           /* shards tell of their reads, their load and their replication streams */
-    FEATURE_KNOWN_NAMES = CLUSTER_VERSION_7,     /* a branch records the columns that its mask script was written for */
-    FEATURE_READERS_WAIT = CLUSTER_VERSION_7,    /* shards are told when a LOCK closes a relation to readers */
-    FEATURE_ROLE_REFERENCES = CLUSTER_VERSION_7, /* definitions record the ids of the roles that they name */
-    FEATURE_NAMED_ENCODINGS = CLUSTER_VERSION_7, /* a scan of files can have any encoding that ICU knows */
+    FEATURE_ADVICE = CLUSTER_VERSION_7,       /* shards tell of their reads, their load and their replication streams */
+    FEATURE_KNOWN_NAMES = CLUSTER_VERSION_7,  /* a branch records the columns that its mask script was written for */
+    FEATURE_READERS_WAIT = CLUSTER_VERSION_7, /* shards are told when a LOCK closes a relation to readers */
+    FEATURE_ROLE_REFERENCES = CLUSTER_VERSION_7,     /* definitions record the ids of the roles that they name */
+    FEATURE_NAMED_ENCODINGS = CLUSTER_VERSION_7,     /* a scan of files can have any encoding that ICU knows */
     FEATURE_NUMBERED_MESSAGES = CLUSTER_VERSION_7,   /* PEERS_NUMBERED and PEERS_CONFIRMED */
     FEATURE_RESTORED_RETENTIONS = CLUSTER_VERSION_7, /* backups name the retentions of single databases */
     FEATURE_DEFAULT_BRANCHES =

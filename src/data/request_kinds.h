@@ -44,7 +44,7 @@ struct request_kinds {
     struct list by_use; /* the least recently used first */
     struct list recent; /* struct recent_runs */
     size_t recent_count, recent_plan_bytes;
-    uint64_t evictions;     /* of kinds that had calls */
+    uint64_t evictions; /* of kinds that had calls */
 };
 
 void request_kinds_init(struct request_kinds *kinds);

@@ -40,9 +40,9 @@ struct fiber {
     const char *label;
     uint64_t resumed_ns, suspended_ns;
     struct fiber_times times; /* until resumed_ns */
-    bool mapped;             /* its stack has a guard page; otherwise it comes from the heap */
-    size_t deep_bytes;       /* that it may use beyond FIBER_STACK_BYTES: see fiber_stack.h */
-    struct env_worker *away; /* it runs there, or waits to. The loop clears this */
+    bool mapped;              /* its stack has a guard page; otherwise it comes from the heap */
+    size_t deep_bytes;        /* that it may use beyond FIBER_STACK_BYTES: see fiber_stack.h */
+    struct env_worker *away;  /* it runs there, or waits to. The loop clears this */
     struct env_job job;
     uint64_t away_ns; /* how long it ran there */
 

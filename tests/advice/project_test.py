@@ -101,6 +101,19 @@ def advises_indexes():
     return rows
 
 
+def survives_restart(rows):
+    run(owner, "SELECT cairn.set_query_setting(42, 'enable_hashjoin', 'off')")
+    assert "42 is known to have run" in owner.notices[-1], owner.notices
+    cluster.nodes[0].stop()  # which ran the statements
+    cluster.nodes[0].start()
+    cluster.wait_healthy()
+    assert run(owner, "SELECT count(*) FROM pg_stat_statements WHERE query ~ 'FROM customers'") == [(0,)]
+    assert sorted(row["statement"] for row in advice()) == sorted(row["statement"] for row in rows)
+    assert run(session(shop, 0), "SELECT value FROM cairn.query_settings()") == [("off",)]
+    run(owner, "SELECT cairn.reset_query_settings(42)")
+    return rows
+
+
 def advice_can_be_followed(rows):
     for row in rows:
         run(owner, row["statement"] if row is rows[0] else row["statement"].replace("CONCURRENTLY", ""))  # quicker
@@ -121,8 +134,7 @@ def planning_runs_no_code():
 
 
 def rows_read(sql, statement):
-    counted = f"SELECT coalesce(sum(rows_read), 0) FROM pg_stat_statements WHERE query ~ '^({statement[:18]})'"
-    counted = counted.replace("count(note)", "count.note.")
+    counted = f"SELECT coalesce(sum(rows_read), 0) FROM pg_stat_statements WHERE starts_with(query, '{statement[:18]}')"
     [(before,)] = run(owner, counted)
     run(sql, statement)
     return run(owner, counted)[0][0] - before
@@ -147,7 +159,8 @@ def mends_a_plan():
     assert run(owner, "SELECT * FROM cairn.query_settings()") == []
 
     run(owner, store % "'cairn.avoid_indexes', 'small_pkey, ORDERS_STATE'")
-    run(owner, store % "'Cairn.Statement_Memory', '65536'")
+    run(owner, "SELECT cairn.set_query_setting(queryid, 'Cairn.Statement_Memory', '65536') FROM pg_stat_statements "
+               f"WHERE queryid = {query_id}")
     wait_until(lambda: all_read(6000), "the cached plans of all nodes avoid the index")
     assert "orders_state" not in str(run(clients[1], f"EXPLAIN (COSTS off) {BY_STATE}"))
     assert "orders_state" in str(run(clients[1], f"EXPLAIN {BY_STATE} AND true"))
@@ -222,7 +235,7 @@ with tempfile.TemporaryDirectory() as directory:
         run(owner, SCHEMA)
         run(owner, "ANALYZE")
         clerk = add_user("clerk", "SELECT ON small")
-        advice_can_be_followed(advises_indexes())
+        advice_can_be_followed(survives_restart(advises_indexes()))
         for part in planning_runs_no_code, mends_a_plan, names_a_hot_key, names_a_lock:
             print(part.__name__, flush=True)
             part()

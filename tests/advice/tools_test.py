@@ -170,7 +170,7 @@ def check_logged_plans(cluster):
     run(sql, "SET auto_explain.log_min_duration = 0")
     run(sql, "SELECT id AS password FROM counted WHERE pad = 'marked value'")
     log = cluster.directory / f"{cluster.nodes[0].directory.name}.log"
-    wait_until(lambda: "(pad = ?" in log.read_text(), "the plan is logged without its value")
+    wait_until(lambda: "pad = ?" in log.read_text(), "the plan is logged without its value")
     assert " sql.plan ms=" in log.read_text() and "marked value" not in log.read_text()
     assert fails(sql, "SET auto_explain.log_format = xml") == fails(sql, "LOAD 'other'") == "0A000"
 

@@ -80,6 +80,7 @@ sql "SELECT id, 1.10, 'NaN'::float8, true, NULL, '[1,\\n2]', '[1]'::jsonb FROM p
 ! sql "SELECT 1 / (3000 - n) FROM generate_series(1, 3000) n"
 check
 top => "statements":[
+advise => "capacity":[
 why => "causes":[
 why failed => "failures":[
 hot

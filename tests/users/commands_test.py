@@ -28,6 +28,7 @@ COMMANDS = [
     ("rebalance --explain", "share held"), ("recover --explain", ""), ("recover --log", "No majority"),
     ("alerts", ""), ("alerts silence HotKey", ""), ("locks", ""), ("top", "STATEMENT"),
     ("why", ""), ("why changed root", "root"),
+    ("advise", "index"),
     ("debug bundle", "Wrote"),
     ("settings set hold-limit 1GiB", "1GiB"), ("settings", "1GiB"), ("upgrade hold", "held"), ("upgrade finish", ""),
     ("user whoami", "root"), ("user list", "admin on cluster"), ("query SET k v", "OK"),

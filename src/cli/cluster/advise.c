@@ -31,17 +31,23 @@ static const char capacity_query[] = "SELECT row_to_json(a) FROM cairn.advise_ca
 
 static void take_row(void *rows, const struct bytes *values, size_t count)
 {
-    if (count == 1) json_array_append_new(rows, json_loadb((const char *)values[0].p, values[0].n, JSON_DECODE_ANY, NULL));
+    if (count == 1)
+        json_array_append_new(rows, json_loadb((const char *)values[0].p, values[0].n, JSON_DECODE_ANY, NULL));
 }
 
-static void print_notice(void *ctx, const char *severity, const char *message) { fprintf(cli_remarks(), "Note: %s.\n", message); }
+static void print_notice(void *ctx, const char *severity, const char *message)
+{
+    fprintf(cli_remarks(), "Note: %s.\n", message);
+}
 
 /* Appends the rows. ST_DENIED: the user lacks a right. */
 static enum status ask(const char *database, const char *query, json_t *rows, struct error *err)
 {
     struct sql_client *client = NULL;
     enum status st = sql_client_open(options.address, database, &client, err);
-    if (st == ST_OK) st = sql_client_query(client, query, &(struct sql_client_handler){.row = take_row, .notice = print_notice, .ctx = rows}, err);
+    if (st == ST_OK)
+        st = sql_client_query(client, query,
+                              &(struct sql_client_handler){.row = take_row, .notice = print_notice, .ctx = rows}, err);
     if (st != ST_OK && client != NULL && strcmp(sql_client_sqlstate(client), "42501") == 0) st = ST_DENIED;
     sql_client_close(client);
     return st;
@@ -83,7 +89,8 @@ static enum status advise_indexes(struct error *err)
         say_member("  ", each, "statement", ";\n");
         say_member("    ", each, "reason", "\n");
     }
-    if (st == ST_OK && json_array_size(rows) == 0) cli_say("No index would help the statements that have run, and none is unused.\n");
+    if (st == ST_OK && json_array_size(rows) == 0)
+        cli_say("No index would help the statements that have run, and none is unused.\n");
     if (st == ST_OK) CLI_RESULT(FIELD("indexes", json_incref(rows)));
     json_decref(rows);
     json_decref(names);
@@ -110,7 +117,8 @@ int advise_main(int argc, char **argv)
     options.address = DEFAULT_ADDRESS;
     options.database = NULL;
     if (!cli_options(option_table, ARRAY_COUNT(option_table), &argc, argv, 1)) return EXIT_USAGE;
-    bool of_indexes = argc == 1 || strcmp(argv[1], "indexes") == 0, of_capacity = argc == 1 || strcmp(argv[1], "capacity") == 0;
+    bool of_indexes = argc == 1 || strcmp(argv[1], "indexes") == 0,
+         of_capacity = argc == 1 || strcmp(argv[1], "capacity") == 0;
     if (!of_indexes && !of_capacity) {
         cli_error("there is advice on indexes and on capacity, but not on '%s'", argv[1]);
         return EXIT_USAGE;

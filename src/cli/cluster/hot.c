@@ -190,7 +190,7 @@ bool hot_key_salt(const struct cluster *c, const json_t *key, struct buf *out)
 {
     const json_t *t = table_of(c, key);
     const char *name = text(key, "key"), *replication = text(t, "replication");
-    if (is_of_project(c) || num(key, "reads_per_s") * 2 >= num(key, "load_per_s") ||
+    if (is_of_project(c) || text(t, "name")[0] == '_' || num(key, "reads_per_s") * 2 >= num(key, "load_per_s") ||
         strcmp(replication, "multi") == 0 || strcmp(replication, "primary:async") == 0 ||
         json_is_string(json_object_get(t, "replicas")))
         return false;

@@ -22,8 +22,8 @@ static bool is_made_of(const char *word, const char *letters) { return word[strs
 /* Both parts come from a node's page, and go into a query as they are. The tables of other projects have a ~ in their names. */
 static bool can_be_named(const struct key_to_name *key)
 {
-    return key->table[0] == '_' && is_made_of(key->table, "abcdefghijklmnopqrstuvwxyz0123456789._") && key->hex[0] != 0 &&
-           is_made_of(key->hex, "0123456789abcdef");
+    return key->table[0] == '_' && is_made_of(key->table, "abcdefghijklmnopqrstuvwxyz0123456789._") &&
+           key->hex[0] != 0 && is_made_of(key->hex, "0123456789abcdef");
 }
 
 /* NULL stands for the tables of the other models, which any database can explain. */
@@ -37,7 +37,9 @@ static bool is_in_database(const struct key_to_name *key, const char *oid)
 static void take_database(void *ctx, const struct bytes *values, size_t count)
 {
     struct naming *naming = ctx;
-    if (count == 2) json_object_setn_new(naming->databases, (const char *)values[0].p, values[0].n, json_stringn((const char *)values[1].p, values[1].n));
+    if (count == 2)
+        json_object_setn_new(naming->databases, (const char *)values[0].p, values[0].n,
+                             json_stringn((const char *)values[1].p, values[1].n));
 }
 
 static void set_escaped(json_t *object, const char *member, struct bytes text)
@@ -73,12 +75,14 @@ static bool name_in_database(const char *address, struct naming *naming, const c
     struct buf query = {};
     for (size_t i = 0; i < naming->count; i++)
         if (can_be_named(&naming->keys[i]) && is_in_database(&naming->keys[i], oid))
-            buf_printf(&query, "%s(%zu, '%s', '%s')", query.n == 0 ? BRIEFLY "SELECT n, object, key FROM (VALUES " : ", ", i,
-                       naming->keys[i].table, naming->keys[i].hex);
+            buf_printf(&query, "%s(%zu, '%s', '%s')",
+                       query.n == 0 ? BRIEFLY "SELECT n, object, key FROM (VALUES " : ", ", i, naming->keys[i].table,
+                       naming->keys[i].hex);
     if (query.n == 0) return true;
     buf_printf(&query, ") wanted (n, name, hex), cairn.describe_key(name, decode(hex, 'hex'))");
     buf_put_u8(&query, 0);
-    bool answers = ask(address, database, (const char *)query.p, (struct sql_client_handler){.row = take_name, .ctx = naming});
+    bool answers = ask(address, database, (const char *)query.p,
+                       (struct sql_client_handler){.row = take_name, .ctx = naming});
     buf_deinit(&query);
     return answers;
 }
@@ -92,7 +96,8 @@ void key_names_add(const char *address, const struct key_to_name *keys, size_t c
                                    (struct sql_client_handler){.row = take_database, .ctx = &naming});
     const char *oid;
     json_t *name;
-    json_object_foreach(naming.databases, oid, name) answers = answers && name_in_database(address, &naming, oid, json_string_value(name));
+    json_object_foreach(naming.databases, oid, name)
+        answers = answers && name_in_database(address, &naming, oid, json_string_value(name));
     if (answers) name_in_database(address, &naming, NULL, "cairn");
     json_decref(naming.databases);
 }

@@ -12,7 +12,7 @@
 struct key_to_name {
     const char *table;
     const char *hex; /* of the key */
-    json_t *out; /* gets the members "object", such as "table public.t", and "values", such as "id = 5" */
+    json_t *out;     /* gets the members "object", such as "table public.t", and "values", such as "id = 5" */
 };
 
 void key_names_add(const char *address, const struct key_to_name *keys, size_t count); /* blocks */

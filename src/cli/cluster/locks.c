@@ -45,8 +45,9 @@ static void print_wait(const json_t *lock)
     const char *hex = json_string_value(json_object_get(lock, "key_hex"));
     const char *values = text(lock, "values");
     if (text(lock, "object")[0] != 0) {
-        printf("    waits for %s: %s lock on %s%s%s%s\n", transaction_of(lock, "blocked_by"), text(lock, "mode"), text(lock, "object"),
-               values[0] != 0 ? ", " : "", values[0] != 0 && json_object_get(lock, "range_end") != NULL ? "from " : "", values);
+        printf("    waits for %s: %s lock on %s%s%s%s\n", transaction_of(lock, "blocked_by"), text(lock, "mode"),
+               text(lock, "object"), values[0] != 0 ? ", " : "",
+               values[0] != 0 && json_object_get(lock, "range_end") != NULL ? "from " : "", values);
         return;
     }
     printf("    waits for %s: %s lock on %s%s%.*s of table %s\n", transaction_of(lock, "blocked_by"),

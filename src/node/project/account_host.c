@@ -82,9 +82,10 @@ static void report_partition(void *ctx, struct replica *r)
     if (load_total(&load.rates) == 0) return;
     replica_info(r, &info);
     const struct point *place = load.cut.kind == LOAD_CUT_AT ? &load.cut.at : &load.cut.hot;
-    visitor->load(visitor->ctx, &(struct reported_load){info.table, info.partition_id, bytes_of(place->unit, place->n), 0,
-                                 load.rates.reads, load.rates.writes, load_total(&load.rates),
-                                 (unsigned)(load.rates.busy_ns / NS_PER_MS), outlooks[load.cut.kind]});
+    visitor->load(visitor->ctx,
+                  &(struct reported_load){info.table, info.partition_id, bytes_of(place->unit, place->n), 0,
+                                          load.rates.reads, load.rates.writes, load_total(&load.rates),
+                                          (unsigned)(load.rates.busy_ns / NS_PER_MS), outlooks[load.cut.kind]});
 }
 
 static void report_keys(struct shard *s, struct host *host, bool of_writes, const struct load_visitor *visitor)
@@ -93,8 +94,12 @@ static void report_keys(struct shard *s, struct host *host, bool of_writes, cons
     size_t count = host_hot_keys(host, of_writes, keys);
     for (const struct hot_rate *hot = keys; hot < keys + count; hot++) {
         struct load_counts rates = {of_writes ? 0 : hot->per_s, of_writes ? hot->per_s : 0};
-        struct reported_load load = {hot->key.table, .key = bytes_of(hot->key.key, MIN(hot->key.key_n, HOT_KEY_KEPT)),
-                                     .key_hash = hot->key.hash | 1, rates.reads, rates.writes, load_total(&rates)};
+        struct reported_load load = {hot->key.table,
+                                     .key = bytes_of(hot->key.key, MIN(hot->key.key_n, HOT_KEY_KEPT)),
+                                     .key_hash = hot->key.hash | 1,
+                                     rates.reads,
+                                     rates.writes,
+                                     load_total(&rates)};
         if (hot->per_s != 0 && catalog_route(s->catalog, hot->key.table, &hot->key.at, &load.partition, &(uint64_t){0}))
             visitor->load(visitor->ctx, &load);
     }
@@ -115,9 +120,9 @@ static void report_load(void *ctx, const struct load_visitor *visitor)
 
 void shard_open_accounts(struct shard *s)
 {
-    accounts_open(
-        s->data, s->index != 0 ? s->node->shards[0].data : NULL,
-        (struct account_host){measure_disks, measure_projects, sizes_list, shard_compact, recorder_answer, report_load, s});
+    accounts_open(s->data, s->index != 0 ? s->node->shards[0].data : NULL,
+                  (struct account_host){measure_disks, measure_projects, sizes_list, shard_compact, recorder_answer,
+                                        report_load, s});
 }
 
 /* ---- places ---- */

@@ -259,7 +259,8 @@ double distribution_below(struct bytes summary, uint32_t type, struct value valu
 
 /* ---- showing ---- */
 
-void distribution_show(struct sql_context *context, struct bytes summary, uint32_t type, double rows, struct shown_distribution *out)
+void distribution_show(struct sql_context *context, struct bytes summary, uint32_t type, double rows,
+                       struct shown_distribution *out)
 {
     struct reader in = reader_of(summary), common = in;
     struct common_values all;

@@ -48,6 +48,7 @@ struct shown_distribution {
     size_t bound_count, common_count;
 };
 /* The values lie in the context's arena, or in the summary. There are none for a type whose keys can't be read back. */
-void distribution_show(struct sql_context *context, struct bytes summary, uint32_t type, double rows, struct shown_distribution *out);
+void distribution_show(struct sql_context *context, struct bytes summary, uint32_t type, double rows,
+                       struct shown_distribution *out);
 
 #endif

@@ -7,12 +7,12 @@
 #include "scalar/value/cube.h"
 #include "scalar/value/datetime.h"
 #include "scalar/value/jsonb.h"
+#include "scalar/value/key_start.h"
 #include "scalar/value/loops.h"
 #include "scalar/value/numeric.h"
 #include "scalar/value/range.h"
 #include "scalar/value/scalar.h"
 #include "scalar/value/vector.h"
-#include "scalar/value/key_start.h"
 
 /* ---- keys ----
  *
@@ -287,7 +287,8 @@ static bool take_start_of_numeric(struct sql_context *context, struct reader *in
     static const char *const specials[] = {"-Infinity", NULL, "0", NULL, "Infinity", "NaN"};
     int sign = reader_u8(in) - KEY_PRESENT;
     if (sign < -2 || sign > 3) return false;
-    if (specials[sign + 2] != NULL) return value_from_text(context, TYPE_NUMERIC, -1, bytes_str(specials[sign + 2]), out);
+    if (specials[sign + 2] != NULL)
+        return value_from_text(context, TYPE_NUMERIC, -1, bytes_str(specials[sign + 2]), out);
     struct key_reader key = {in, sign < 0 ? 0xff : 0};
     struct buf text = {};
     int64_t power = take_key_integer(key);

@@ -57,7 +57,7 @@ enum object_kind {
     OBJECT_CAST = 'C',          /* likewise */
     OBJECT_SEARCH_CONFIGURATION = 'T',
     OBJECT_QUERY_SETTINGS = 'Q', /* query_settings.h */
-    OBJECT_VIRTUAL = 'x', /* a relation whose rows a function computes: pg_catalog and the like */
+    OBJECT_VIRTUAL = 'x',        /* a relation whose rows a function computes: pg_catalog and the like */
 };
 
 struct column {

@@ -436,8 +436,7 @@ bool query_begin_timing(struct query_cursor *cursor)
     return true;
 }
 
-bool query_sample_timed_plan(struct query_cursor *cursor, uint64_t took_ns, struct buf *out,
-                             struct sql_error *err)
+bool query_sample_timed_plan(struct query_cursor *cursor, uint64_t took_ns, struct buf *out, struct sql_error *err)
 {
     struct execution *execution = &cursor->execution;
     if (execution->counts == NULL) return true;
@@ -446,15 +445,19 @@ bool query_sample_timed_plan(struct query_cursor *cursor, uint64_t took_ns, stru
     return explain_masked(execution_txn(execution), cursor->query, execution->counts, took_ns, out, err);
 }
 
-bool query_explain_run(struct query_cursor *cursor, const struct plan_log_settings *settings, bool hides_values, struct buf *out,
-                       struct sql_error *err)
+bool query_explain_run(struct query_cursor *cursor, const struct plan_log_settings *settings, bool hides_values,
+                       struct buf *out, struct sql_error *err)
 {
     struct execution *execution = &cursor->execution;
     const struct query *query = cursor->query;
     struct arena arena = {};
     struct builder builder;
-    struct explain_options options = {.analyze = settings->analyze && execution->counts != NULL, .costs = true, .timing = settings->timing,
-                                      .verbose = settings->verbose, .json = settings->json, .mask = hides_values ? mask_constants : NULL,
+    struct explain_options options = {.analyze = settings->analyze && execution->counts != NULL,
+                                      .costs = true,
+                                      .timing = settings->timing,
+                                      .verbose = settings->verbose,
+                                      .json = settings->json,
+                                      .mask = hides_values ? mask_constants : NULL,
                                       .result_count = query->statement.results.count};
     execution->evaluator.context.error = err;
     if (options.analyze && !exec_distribution(execution)->report(execution)) return false;

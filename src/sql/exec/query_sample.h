@@ -16,11 +16,10 @@ bool query_sample_plan(struct sql_txn *txn, const struct query *query, struct bu
 /* Before the first row. Returns false if the query is an EXPLAIN. */
 bool query_begin_timing(struct query_cursor *cursor);
 /* After the last row: as query_sample_plan, with ANALYZE. */
-bool query_sample_timed_plan(struct query_cursor *cursor, uint64_t took_ns, struct buf *out,
-                             struct sql_error *err);
+bool query_sample_timed_plan(struct query_cursor *cursor, uint64_t took_ns, struct buf *out, struct sql_error *err);
 /* Appends the cursor's plan, with the counts so far if it is timed. It may block. */
-bool query_explain_run(struct query_cursor *cursor, const struct plan_log_settings *settings, bool hides_values, struct buf *out,
-                       struct sql_error *err);
+bool query_explain_run(struct query_cursor *cursor, const struct plan_log_settings *settings, bool hides_values,
+                       struct buf *out, struct sql_error *err);
 /* What the planner expects the query to cost, in rows read in order. */
 double query_cost(const struct query *query);
 

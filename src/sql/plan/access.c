@@ -811,7 +811,8 @@ struct plan *plan_scan(struct planner *planner, const struct plan *logical, stru
         return plan_of_path(&request, &path, 1);
     }
     if (match_row_key(&request, &path)) return plan_of_path(&request, &path, path.rows_read);
-    if (planner->builder->txn->wishes != NULL) note_wished_indexes(planner, logical, request.conditions, join_keys, goal);
+    if (planner->builder->txn->wishes != NULL)
+        note_wished_indexes(planner, logical, request.conditions, join_keys, goal);
     double selectivity = estimate_selectivity(planner, request.conditions, logical->outputs);
     double rows = estimate_clamp(estimate_table_rows(planner, relation) * selectivity);
     struct path by_terms;

@@ -14,7 +14,10 @@ struct scan_wishes {
     double distinct[WISHED_KEYS_MAX];
 };
 
-static bool is_same_column(struct wished_key a, struct wished_key b) { return a.column == b.column && a.is_lowered == b.is_lowered; }
+static bool is_same_column(struct wished_key a, struct wished_key b)
+{
+    return a.column == b.column && a.is_lowered == b.is_lowered;
+}
 
 bool index_wish_equal(const struct index_wish *a, const struct index_wish *b)
 {
@@ -45,7 +48,8 @@ static void append_key(struct index_wish *index, struct wished_key key)
 static bool as_key(const struct scan_wishes *scan, struct expr *expr, struct wished_key *out)
 {
     expr = expr_strip_casts(expr);
-    *out = (struct wished_key){.is_lowered = expr->kind == EXPR_CALL && expr->arg_count == 1 && strcmp(expr->function->name, "lower") == 0};
+    *out = (struct wished_key){.is_lowered = expr->kind == EXPR_CALL && expr->arg_count == 1 &&
+                                             strcmp(expr->function->name, "lower") == 0};
     if (out->is_lowered) expr = expr_strip_casts(expr->args[0]);
     for (size_t c = 0; expr->kind == EXPR_COLUMN && c < scan->logical->scan->relation->column_count; c++) {
         out->column = (int16_t)c;
@@ -55,11 +59,13 @@ static bool as_key(const struct scan_wishes *scan, struct expr *expr, struct wis
 }
 
 /* Reads a condition as `key OP value` or `key OP ANY (value)`, where the value does not depend on the row. */
-static struct expr *key_of_condition(const struct scan_wishes *scan, const struct expr *condition, struct wished_key *out)
+static struct expr *key_of_condition(const struct scan_wishes *scan, const struct expr *condition,
+                                     struct wished_key *out)
 {
     if ((condition->kind != EXPR_CALL && condition->kind != EXPR_ANY) || condition->arg_count != 2) return NULL;
     for (size_t side = 0; side < (condition->kind == EXPR_ANY ? 1u : 2u); side++)
-        if (as_key(scan, condition->args[side], out) && !column_set_overlaps(condition->args[1 - side]->columns, scan->logical->outputs))
+        if (as_key(scan, condition->args[side], out) &&
+            !column_set_overlaps(condition->args[1 - side]->columns, scan->logical->outputs))
             return condition->args[side];
     return NULL;
 }
@@ -68,7 +74,8 @@ static struct expr *key_of_condition(const struct scan_wishes *scan, const struc
 static void add_equal_key(struct scan_wishes *scan, struct expr *expr, struct wished_key key)
 {
     struct index_wish *equal = &scan->equal;
-    double distinct = estimate_key_distinct(scan->planner, expr, estimate_table_rows(scan->planner, scan->logical->scan->relation));
+    double distinct = estimate_key_distinct(scan->planner, expr,
+                                            estimate_table_rows(scan->planner, scan->logical->scan->relation));
     size_t at = equal->key_count;
     wish(scan, (struct index_wish){.key_count = 1, .keys = {key}});
     append_key(equal, key);
@@ -110,9 +117,11 @@ void note_wished_indexes(struct planner *planner, const struct plan *logical, st
         const struct expr *condition = conditions.items[i];
         struct expr *expr = key_of_condition(&scan, condition, &key);
         if (expr != NULL && condition->function->comparison == COMPARE_EQ) add_equal_key(&scan, expr, key);
-        if (condition->kind == EXPR_IS_NULL && as_key(&scan, condition->args[0], &key)) add_equal_key(&scan, condition->args[0], key);
+        if (condition->kind == EXPR_IS_NULL && as_key(&scan, condition->args[0], &key))
+            add_equal_key(&scan, condition->args[0], key);
         for (size_t arm = 0; condition->kind == EXPR_OR && arm < condition->arg_count; arm++)
-            if (key_of_condition(&scan, condition->args[arm], &key) != NULL) wish(&scan, (struct index_wish){.key_count = 1, .keys = {key}});
+            if (key_of_condition(&scan, condition->args[arm], &key) != NULL)
+                wish(&scan, (struct index_wish){.key_count = 1, .keys = {key}});
     }
     wish(&scan, scan.equal);
     for (size_t i = 0; i < conditions.count; i++) {

@@ -16,7 +16,7 @@ struct index_wish {
     size_t key_count;
     bool is_inverted;
     struct wished_key {
-        int16_t column;     /* its position */
+        int16_t column;  /* its position */
         bool is_lowered; /* the key is lower(column) */
         bool descending, nulls_first;
     } keys[WISHED_KEYS_MAX];

@@ -93,8 +93,10 @@ bool nested_parse(struct sql_txn *txn, struct bytes text, struct arena *arena, s
     if (!restore_blame(session, blamed, source_parse(session, text, &source, err))) return false;
     *out_count = source->tree->n_stmts;
     *out = ARENA_ARRAY(arena, statement_pointer, *out_count);
-    for (size_t i = 0; i < *out_count; i++)
+    for (size_t i = 0; i < *out_count; i++) {
         (*out)[i] = statement_new(source, source->tree->stmts[i]->stmt, NULL, 0, true);
+        (*out)[i]->position = i;
+    }
     source_unref(source);
     return true;
 }

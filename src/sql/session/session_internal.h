@@ -145,7 +145,7 @@ struct portal {
     bool in_use, dropped; /* its statement runs; and has ended the portal's transaction */
     bool simple;          /* of the simple protocol, where a BINARY cursor chooses the format of FETCH */
     uint64_t rows_changed;
-    uint64_t explained_since_ns; /* when its run began, if auto_explain has chosen it; else 0 */
+    uint64_t explained_since_ns;          /* when its run began, if auto_explain has chosen it; else 0 */
     bool binary, scroll, hold, committed; /* of a cursor */
     bool scrolls_if_short;                /* it has `scroll` only as long as the rows that it has returned are few */
     size_t savepoint_depth;
@@ -212,7 +212,7 @@ struct sql_session {
     struct buf reload;     /* the question of a pg_reload_conf() that the next transaction is to follow */
     char last_query[1024]; /* its beginning, for pg_stat_activity */
     uint64_t last_query_id, last_stats_key;
-    struct request_work work_before;    /* usage_work when the running statement began */
+    struct request_work work_before;         /* usage_work when the running statement began */
     const struct replication_sender *sender; /* while it streams a slot's changes; else NULL */
     struct statement_log log;
     struct recorded_run recorded;

@@ -411,8 +411,8 @@ static bool may_keep(struct sql_session *session, const struct query *query)
     return true;
 }
 
-static bool find_or_make_plan(struct sql_session *session, struct statement *statement, struct variable_source *variables,
-                    struct plan **out, struct sql_error *err)
+static bool find_or_make_plan(struct sql_session *session, struct statement *statement,
+                              struct variable_source *variables, struct plan **out, struct sql_error *err)
 {
     if (statement->plan != NULL && plan_is_usable(session, statement->plan) &&
         (variables == NULL || variables_read(variables, query_describe(statement->plan->query), NULL))) {

@@ -260,6 +260,7 @@ bool utility_inner_portal(struct sql_session *session, const struct portal *oute
         return sql_unsupported(err, "this kind of statement in place of a query");
     struct statement *statement = statement_new(outer->statement->source, query, outer->parameter_types, count,
                                                 count == 0);
+    statement->position = outer->statement->position;
     const PgQuery__Node *around = outer->statement->node;
     statement->of_cursor = around->node_case == PG_QUERY__NODE__NODE_DECLARE_CURSOR_STMT &&
                            (around->declare_cursor_stmt->options & CURSOR_HOLD) == 0; /* that stores all rows */
@@ -605,7 +606,8 @@ static bool check_unrestricted(const struct sql_txn *txn, const PgQuery__Node *n
 static bool check_library(const char *path, struct sql_error *err)
 {
     const char *name = strrchr(path, '/') != NULL ? strrchr(path, '/') + 1 : path;
-    return strcmp(name, "auto_explain") == 0 || strcmp(name, "pg_stat_statements") == 0 || strcmp(name, "plpgsql") == 0 ||
+    return strcmp(name, "auto_explain") == 0 || strcmp(name, "pg_stat_statements") == 0 ||
+           strcmp(name, "plpgsql") == 0 ||
            sql_unsupported(err, "LOAD of a library other than auto_explain, pg_stat_statements and plpgsql");
 }
 
@@ -662,7 +664,8 @@ bool utility_run(struct sql_session *session, struct portal *portal, struct sql_
         return sql_txn_check_alone(session->txn, "ALTER SYSTEM", err) &&
                stored_settings_alter_system(session, node->alter_system_stmt->setstmt, err) &&
                set_tag(portal, "ALTER SYSTEM");
-    case PG_QUERY__NODE__NODE_LOAD_STMT: return check_library(node->load_stmt->filename, err) && set_tag(portal, "LOAD");
+    case PG_QUERY__NODE__NODE_LOAD_STMT:
+        return check_library(node->load_stmt->filename, err) && set_tag(portal, "LOAD");
     case PG_QUERY__NODE__NODE_CHECK_POINT_STMT:
         return set_tag(portal, "CHECKPOINT"); /* every commit is durable already */
     default: return event_triggers_surround(session, portal, run_ddl, err);

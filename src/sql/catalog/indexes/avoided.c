@@ -13,7 +13,8 @@ bool avoided_index_next(const char **list, char out_name[NAME_BYTES_MAX + 1])
             continue;
         }
         c += *c == '"';
-        if (length < NAME_BYTES_MAX) out_name[length++] = (char)(!is_quoted && *c >= 'A' && *c <= 'Z' ? *c + ('a' - 'A') : *c);
+        if (length < NAME_BYTES_MAX)
+            out_name[length++] = (char)(!is_quoted && *c >= 'A' && *c <= 'Z' ? *c + ('a' - 'A') : *c);
     }
     out_name[length] = 0;
     *list = c;

@@ -106,7 +106,8 @@ static void list_reliant(struct sql_names *names, const struct relation *old, st
             regional_tables_below(names, schema_object(names, old->sequence.owner_oid), guarded);
     } else if (old->kind == OBJECT_VIEW) {
         regional_tables_below(names, old, others);
-    } else if (old->kind != OBJECT_PUBLICATION && old->kind != OBJECT_EVENT_TRIGGER && old->kind != OBJECT_QUERY_SETTINGS) {
+    } else if (old->kind != OBJECT_PUBLICATION && old->kind != OBJECT_EVENT_TRIGGER &&
+               old->kind != OBJECT_QUERY_SETTINGS) {
         bool is_type = old->kind == OBJECT_ENUM || old->kind == OBJECT_COMPOSITE;
         const struct relation *table;
         for (uint32_t after = 0; (table = next_with_home(names, &after)) != NULL;)

@@ -308,7 +308,8 @@ bool role_scopes_calls(const struct sql_txn *txn)
 
 bool role_check_code(const struct sql_txn *txn, struct sql_error *err)
 {
-    if (txn->wishes != NULL) return sql_fail(err, "42501", "a user's code can't run while a statement is planned for advice");
+    if (txn->wishes != NULL)
+        return sql_fail(err, "42501", "a user's code can't run while a statement is planned for advice");
     return !role_is_node(txn) || sql_fail(err, "42501", "permission denied: a user's code can't run as the node");
 }
 

@@ -227,7 +227,8 @@ static const char *severity_for_client(const struct sql_settings *settings, cons
 
 struct plan_log_settings sql_settings_of_plan_log(const struct sql_settings *settings)
 {
-    if (find_value(settings, "auto_explain.log_min_duration") == NULL) return (struct plan_log_settings){.min_duration_ms = -1};
+    if (find_value(settings, "auto_explain.log_min_duration") == NULL)
+        return (struct plan_log_settings){.min_duration_ms = -1};
     return (struct plan_log_settings){
         .min_duration_ms = quantity_of(settings, "auto_explain.log_min_duration"),
         .sample_rate = strtod(sql_settings_get(settings, "auto_explain.sample_rate", NULL), NULL),

@@ -23,7 +23,7 @@ struct sql_runtime {
     struct sql_context *context; /* on a worker, its `txn` is NULL */
     bool is_worker;
     struct request_work work; /* read it with usage_work (usage.h) */
-    uint64_t waited_ns;       /* the fiber's waits for reads that `work` has counted, or that came before the statement */
+    uint64_t waited_ns; /* the fiber's waits for reads that `work` has counted, or that came before the statement */
 };
 
 /* All that a worker knows, besides its plan. distribute/worker.c makes it from the gather's message. */

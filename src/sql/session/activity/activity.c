@@ -258,8 +258,8 @@ void activity_respond(struct sql_engine *engine, struct bytes question, struct b
     void (*put)(const struct sql_session *, struct buf *) = kind == ASK_SESSIONS       ? put_session
                                                             : kind == ASK_LOCKS        ? put_locks
                                                             : kind == ASK_TRANSACTIONS ? blocking_put_transactions
-                                                            : kind == ASK_SENDERS ? replication_lag_put_sender
- : kind == ASK_CLIENTS      ? connection_limits_put_client
+                                                            : kind == ASK_SENDERS      ? replication_lag_put_sender
+                                                            : kind == ASK_CLIENTS      ? connection_limits_put_client
                                                                                        : NULL;
     bool whole = kind == ASK_SESSIONS && id == WITH_STATE_CHANGE;
     if (whole) put = put_whole_session;

@@ -21,22 +21,22 @@ enum question {
     ASK_STATEMENTS,
     ASK_TO_RESET_STATEMENTS,
     ASK_CLIENTS,
-    ASK_USAGE,            /* with a question and an answer of its own form: see usage_views.c */
-    ASK_TO_RELOAD,        /* with a question of its own form: see stored_settings.c */
-    ASK_EXPORTER,         /* with a question and an answer of its own form: see snapshots.c */
-    ASK_SHARES,           /* with an answer of its own form: see share_view.c */
-    ASK_IDLE,             /* with a question and an answer of its own form: see idle_segments.c */
-    ASK_TO_CANCEL_BY_KEY, /* with a question of its own form: see cancel_request.h */
-    ASK_TO_RECALL,        /* with forms of its own: see catalog/locks/recall.c */
-    ASK_DISK_USE,         /* with forms of its own: see data/disk_use.h */
-    ASK_ALL_PROJECTS,     /* with forms of its own: see oversight.c */
-    ASK_TO_LEAVE_NAME,    /* with a question of its own form: see database_rename.c */
-    ASK_TO_COMPACT,       /* with forms of its own: see commands/compaction.h */
+    ASK_USAGE,               /* with a question and an answer of its own form: see usage_views.c */
+    ASK_TO_RELOAD,           /* with a question of its own form: see stored_settings.c */
+    ASK_EXPORTER,            /* with a question and an answer of its own form: see snapshots.c */
+    ASK_SHARES,              /* with an answer of its own form: see share_view.c */
+    ASK_IDLE,                /* with a question and an answer of its own form: see idle_segments.c */
+    ASK_TO_CANCEL_BY_KEY,    /* with a question of its own form: see cancel_request.h */
+    ASK_TO_RECALL,           /* with forms of its own: see catalog/locks/recall.c */
+    ASK_DISK_USE,            /* with forms of its own: see data/disk_use.h */
+    ASK_ALL_PROJECTS,        /* with forms of its own: see oversight.c */
+    ASK_TO_LEAVE_NAME,       /* with a question of its own form: see database_rename.c */
+    ASK_TO_COMPACT,          /* with forms of its own: see commands/compaction.h */
     ASK_STATEMENT_WORK = 40, /* ASK_STATEMENTS with more columns. This and the next four need FEATURE_ADVICE */
     ASK_STATEMENTS_INFO,
-    ASK_TO_RESET_SOME,       /* with a question of its own form: see statement_stats.c */
+    ASK_TO_RESET_SOME, /* with a question of its own form: see statement_stats.c */
     ASK_SENDERS,
-    ASK_LOAD,                /* with an answer of its own form: see advice/load.c */
+    ASK_LOAD, /* with an answer of its own form: see advice/load.c */
     /* 64 is taken by system/cairn/cluster_holds.h, and 65 by distribute/record_survey.h. */
 };
 enum { ANSWER_BYTES_MAX = 8 << 20 }; /* of one shard; further rows are left out */

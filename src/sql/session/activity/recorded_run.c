@@ -185,8 +185,7 @@ bool recorded_run_end_query(struct sql_session *session, struct query_cursor *cu
     struct sql_error error;
     if (run->timed != cursor) return true;
     run->timed = NULL;
-    bool ok = query_sample_timed_plan(cursor, sql_txn_clock_ns(session->txn) - run->began_ns, &plan,
-                                      &error);
+    bool ok = query_sample_timed_plan(cursor, sql_txn_clock_ns(session->txn) - run->began_ns, &plan, &error);
     if (!ok) buf_clear(&plan);
     keep_plan(session, true, &plan);
     return ok || pass_on_interruption(&error, err);

@@ -37,17 +37,27 @@ bool replication_lag_measure(struct sql_context *context, uint64_t low, uint64_t
         best_fitness = MAX(best_fitness, fits);
     }
     if (best_fitness == 0 || best.state != HOLD_ACTIVE) return true;
-    enum status st = data_hold_measure_between(txn->side, &best, ts_before_lsn(low), ts_before_lsn(high), bytes, &txn->data_error);
+    enum status st = data_hold_measure_between(txn->side, &best, ts_before_lsn(low), ts_before_lsn(high), bytes,
+                                               &txn->data_error);
     return sql_txn_ok(txn, st, context->error);
 }
 
 /* ---- senders ---- */
 
 enum { COLUMN_STATE = 2, COLUMN_DATABASE = 11 };
-const struct function_column sender_columns[] = {
-    {"pid", TYPE_INT4}, {"slot_name", TYPE_NAME}, {"state", TYPE_TEXT}, {"sent_lsn", TYPE_PG_LSN},
-    {"write_lsn", TYPE_PG_LSN}, {"flush_lsn", TYPE_PG_LSN}, {"replay_lsn", TYPE_PG_LSN}, {"write_lag", TYPE_INTERVAL},
-    {"flush_lag", TYPE_INTERVAL}, {"replay_lag", TYPE_INTERVAL}, {"reply_time", TYPE_TIMESTAMPTZ}, {"datname", TYPE_NAME}, {0}};
+const struct function_column sender_columns[] = {{"pid", TYPE_INT4},
+                                                 {"slot_name", TYPE_NAME},
+                                                 {"state", TYPE_TEXT},
+                                                 {"sent_lsn", TYPE_PG_LSN},
+                                                 {"write_lsn", TYPE_PG_LSN},
+                                                 {"flush_lsn", TYPE_PG_LSN},
+                                                 {"replay_lsn", TYPE_PG_LSN},
+                                                 {"write_lag", TYPE_INTERVAL},
+                                                 {"flush_lag", TYPE_INTERVAL},
+                                                 {"replay_lag", TYPE_INTERVAL},
+                                                 {"reply_time", TYPE_TIMESTAMPTZ},
+                                                 {"datname", TYPE_NAME},
+                                                 {0}};
 
 void replication_lag_put_sender(const struct sql_session *session, struct buf *out)
 {
@@ -57,7 +67,8 @@ void replication_lag_put_sender(const struct sql_session *session, struct buf *o
     answer_put_text(out, bytes_str(sender->slot));
     answer_put_text(out, bytes_str(sender->has_caught_up ? "streaming" : "catchup"));
     answer_put_number(out, (int64_t)sender->sent_lsn);
-    for (size_t i = 0; i < REPLY_STAGES; i++) answer_put_number_if(out, sender->stages[i].lsn != 0, (int64_t)sender->stages[i].lsn);
+    for (size_t i = 0; i < REPLY_STAGES; i++)
+        answer_put_number_if(out, sender->stages[i].lsn != 0, (int64_t)sender->stages[i].lsn);
     for (size_t i = 0; i < REPLY_STAGES; i++)
         answer_put_number_if(out, sender->stages[i].lsn != 0 && sender->stages[i].behind_since_us != 0,
                              MAX(sql_txn_clock_us(session->txn) - sender->stages[i].behind_since_us, 0));
@@ -73,7 +84,8 @@ static bool may_see_progress(struct sql_txn *txn, const char *database)
            privileges_check(txn, (struct access_object){ON_DATABASE, database}, MAY_ADMINISTER, &ignored);
 }
 
-bool replication_lag_senders(struct call *call, const struct value *arguments, struct set_state *state, struct value *row)
+bool replication_lag_senders(struct call *call, const struct value *arguments, struct set_state *state,
+                             struct value *row)
 {
     struct sql_txn *txn = call->context->txn;
     struct arena *arena = call->context->arena;
@@ -85,7 +97,8 @@ bool replication_lag_senders(struct call *call, const struct value *arguments, s
     for (size_t i = COLUMN_STATE; i < COLUMN_DATABASE; i++) {
         if (!is_shown || row[i].null) row[i] = value_null();
         else if (sender_columns[i].type == TYPE_PG_LSN) row[i] = lsn_value(arena, (uint64_t)row[i].i);
-        else if (sender_columns[i].type == TYPE_INTERVAL) row[i] = interval_value(arena, (struct interval){.time_us = row[i].i});
+        else if (sender_columns[i].type == TYPE_INTERVAL)
+            row[i] = interval_value(arena, (struct interval){.time_us = row[i].i});
     }
     return true;
 }

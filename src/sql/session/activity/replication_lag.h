@@ -12,10 +12,12 @@
 
 struct sql_session;
 
-bool replication_lag_measure(struct sql_context *context, uint64_t low, uint64_t high, uint64_t *bytes); /* for lsn_distance_register */
+bool replication_lag_measure(struct sql_context *context, uint64_t low, uint64_t high,
+                             uint64_t *bytes); /* for lsn_distance_register */
 
 void replication_lag_put_sender(const struct sql_session *session, struct buf *out); /* answers ASK_SENDERS */
 extern const struct function_column sender_columns[];
-bool replication_lag_senders(struct call *call, const struct value *arguments, struct set_state *state, struct value *row);
+bool replication_lag_senders(struct call *call, const struct value *arguments, struct set_state *state,
+                             struct value *row);
 
 #endif

@@ -323,7 +323,8 @@ static void log_plan(struct sql_session *session, struct bytes text, bool is_hid
 }
 
 /* In PostgreSQL's form, which programs parse. */
-static void send_plan(struct sql_txn *txn, struct plan_log_settings settings, struct bytes text, double took_ms, struct bytes plan)
+static void send_plan(struct sql_txn *txn, struct plan_log_settings settings, struct bytes text, double took_ms,
+                      struct bytes plan)
 {
     struct sql_error notice;
     struct buf message = {};

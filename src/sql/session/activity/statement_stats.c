@@ -58,7 +58,8 @@ void statement_stats_begin(struct sql_session *session, struct statement *statem
     uint64_t key = session->last_stats_key = hash64(bytes_str(user), statement->query_id + database);
     struct counted_kind *kind = request_kinds_use(&stats->kinds, key);
     if (kind == NULL) {
-        kind = request_kinds_add(&stats->kinds, key, user, utf8_clip(normalized(stats, statement_text(statement)), SHOWN_BYTES_MAX));
+        kind = request_kinds_add(&stats->kinds, key, user,
+                                 utf8_clip(normalized(stats, statement_text(statement)), SHOWN_BYTES_MAX));
         kind->query_id = statement->query_id;
         kind->protocol = PROTOCOL_POSTGRESQL;
         kind->database = database;
@@ -107,13 +108,17 @@ void sql_session_describe_last(const struct sql_session *session, struct buf *ou
 }
 
 enum { COLUMN_USER = 1, COLUMN_FIRST_WORK = 11 };
-#define STATEMENT_COLUMNS \
+#define STATEMENT_COLUMNS                                                                                           \
     {"dbid", TYPE_OID}, {"usename", TYPE_NAME}, {"queryid", TYPE_INT8}, {"query", TYPE_TEXT}, {"calls", TYPE_INT8}, \
-    {"rows", TYPE_INT8}, {"total_ns", TYPE_INT8}, {"min_ns", TYPE_INT8}, {"max_ns", TYPE_INT8}, \
-    {"squares_ms", TYPE_FLOAT8}, {"protocol", TYPE_TEXT}
+        {"rows", TYPE_INT8}, {"total_ns", TYPE_INT8}, {"min_ns", TYPE_INT8}, {"max_ns", TYPE_INT8},                 \
+        {"squares_ms", TYPE_FLOAT8},                                                                                \
+    {                                                                                                               \
+        "protocol", TYPE_TEXT                                                                                       \
+    }
 const struct function_column statement_stats_columns[] = {STATEMENT_COLUMNS, {0}};
-const struct function_column statement_work_columns[] = {STATEMENT_COLUMNS, {"rows_read", TYPE_INT8}, {"blocks_hit", TYPE_INT8},
-    {"blocks_read", TYPE_INT8}, {"read_ns", TYPE_INT8}, {"spilled_bytes", TYPE_INT8}, {"unspilled_bytes", TYPE_INT8}, {0}};
+const struct function_column statement_work_columns[] = {
+    STATEMENT_COLUMNS,      {"rows_read", TYPE_INT8},     {"blocks_hit", TYPE_INT8},      {"blocks_read", TYPE_INT8},
+    {"read_ns", TYPE_INT8}, {"spilled_bytes", TYPE_INT8}, {"unspilled_bytes", TYPE_INT8}, {0}};
 static_assert(ARRAY_COUNT(statement_work_columns) == COLUMN_FIRST_WORK + WORK_COUNTS + 1);
 const struct function_column statement_info_columns[] = {{"evictions", TYPE_INT8}, {"reset_at", TYPE_TIMESTAMPTZ}, {0}};
 
@@ -158,7 +163,8 @@ void statement_stats_respond(struct sql_engine *engine, struct bytes question, s
     }
     if (in.failed) return;
     for (size_t i = 0; i < ARRAY_COUNT(tables); i++) {
-        if (asked == ASK_STATEMENTS || asked == ASK_STATEMENT_WORK) put_kinds(tables[i], asked == ASK_STATEMENT_WORK, answer);
+        if (asked == ASK_STATEMENTS || asked == ASK_STATEMENT_WORK)
+            put_kinds(tables[i], asked == ASK_STATEMENT_WORK, answer);
         if (asked == ASK_TO_RESET_STATEMENTS || asked == ASK_TO_RESET_SOME) request_kinds_reset(tables[i], filter);
         if (asked == ASK_TO_RESET_STATEMENTS) tables[i]->evictions = 0;
     }
@@ -169,7 +175,10 @@ void statement_stats_respond(struct sql_engine *engine, struct bytes question, s
     answer_put_number_if(answer, stats->reset_us != 0, stats->reset_us);
 }
 
-static bool shards_tell_work(struct sql_txn *txn) { return gate_has_feature(data_gate(data_of(txn->data)), FEATURE_ADVICE); }
+static bool shards_tell_work(struct sql_txn *txn)
+{
+    return gate_has_feature(data_gate(data_of(txn->data)), FEATURE_ADVICE);
+}
 
 /* Other users' statements are for administrators alone. */
 bool statement_stats_rows(struct call *call, const struct value *arguments, struct set_state *state, struct value *row)
@@ -179,7 +188,8 @@ bool statement_stats_rows(struct call *call, const struct value *arguments, stru
     bool wants_work = call->function->columns == statement_work_columns;
     if (state->data == NULL) {
         state->position = wants_work && shards_tell_work(txn) ? WORK_COUNTS : 0;
-        if (!answers_ask_and_keep(call, state, state->position != 0 ? ASK_STATEMENT_WORK : ASK_STATEMENTS)) return false;
+        if (!answers_ask_and_keep(call, state, state->position != 0 ? ASK_STATEMENT_WORK : ASK_STATEMENTS))
+            return false;
     }
     for (size_t i = 0; wants_work && i < WORK_COUNTS; i++) row[COLUMN_FIRST_WORK + i] = value_null();
     for (struct reader *in = state->data; reader_left(in) != 0 && !in->failed;) {
@@ -207,8 +217,10 @@ bool statement_stats_reset(struct call *call, const struct value *arguments, str
     bool resets_all = chosen[USER] == 0 && chosen[DATABASE] == 0 && chosen[QUERY] == 0;
     *out = value_string("");
     if (!privileges_check_cluster(txn, MAY_ADMINISTER, err)) return false;
-    if (!resets_all && !sql_txn_ok(txn, gate_require_version(data_gate(data_of(txn->data)), FEATURE_ADVICE,
-                                         "a selective reset of pg_stat_statements", &txn->data_error), err))
+    if (!resets_all && !sql_txn_ok(txn,
+                                   gate_require_version(data_gate(data_of(txn->data)), FEATURE_ADVICE,
+                                                        "a selective reset of pg_stat_statements", &txn->data_error),
+                                   err))
         return false;
     const char *user = chosen[USER] != 0 ? system_role_name(call->context, (uint32_t)chosen[USER]) : "";
     if (user == NULL) return true; /* it has no statements */

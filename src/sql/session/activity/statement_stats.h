@@ -16,7 +16,7 @@ struct statement;
 
 struct statement_stats {
     struct request_kinds kinds;
-    struct buf text; /* scratch */
+    struct buf text;  /* scratch */
     int64_t reset_us; /* when all figures were last reset; 0: never */
 };
 

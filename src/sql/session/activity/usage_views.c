@@ -109,7 +109,8 @@ void usage_forget_gathered(struct sql_session *session)
 }
 
 /* Gives the cluster's counts for an oid; NULL if nothing was counted. */
-static bool find_counts(struct sql_txn *txn, enum usage_request request, uint32_t oid, const uint64_t **out, struct sql_error *err)
+static bool find_counts(struct sql_txn *txn, enum usage_request request, uint32_t oid, const uint64_t **out,
+                        struct sql_error *err)
 {
     struct sql_session *session = session_of_txn(txn);
     if (session->transaction.usage == NULL) session->transaction.usage = mem_zalloc(sizeof(struct gathered_usage));

@@ -18,7 +18,8 @@ struct capacity_limit {
 };
 
 /* Gives at least one, the tightest first. Their texts lie in the arena. */
-size_t capacity_limits(const struct load_picture *load, struct arena *arena, struct capacity_limit out[CAPACITY_LIMITS_MAX]);
+size_t capacity_limits(const struct load_picture *load, struct arena *arena,
+                       struct capacity_limit out[CAPACITY_LIMITS_MAX]);
 
 extern const struct function_column capacity_columns[];
 bool capacity_rows(struct call *call, const struct value *arguments, struct set_state *state, struct value *row);

@@ -41,7 +41,8 @@ static void test_examples(void **state)
         struct capacity_limit limits[CAPACITY_LIMITS_MAX];
         struct arena arena = {};
         const char *found = "";
-        size_t count = capacity_limits(&(struct load_picture){nodes, &partition, &key, ARRAY_COUNT(nodes), 1, 1}, &arena, limits);
+        size_t count = capacity_limits(&(struct load_picture){nodes, &partition, &key, ARRAY_COUNT(nodes), 1, 1},
+                                       &arena, limits);
         for (size_t i = 0; i < count; i++)
             found = arena_printf(&arena, "%s%s%s;", found, limits[i].limited_by, limits[i].more_nodes_help ? "+" : "");
         assert_string_equal(found, e->wanted);

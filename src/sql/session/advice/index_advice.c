@@ -26,8 +26,9 @@ enum { TYPED_PARAMETERS_MAX = 128, GUESSES_MAX = 8 };
 #define FIRST_TRIAL_OID (UINT32_MAX - ADVISED_MAX - 1)
 
 const struct function_column index_advice_columns[] = {
-    {"action", TYPE_TEXT}, {"table_name", TYPE_TEXT}, {"statement", TYPE_TEXT}, {"reason", TYPE_TEXT}, {"saved_ms", TYPE_FLOAT8},
-    {"saved_share", TYPE_FLOAT8}, {"calls", TYPE_INT8}, {"queryids", TYPE_INT8_ARRAY}, {0}};
+    {"action", TYPE_TEXT}, {"table_name", TYPE_TEXT},     {"statement", TYPE_TEXT},
+    {"reason", TYPE_TEXT}, {"saved_ms", TYPE_FLOAT8},     {"saved_share", TYPE_FLOAT8},
+    {"calls", TYPE_INT8},  {"queryids", TYPE_INT8_ARRAY}, {0}};
 static_assert(ARRAY_COUNT(index_advice_columns) == ADVICE_COLUMNS + 1);
 
 static const char *quoted(struct advising *advising, const char *name)
@@ -45,8 +46,8 @@ const char *advice_full_name(struct advising *advising, const struct relation *t
     return arena_printf(advising->context.arena, "%s.%s", quoted(advising, schema), quoted(advising, name));
 }
 
-struct value *advice_add_row(struct advising *advising, const char *action, const struct relation *table, const char *statement,
-                             const char *reason)
+struct value *advice_add_row(struct advising *advising, const char *action, const struct relation *table,
+                             const char *statement, const char *reason)
 {
     struct value *row = (struct value *)buf_extend(&advising->rows, ADVICE_COLUMNS * sizeof *row);
     for (size_t i = 0; i < ADVICE_COLUMNS; i++) row[i] = value_null();
@@ -66,7 +67,8 @@ static void wishes_deinit(struct index_wishes *wishes)
 }
 
 /* If it can't be planned, *out_cost is negative, and the context's error says why. Fails only if the running statement must. */
-static bool plan(struct advising *advising, const struct advised_statement *statement, struct index_wishes *wishes, double *out_cost)
+static bool plan(struct advising *advising, const struct advised_statement *statement, struct index_wishes *wishes,
+                 double *out_cost)
 {
     struct sql_txn *txn = advising->context.txn;
     struct query *query = NULL;
@@ -76,7 +78,8 @@ static bool plan(struct advising *advising, const struct advised_statement *stat
     txn->wishes = NULL;
     *out_cost = ok ? query_cost(query) : -1;
     if (ok) query_unref(query);
-    return ok || sql_error_is_of_values(advising->context.error);
+    const char *state = advising->context.error->sqlstate;
+    return ok || !(txn->run->stale || strncmp(state, "57", 2) == 0 || strncmp(state, "53", 2) == 0);
 }
 
 /* A number had a type of its own, which its parameter lacks, as in `$1 + $2`. So if the error is about a type, the first parameter
@@ -89,8 +92,9 @@ static bool guess_type(const struct sql_error *error, struct bytes text, uint32_
     for (size_t i = 0; i < ARRAY_COUNT(states); i++) is_of_type |= strcmp(error->sqlstate, states[i]) == 0;
     for (size_t at = 0; is_of_type && sql_next_token(text, &at, &token);) {
         uint64_t number;
-        if (token.kind != SQL_PARAMETER || at < (size_t)error->position || !bytes_to_u64(bytes_of(token.text.p + 1, token.text.n - 1), &number) ||
-            number == 0 || number > TYPED_PARAMETERS_MAX || types[number - 1] != TYPE_NONE)
+        if (token.kind != SQL_PARAMETER || at < (size_t)error->position ||
+            !bytes_to_u64(bytes_of(token.text.p + 1, token.text.n - 1), &number) || number == 0 ||
+            number > TYPED_PARAMETERS_MAX || types[number - 1] != TYPE_NONE)
             continue;
         types[number - 1] = TYPE_INT4;
         *count = MAX(*count, (size_t)number);
@@ -132,7 +136,8 @@ static bool plan_first(struct advising *advising, struct advised_statement *stat
     for (int guesses = 0; statement->node != NULL; guesses++) {
         if (!plan(advising, statement, &statement->wishes, &statement->first_cost)) return false;
         if (statement->first_cost >= 0) break;
-        if (guesses == GUESSES_MAX || !guess_type(advising->context.error, text, types, &statement->options.parameter_count))
+        if (guesses == GUESSES_MAX ||
+            !guess_type(advising->context.error, text, types, &statement->options.parameter_count))
             statement->node = NULL;
     }
     statement->cost = statement->first_cost;
@@ -152,7 +157,8 @@ static bool plan_workload(struct advising *advising, struct workload workload)
     }
     if (left_out != 0)
         sql_txn_notice(advising->context.txn, "NOTICE", "00000",
-                       "the advice leaves out %zu of %zu kinds of statement, which could not be planned again", left_out, tried);
+                       "the advice leaves out %zu of %zu kinds of statement, which could not be planned again",
+                       left_out, tried);
     return true;
 }
 
@@ -170,20 +176,29 @@ static const char *key_text(struct advising *advising, const struct relation *ta
 }
 
 /* Returns a reference to a view that differs from `view` by the index. */
-static struct schema_view *view_with_index(struct advising *advising, const struct schema_view *view, const struct index_wish *wish,
-                                           uint32_t oid)
+static struct schema_view *view_with_index(struct advising *advising, const struct schema_view *view,
+                                           const struct index_wish *wish, uint32_t oid)
 {
     const struct relation *table = schema_view_object(view, wish->table_oid);
     struct relation *copy = object_copy(table);
     struct index *index = OBJECT_APPEND(copy, copy->indexes, copy->index_count);
-    *index = (struct index){oid, oid, "", .valid = true, .key_count = wish->key_count, .inverted = wish->is_inverted,
-                            .method = wish->is_inverted ? INDEX_GIN : INDEX_BTREE, .uses_recipes = true,
+    *index = (struct index){oid,
+                            oid,
+                            "",
+                            .valid = true,
+                            .key_count = wish->key_count,
+                            .inverted = wish->is_inverted,
+                            .method = wish->is_inverted ? INDEX_GIN : INDEX_BTREE,
+                            .uses_recipes = true,
                             .edition = (uint8_t)advising->context.edition};
     index->keys = ARENA_ARRAY(object_arena(copy), struct index_key, wish->key_count);
     for (size_t k = 0; k < wish->key_count; k++) {
         struct wished_key key = wish->keys[k];
-        index->keys[k] = (struct index_key){key.column, NULL, table->columns[key.column].type, key.descending, key.nulls_first};
-        if (key.is_lowered) index->keys[k] = (struct index_key){-1, object_text(copy, key_text(advising, table, key)), TYPE_TEXT, key.descending, key.nulls_first};
+        index->keys[k] = (struct index_key){key.column, NULL, table->columns[key.column].type, key.descending,
+                                            key.nulls_first};
+        if (key.is_lowered)
+            index->keys[k] = (struct index_key){-1, object_text(copy, key_text(advising, table, key)), TYPE_TEXT,
+                                                key.descending, key.nulls_first};
     }
     copy->version = table->version;
     struct schema_view *trial = schema_view_copy(view);
@@ -210,14 +225,16 @@ static bool try_index(struct advising *advising, struct candidate *candidate, ui
         bool ok = plan(advising, statement, &wishes, &cost), is_used = index_wishes_use(&wishes, oid);
         wishes_deinit(&wishes);
         if (!ok) return false;
-        if (cost < 0 || !is_used || statement->cost - cost < MAX(SAVED_COST_MIN, SAVED_SHARE_MIN * statement->cost)) continue;
+        if (cost < 0 || !is_used || statement->cost - cost < MAX(SAVED_COST_MIN, SAVED_SHARE_MIN * statement->cost))
+            continue;
         costs[i] = cost;
         candidate->saved_ms += saved_ms(statement, cost);
     }
     return true;
 }
 
-static const char *create_statement(struct advising *advising, const struct relation *table, const struct index_wish *index)
+static const char *create_statement(struct advising *advising, const struct relation *table,
+                                    const struct index_wish *index)
 {
     struct buf text = {};
     buf_printf(&text, "CREATE INDEX %sON %s %s(", relation_is_partitioned(table) ? "" : "CONCURRENTLY ",
@@ -225,7 +242,9 @@ static const char *create_statement(struct advising *advising, const struct rela
     for (size_t k = 0; k < index->key_count; k++) {
         struct wished_key key = index->keys[k];
         buf_printf(&text, "%s%s%s%s", k != 0 ? ", " : "", key_text(advising, table, key), key.descending ? " DESC" : "",
-                   key.nulls_first == key.descending ? "" : key.nulls_first ? " NULLS FIRST" : " NULLS LAST");
+                   key.nulls_first == key.descending ? ""
+                   : key.nulls_first                 ? " NULLS FIRST"
+                                                     : " NULLS LAST");
     }
     buf_put_u8(&text, ')');
     const char *statement = arena_string(advising->context.arena, buf_view(&text));
@@ -248,9 +267,12 @@ static bool advise(struct advising *advising, const struct candidate *candidate,
         calls += statement->ran->calls;
         total_ms += statement->ran->total_ms;
     }
-    const char *reason = arena_printf(advising->context.arena, "It would save about %.0f of the %.0f ms that %" PRIu64 " call%s of %zu kind%s of statement took.",
-                                      candidate->saved_ms, total_ms, calls, calls == 1 ? "" : "s", count, count == 1 ? "" : "s");
-    struct value *row = advice_add_row(advising, "create", table, create_statement(advising, table, &candidate->index), reason);
+    const char *reason = arena_printf(
+        advising->context.arena,
+        "It would save about %.0f of the %.0f ms that %" PRIu64 " call%s of %zu kind%s of statement took.",
+        candidate->saved_ms, total_ms, calls, calls == 1 ? "" : "s", count, count == 1 ? "" : "s");
+    struct value *row = advice_add_row(advising, "create", table, create_statement(advising, table, &candidate->index),
+                                       reason);
     row[ADVICE_SAVED_MS] = value_float(candidate->saved_ms);
     row[ADVICE_SAVED_SHARE] = value_float(candidate->saved_ms / total_ms);
     row[ADVICE_CALLS] = value_int((int64_t)calls);
@@ -271,19 +293,25 @@ static bool can_be_created(struct advising *advising, const struct index_wish *i
 static size_t list_candidates(struct advising *advising, struct candidate out[CANDIDATES_MAX])
 {
     size_t count = 0;
-    for (const struct advised_statement *s = advising->statements; s < advising->statements + advising->statement_count; s++) {
-        for (size_t w = 0; s->node != NULL && s->cost >= SAVED_COST_MIN && w < BUF_COUNT(s->wishes.wished, struct index_wish); w++) {
+    for (const struct advised_statement *s = advising->statements; s < advising->statements + advising->statement_count;
+         s++) {
+        for (size_t w = 0;
+             s->node != NULL && s->cost >= SAVED_COST_MIN && w < BUF_COUNT(s->wishes.wished, struct index_wish); w++) {
             const struct index_wish *index = &BUF_ITEMS(s->wishes.wished, struct index_wish)[w];
             size_t at = 0;
             while (at < count && !index_wish_equal(&out[at].index, index)) at++;
-            if (at == count && count < CANDIDATES_MAX && can_be_created(advising, index)) out[count++] = (struct candidate){*index};
+            if (at == count && count < CANDIDATES_MAX && can_be_created(advising, index))
+                out[count++] = (struct candidate){*index};
         }
     }
     return count;
 }
 
 /* A further key must add a hundredth to the saving. */
-static double merit(const struct candidate *candidate) { return candidate->saved_ms * (1 - 0.01 * (double)candidate->index.key_count); }
+static double merit(const struct candidate *candidate)
+{
+    return candidate->saved_ms * (1 - 0.01 * (double)candidate->index.key_count);
+}
 
 /* An index saves less, and never more, once others exist. So only the best one so far is tried again, until one stays the best. */
 static bool advise_creations(struct advising *advising)
@@ -323,7 +351,9 @@ static void put_wider_path(struct sql_txn *txn, struct buf *out)
     size_t count = 0;
     buf_put(out, "search_path", sizeof "search_path");
     buf_put_text(out, *txn->settings->search_path != 0 ? txn->settings->search_path : "public");
-    for (uint32_t after = 0; count < SEARCHED_SCHEMAS_MAX && (space = schema_next_linked(&txn->names, link_of_id(LINK_NAMESPACE, 0), &after)) != NULL;) {
+    for (uint32_t after = 0;
+         count < SEARCHED_SCHEMAS_MAX &&
+         (space = schema_next_linked(&txn->names, link_of_id(LINK_NAMESPACE, 0), &after)) != NULL;) {
         if (space->kind != OBJECT_NAMESPACE || space->temporary) continue;
         buf_put_text(out, ", ");
         sql_quote_identifier(bytes_str(space->name), out);
@@ -338,8 +368,8 @@ static bool compute_advice(struct advising *advising)
     struct sql_error *err = advising->context.error;
     struct workload workload;
     struct buf path = {};
-    if (!privileges_check_database(txn, MAY_ADMINISTER, err) || !workload_gather(txn, advising->context.arena, &workload, err) ||
-        !catalog_refresh(txn, err))
+    if (!privileges_check_database(txn, MAY_ADMINISTER, err) ||
+        !workload_gather(txn, advising->context.arena, &workload, err) || !catalog_refresh(txn, err))
         return false;
     struct schema_view *view = schema_view_ref(txn->names.view);
     struct schema_view *pinned = txn->catalog.pinned != NULL ? schema_view_ref(txn->catalog.pinned) : NULL;

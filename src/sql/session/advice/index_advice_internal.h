@@ -11,7 +11,7 @@
 
 struct advised_statement {
     const struct workload_statement *ran;
-    const PgQuery__Node *node; /* NULL: it is not planned, so nothing is known of what it reads */
+    const PgQuery__Node *node;    /* NULL: it is not planned, so nothing is known of what it reads */
     struct query_options options; /* with the types that have been guessed for its parameters */
     struct index_wishes wishes;
     double first_cost, cost; /* as it is, and with the indexes that have been advised so far */
@@ -24,13 +24,23 @@ struct advising {
     struct buf rows; /* of struct value, ADVICE_COLUMNS for each row */
 };
 
-enum { ADVICE_ACTION, ADVICE_TABLE, ADVICE_STATEMENT, ADVICE_REASON, ADVICE_SAVED_MS, ADVICE_SAVED_SHARE, ADVICE_CALLS, ADVICE_IDS,
-       ADVICE_COLUMNS };
+enum {
+    ADVICE_ACTION,
+    ADVICE_TABLE,
+    ADVICE_STATEMENT,
+    ADVICE_REASON,
+    ADVICE_SAVED_MS,
+    ADVICE_SAVED_SHARE,
+    ADVICE_CALLS,
+    ADVICE_IDS,
+    ADVICE_COLUMNS
+};
 
 /* index_advice.c. The row is valid until the next is added; its other columns are NULL. */
-struct value *advice_add_row(struct advising *advising, const char *action, const struct relation *table, const char *statement,
-                             const char *reason);
-const char *advice_full_name(struct advising *advising, const struct relation *table, const char *name); /* in the table's schema */
+struct value *advice_add_row(struct advising *advising, const char *action, const struct relation *table,
+                             const char *statement, const char *reason);
+const char *advice_full_name(struct advising *advising, const struct relation *table,
+                             const char *name); /* in the table's schema */
 
 bool advise_drops(struct advising *advising); /* unused_indexes.c */
 

@@ -42,7 +42,8 @@ static void put_place(void *ctx, const struct reported_load *load)
         answering->other_load += load->key_hash == 0 ? load->load_per_s : 0;
         return;
     }
-    const uint64_t numbers[] = {load->rows, load->partition, load->reads_per_s, load->writes_per_s, load->load_per_s, load->busy_permille, load->split};
+    const uint64_t numbers[] = {load->rows,       load->partition,     load->reads_per_s, load->writes_per_s,
+                                load->load_per_s, load->busy_permille, load->split};
     for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) buf_put_varint(&answering->places, numbers[i]);
     buf_put_u64(&answering->places, load->key_hash);
     buf_put_lp(&answering->places, load->key);
@@ -55,7 +56,8 @@ void load_respond(struct sql_engine *engine, struct buf *answer)
     const struct account_host *host = accounts_host(answering.data);
     if (host->report_load == NULL) return; /* a test's engine has no node */
     host->report_load(host->ctx, &(struct load_visitor){note_shard, put_place, &answering});
-    const uint64_t head[] = {engine_node_id(engine), answering.busy_permille, answering.other_load, answering.place_count};
+    const uint64_t head[] = {engine_node_id(engine), answering.busy_permille, answering.other_load,
+                             answering.place_count};
     for (size_t i = 0; i < ARRAY_COUNT(head); i++) buf_put_varint(answer, head[i]);
     buf_put_bytes(answer, buf_view(&answering.places));
     buf_deinit(&answering.places);
@@ -132,15 +134,20 @@ static int busiest_first(const void *left, const void *right)
     return (a->is.load_per_s < b->is.load_per_s) - (a->is.load_per_s > b->is.load_per_s);
 }
 
-static const char *text_or_null(struct arena *arena, struct value value) { return value.null ? NULL : arena_string(arena, value_view(value)); }
+static const char *text_or_null(struct arena *arena, struct value value)
+{
+    return value.null ? NULL : arena_string(arena, value_view(value));
+}
 
 static bool describe_place(struct sql_context *context, struct place_load *place)
 {
     struct data_session *session = context->txn->data;
-    const struct catalog_table *table = catalog_table_of_rows(gate_catalog(data_gate(data_of(session))), place->is.rows);
+    const struct catalog_table *table = catalog_table_of_rows(gate_catalog(data_gate(data_of(session))),
+                                                              place->is.rows);
     struct value shown[2];
     if (table == NULL) return true;
-    bool is_hidden = access_keys_hold_values(table) && !access_sees_values(data_access(data_of(session)), data_principal(session));
+    bool is_hidden = access_keys_hold_values(table) &&
+                     !access_sees_values(data_access(data_of(session)), data_principal(session));
     place->table_name = arena_strdup(context->arena, table->is.name);
     if (!definition_is_internal(&table->is)) {
         shown[0] = value_string(arena_printf(context->arena, "table %s", place->table_name));
@@ -174,38 +181,56 @@ bool load_gather(struct sql_context *context, struct load_picture *out)
     struct sql_error ignored;
     uint64_t total = 0;
     *out = (struct load_picture){};
-    enum status st = gate_require_version(data_gate(data_of(txn->data)), FEATURE_ADVICE, "the load in SQL", &txn->data_error);
-    bool ok = (privileges_check_cluster(txn, MAY_ADMINISTER, &ignored) || privileges_check_cluster(txn, MAY_MONITOR, context->error)) &&
+    enum status st = gate_require_version(data_gate(data_of(txn->data)), FEATURE_ADVICE, "the load in SQL",
+                                          &txn->data_error);
+    bool ok = (privileges_check_cluster(txn, MAY_ADMINISTER, &ignored) ||
+               privileges_check_cluster(txn, MAY_MONITOR, context->error)) &&
               sql_txn_ok(txn, st, context->error) && answers_ask(txn, ASK_LOAD, 0, &answers, context->error) &&
               arena_check(context->arena, 16 * answers.n, context->error);
-    for (struct reader in = reader_of(buf_view(&answers)); ok && reader_left(&in) != 0 && !in.failed;) take_shard(&in, out, context->arena);
+    for (struct reader in = reader_of(buf_view(&answers)); ok && reader_left(&in) != 0 && !in.failed;)
+        take_shard(&in, out, context->arena);
     buf_deinit(&answers);
     for (size_t i = 0; i < out->node_count; i++) total += out->nodes[i].own_load;
-    return ok && finish_places(context, out->partitions, &out->partition_count, total) && finish_places(context, out->keys, &out->key_count, total);
+    return ok && finish_places(context, out->partitions, &out->partition_count, total) &&
+           finish_places(context, out->keys, &out->key_count, total);
 }
 
 /* ---- the functions ---- */
 
-const struct function_column node_load_columns[] = {{"node", TYPE_INT8}, {"shards", TYPE_INT4}, {"busy", TYPE_FLOAT8},
-    {"busiest", TYPE_FLOAT8}, {"reads_per_s", TYPE_INT8}, {"writes_per_s", TYPE_INT8}, {0}};
-const struct function_column hot_partition_columns[] = {{"node", TYPE_INT8}, {"partition", TYPE_INT8}, {"table_name", TYPE_TEXT},
-    {"object", TYPE_TEXT}, {"reads_per_s", TYPE_INT8}, {"writes_per_s", TYPE_INT8}, {"share", TYPE_FLOAT8}, {"busy", TYPE_FLOAT8},
-    {"split", TYPE_TEXT}, {0}};
-const struct function_column hot_key_columns[] = {{"node", TYPE_INT8}, {"partition", TYPE_INT8}, {"table_name", TYPE_TEXT},
-    {"object", TYPE_TEXT}, {"key", TYPE_TEXT}, {"reads_per_s", TYPE_INT8}, {"writes_per_s", TYPE_INT8}, {"share", TYPE_FLOAT8}, {0}};
+const struct function_column node_load_columns[] = {{"node", TYPE_INT8},
+                                                    {"shards", TYPE_INT4},
+                                                    {"busy", TYPE_FLOAT8},
+                                                    {"busiest", TYPE_FLOAT8},
+                                                    {"reads_per_s", TYPE_INT8},
+                                                    {"writes_per_s", TYPE_INT8},
+                                                    {0}};
+const struct function_column hot_partition_columns[] = {{"node", TYPE_INT8},        {"partition", TYPE_INT8},
+                                                        {"table_name", TYPE_TEXT},  {"object", TYPE_TEXT},
+                                                        {"reads_per_s", TYPE_INT8}, {"writes_per_s", TYPE_INT8},
+                                                        {"share", TYPE_FLOAT8},     {"busy", TYPE_FLOAT8},
+                                                        {"split", TYPE_TEXT},       {0}};
+const struct function_column hot_key_columns[] = {
+    {"node", TYPE_INT8},         {"partition", TYPE_INT8}, {"table_name", TYPE_TEXT},
+    {"object", TYPE_TEXT},       {"key", TYPE_TEXT},       {"reads_per_s", TYPE_INT8},
+    {"writes_per_s", TYPE_INT8}, {"share", TYPE_FLOAT8},   {0}};
 
 static struct value text_value(const char *text) { return text != NULL ? value_string(text) : value_null(); }
 
 static void set_node(const struct node_load *node, struct value *row)
 {
-    const struct value values[] = {value_int((int64_t)node->node_id), value_int(node->shards), value_float(node->busy),
-                                   value_float(node->busiest), value_int((int64_t)node->reads_per_s), value_int((int64_t)node->writes_per_s)};
+    const struct value values[] = {value_int((int64_t)node->node_id),
+                                   value_int(node->shards),
+                                   value_float(node->busy),
+                                   value_float(node->busiest),
+                                   value_int((int64_t)node->reads_per_s),
+                                   value_int((int64_t)node->writes_per_s)};
     memcpy(row, values, sizeof values);
 }
 
 static void set_place(const struct place_load *place, struct value *row)
 {
-    static const char *const splits[] = {[SPLIT_HELPS] = "helps", [SPLIT_ONE_KEY] = "one key", [SPLIT_RISING_KEYS] = "rising keys"};
+    static const char *const splits[] = {
+        [SPLIT_HELPS] = "helps", [SPLIT_ONE_KEY] = "one key", [SPLIT_RISING_KEYS] = "rising keys"};
     *row++ = value_int((int64_t)place->node_id);
     *row++ = value_int((int64_t)place->is.partition);
     *row++ = text_value(place->table_name);
@@ -224,11 +249,13 @@ bool load_rows(struct call *call, const struct value *arguments, struct set_stat
     const struct function_column *columns = call->function->columns;
     struct sql_context context = *call->context;
     context.arena = call->state_arena;
-    if (state->data == NULL && !load_gather(&context, state->data = ARENA_NEW(context.arena, struct load_picture))) return false;
+    if (state->data == NULL && !load_gather(&context, state->data = ARENA_NEW(context.arena, struct load_picture)))
+        return false;
     const struct load_picture *picture = state->data;
     size_t at = (size_t)state->position++;
     if (columns == node_load_columns && at < picture->node_count) set_node(&picture->nodes[at], row);
-    else if (columns == hot_partition_columns && at < picture->partition_count) set_place(&picture->partitions[at], row);
+    else if (columns == hot_partition_columns && at < picture->partition_count)
+        set_place(&picture->partitions[at], row);
     else if (columns == hot_key_columns && at < picture->key_count) set_place(&picture->keys[at], row);
     else return end_of_set(state);
     return true;

@@ -14,22 +14,22 @@ struct sql_engine;
 struct node_load {
     uint64_t node_id;
     unsigned shards;
-    double busy, busiest;                  /* the mean and the greatest of its shards, from 0 to 1 */
-    uint64_t reads_per_s, writes_per_s;    /* the project's */
-    uint64_t own_load, other_load;         /* a second: of the project, and of all others */
+    double busy, busiest;               /* the mean and the greatest of its shards, from 0 to 1 */
+    uint64_t reads_per_s, writes_per_s; /* the project's */
+    uint64_t own_load, other_load;      /* a second: of the project, and of all others */
 };
 
 /* A partition or a key, as one node serves it. */
 struct place_load {
     uint64_t node_id;
     struct reported_load is;
-    double share;      /* of the project's load */
-    double shard_busy; /* of the shard that serves it */
+    double share;                          /* of the project's load */
+    double shard_busy;                     /* of the shard that serves it */
     const char *table_name, *object, *key; /* the last two are for people, and NULL if they are not known */
 };
 
 struct load_picture {
-    struct node_load *nodes;            /* by id */
+    struct node_load *nodes;              /* by id */
     struct place_load *partitions, *keys; /* the busiest first */
     size_t node_count, partition_count, key_count;
 };
@@ -38,6 +38,7 @@ bool load_gather(struct sql_context *context, struct load_picture *out); /* in t
 void load_respond(struct sql_engine *engine, struct buf *answer);        /* to ASK_LOAD */
 
 extern const struct function_column node_load_columns[], hot_partition_columns[], hot_key_columns[];
-bool load_rows(struct call *call, const struct value *arguments, struct set_state *state, struct value *row); /* with any of those */
+bool load_rows(struct call *call, const struct value *arguments, struct set_state *state,
+               struct value *row); /* with any of those */
 
 #endif

@@ -20,10 +20,11 @@
 enum { OID_NAMESPACE_QUERY_SETTINGS = 13912, QUERIES_MAX = 1000, LINE_BYTES_MAX = 1000 };
 
 /* They choose how a result is computed. Those of vector searches also choose how exact it is. */
-static const char *const storable[] = {
-    "cairn.avoid_indexes", "cairn.cache_tables", "cairn.distribute", "cairn.distributed_joins", "cairn.rewrites",
-    "cairn.statement_memory", "enable_hashjoin", "enable_indexscan", "enable_nestloop", "enable_seqscan", "hnsw.ef_search",
-    "hnsw.iterative_scan", "ivfflat.iterative_scan", "ivfflat.probes"};
+static const char *const storable[] = {"cairn.avoid_indexes",     "cairn.cache_tables", "cairn.distribute",
+                                       "cairn.distributed_joins", "cairn.rewrites",     "cairn.statement_memory",
+                                       "enable_hashjoin",         "enable_indexscan",   "enable_nestloop",
+                                       "enable_seqscan",          "hnsw.ef_search",     "hnsw.iterative_scan",
+                                       "ivfflat.iterative_scan",  "ivfflat.probes"};
 
 struct id_name {
     char text[24];
@@ -39,7 +40,9 @@ static struct id_name name_of(int64_t query_id)
 static const struct relation *next_stored(struct schema_view *view, uint32_t *after_oid)
 {
     const struct relation *object;
-    do object = schema_next_linked(&(struct sql_names){.view = view}, link_of_id(LINK_NAMESPACE, OID_NAMESPACE_QUERY_SETTINGS), after_oid);
+    do
+        object = schema_next_linked(&(struct sql_names){.view = view},
+                                    link_of_id(LINK_NAMESPACE, OID_NAMESPACE_QUERY_SETTINGS), after_oid);
     while (object != NULL && object->kind != OBJECT_QUERY_SETTINGS);
     return object;
 }
@@ -71,12 +74,14 @@ static struct bytes planned_part(struct bytes text)
     return bytes_of(text.p + at, text.n - at);
 }
 
-struct query_settings_scope query_settings_enter(struct sql_session *session, struct schema_view *view, struct statement *statement)
+struct query_settings_scope query_settings_enter(struct sql_session *session, struct schema_view *view,
+                                                 struct statement *statement)
 {
     struct query_settings_scope scope = {};
     if (view == NULL || statement->node == NULL || next_stored(view, &(uint32_t){0}) == NULL) return scope;
     struct bytes text = statement_text(statement), part = planned_part(text);
-    uint64_t id = part.n == text.n ? statement_query_id(session->engine, statement) : query_id_of_text(session->engine, part);
+    uint64_t id = part.n == text.n ? statement_query_id(session->engine, statement)
+                                   : query_id_of_text(session->engine, part);
     const struct relation *stored = schema_view_find(view, OID_NAMESPACE_QUERY_SETTINGS, name_of((int64_t)id).text);
     if (stored == NULL) return scope;
     for (const char *lines = stored->options; lines != NULL && *lines != 0;) {
@@ -112,7 +117,8 @@ static const char *storable_name(struct call *call, struct value given)
         if (definition != NULL && strcmp(definition->name, storable[i]) == 0) return storable[i];
         if (i != 0) all = arena_printf(call->context->arena, "%s, %s", all, storable[i]);
     }
-    if (definition == NULL) sql_error_set(call->context->error, "42704", "unrecognized configuration parameter \"%s\"", name);
+    if (definition == NULL)
+        sql_error_set(call->context->error, "42704", "unrecognized configuration parameter \"%s\"", name);
     else sql_error_set(call->context->error, "0A000", "parameter \"%s\" cannot be stored for a query", name);
     sql_error_detail(call->context->error, "These can: %s.", all);
     return NULL;
@@ -122,7 +128,8 @@ static bool has_index(struct sql_txn *txn, const char *name)
 {
     const struct relation *space, *table;
     for (uint32_t after = 0; (space = schema_next_linked(&txn->names, link_of_id(LINK_NAMESPACE, 0), &after)) != NULL;)
-        if (space->kind == OBJECT_NAMESPACE && schema_find_index(&txn->names, space->name, name, &table) != NULL) return true;
+        if (space->kind == OBJECT_NAMESPACE && schema_find_index(&txn->names, space->name, name, &table) != NULL)
+            return true;
     return false;
 }
 
@@ -161,7 +168,8 @@ static bool may_change(struct call *call, const struct value *arguments)
     struct sql_error *err = call->context->error;
     for (size_t i = 0; i < call->argument_count; i++)
         if (arguments[i].null) return sql_fail(err, "22004", "no argument of %s() may be NULL", call->function->name);
-    enum status st = gate_require_version(data_gate(data_of(txn->data)), FEATURE_QUERY_SETTINGS, "settings for a query", &txn->data_error);
+    enum status st = gate_require_version(data_gate(data_of(txn->data)), FEATURE_QUERY_SETTINGS, "settings for a query",
+                                          &txn->data_error);
     return privileges_check_database(txn, MAY_ADMINISTER, err) && sql_txn_ok(txn, st, err) &&
            sql_txn_check_writable(txn, arena_printf(call->context->arena, "%s()", call->function->name), err) &&
            catalog_refresh(txn, err);
@@ -179,12 +187,15 @@ static struct relation *new_object(struct sql_txn *txn, int64_t query_id, struct
         return NULL;
     }
     if (!workload_gather(txn, arena, &workload, err) || !catalog_new_oid(txn, &oid, err)) return NULL;
-    struct relation *object = object_new(OBJECT_QUERY_SETTINGS, oid, OID_NAMESPACE_QUERY_SETTINGS, name_of(query_id).text);
+    struct relation *object = object_new(OBJECT_QUERY_SETTINGS, oid, OID_NAMESPACE_QUERY_SETTINGS,
+                                         name_of(query_id).text);
     object->sql_resolved = true;
     for (size_t i = 0; i < workload.count; i++)
-        if (workload.statements[i].query_id == query_id) object->comment = object_text(object, workload.statements[i].text);
+        if (workload.statements[i].query_id == query_id)
+            object->comment = object_text(object, workload.statements[i].text);
     if (object->comment == NULL)
-        sql_txn_notice(txn, "WARNING", "01000", "no statement with the query id %" PRId64 " is known to have run in this database", query_id);
+        sql_txn_notice(txn, "WARNING", "01000",
+                       "no statement with the query id %" PRId64 " is known to have run in this database", query_id);
     return object;
 }
 
@@ -193,8 +204,10 @@ static bool change(struct call *call, int64_t query_id, const char *name, const 
 {
     struct sql_txn *txn = call->context->txn;
     struct sql_error *err = call->context->error;
-    const struct relation *old = schema_view_find(txn->names.view, OID_NAMESPACE_QUERY_SETTINGS, name_of(query_id).text);
-    if (old == NULL && value == NULL) return sql_fail(err, "42704", "the query id %" PRId64 " has no stored settings", query_id);
+    const struct relation *old = schema_view_find(txn->names.view, OID_NAMESPACE_QUERY_SETTINGS,
+                                                  name_of(query_id).text);
+    if (old == NULL && value == NULL)
+        return sql_fail(err, "42704", "the query id %" PRId64 " has no stored settings", query_id);
     if (old != NULL && !catalog_lock(txn, old, DATA_EXCLUSIVE, err)) return false;
     const char *kept = "";
     bool was_stored = false;
@@ -228,7 +241,8 @@ bool query_settings_reset(struct call *call, const struct value *arguments, stru
 {
     if (!may_change(call, arguments)) return false;
     const char *name = call->argument_count > 1 ? storable_name(call, arguments[1]) : NULL;
-    return (name != NULL || call->argument_count == 1) && change(call, arguments[0].i, name, NULL) && give(out, value_string(""));
+    return (name != NULL || call->argument_count == 1) && change(call, arguments[0].i, name, NULL) &&
+           give(out, value_string(""));
 }
 
 /* ---- listing them ---- */

@@ -21,7 +21,8 @@ struct query_settings_scope {
 };
 
 /* Puts the settings into effect that the view, which may be NULL, has for the statement. query_settings_leave must follow. */
-struct query_settings_scope query_settings_enter(struct sql_session *session, struct schema_view *view, struct statement *statement);
+struct query_settings_scope query_settings_enter(struct sql_session *session, struct schema_view *view,
+                                                 struct statement *statement);
 void query_settings_leave(struct sql_session *session, struct query_settings_scope *scope);
 uint64_t query_settings_hash(const struct sql_session *session); /* of those in effect; 0: none */
 

@@ -5,27 +5,38 @@
 #include <stdlib.h>
 
 #include "scalar/value/scalar.h"
+#include "sql/distribute/record_survey.h"
 #include "sql/parse/tokens.h"
 #include "sql/session/activity/answers.h"
 #include "sql/session/session_internal.h"
 
 /* ---- gathering ---- */
 
-struct gathering {
-    struct arena *arena;
-    struct workload *workload;
-    struct map places; /* by query id: the statement's position */
+enum origin { COUNTED, RECORDED, ORIGINS };
+
+struct sums {
+    const char *text;
+    uint64_t calls[ORIGINS], total_ns[ORIGINS];
 };
 
-static struct workload_statement *statement_with_id(struct gathering *gathering, int64_t query_id, struct bytes text)
+struct gathering {
+    struct arena *arena;
+    struct map by_query_id; /* struct sums */
+};
+
+static struct sums *add(struct gathering *gathering, uint64_t query_id, enum origin origin, uint64_t calls,
+                        uint64_t total_ns)
 {
-    struct workload *workload = gathering->workload;
-    size_t *place = map_get(&gathering->places, (uint64_t)query_id);
-    if (place != NULL) return &workload->statements[*place];
-    map_set(&gathering->places, (uint64_t)query_id, arena_copy(gathering->arena, &workload->count, sizeof workload->count));
-    workload->statements = arena_grow(gathering->arena, workload->statements, workload->count, sizeof *workload->statements);
-    workload->statements[workload->count] = (struct workload_statement){query_id, arena_string(gathering->arena, text)};
-    return &workload->statements[workload->count++];
+    struct sums *sums = map_get(&gathering->by_query_id, query_id);
+    if (sums == NULL) map_set(&gathering->by_query_id, query_id, sums = ARENA_NEW(gathering->arena, struct sums));
+    sums->calls[origin] += calls;
+    sums->total_ns[origin] += total_ns;
+    return sums;
+}
+
+static void set_text(struct gathering *gathering, struct sums *sums, struct bytes text)
+{
+    if (sums != NULL && sums->text == NULL) sums->text = arena_string(gathering->arena, text);
 }
 
 /* The columns are those of statement_stats_columns. */
@@ -38,27 +49,63 @@ static bool add_counted(struct sql_txn *txn, struct gathering *gathering, struct
         struct value row[COLUMNS];
         for (size_t i = 0; i < COLUMNS; i++) row[i] = answer_get(&in);
         if (in.failed || row[DATABASE].null || row[DATABASE].i != txn->database->oid) continue;
-        struct workload_statement *statement = statement_with_id(gathering, row[QUERY_ID].i, value_view(row[TEXT]));
-        statement->calls += (uint64_t)row[CALLS].i;
-        statement->total_ms += (double)row[TOTAL_NS].i / NS_PER_MS;
+        set_text(gathering,
+                 add(gathering, (uint64_t)row[QUERY_ID].i, COUNTED, (uint64_t)row[CALLS].i, (uint64_t)row[TOTAL_NS].i),
+                 value_view(row[TEXT]));
         ok = sql_txn_poll(txn, err);
     }
     buf_deinit(&rows);
     return ok;
 }
 
+/* A text may come before the runs that it belongs to. */
+static bool add_recorded(struct sql_txn *txn, struct gathering *gathering, struct sql_error *err)
+{
+    uint64_t now_ms = env_wall_ms(txn->engine->env);
+    struct record_question question = {RECORD_PART(RECORD_STATEMENT) | RECORD_PART(RECORD_TEXT),
+                                       {now_ms - MIN(now_ms, RECORD_KEPT_MS)},
+                                       .until_ms = UINT64_MAX,
+                                       .sight = SEES_PROJECT};
+    const struct record_answer *answers;
+    struct record_row row;
+    size_t count;
+    if (!record_survey(txn, &question, gathering->arena, &answers, &count, err)) return false;
+    for (size_t i = 0; i < 2 * count; i++) {
+        for (struct reader in = reader_of(answers[i / 2].rows); record_row_next(&in, &row);) {
+            if (i % 2 == 0 && row.part == RECORD_STATEMENT && row.database_oid == txn->database->oid)
+                add(gathering, row.query_id, RECORDED, record_figure(&row, FIGURE_COUNT),
+                    record_figure(&row, FIGURE_TOTAL_NS));
+            if (i % 2 == 1 && row.part == RECORD_TEXT)
+                set_text(gathering, map_get(&gathering->by_query_id, row.query_id), row.text);
+            if (!sql_txn_poll(txn, err)) return false;
+        }
+    }
+    return true;
+}
+
 static int most_time_first(const void *left, const void *right)
 {
     const struct workload_statement *a = left, *b = right;
-    return a->total_ms != b->total_ms ? (a->total_ms > b->total_ms ? -1 : 1) : (a->query_id > b->query_id) - (a->query_id < b->query_id);
+    return a->total_ms != b->total_ms ? (a->total_ms > b->total_ms ? -1 : 1)
+                                      : (a->query_id > b->query_id) - (a->query_id < b->query_id);
 }
 
+/* The record reaches further back, but lacks the newest runs, and may be off. Both count the others, so the greater one stands. */
 bool workload_gather(struct sql_txn *txn, struct arena *arena, struct workload *out, struct sql_error *err)
 {
-    struct gathering gathering = {arena, out};
-    *out = (struct workload){};
-    bool ok = add_counted(txn, &gathering, err);
-    map_deinit(&gathering.places);
+    struct gathering gathering = {arena};
+    bool ok = add_counted(txn, &gathering, err) && add_recorded(txn, &gathering, err);
+    uint64_t query_id;
+    void *found;
+    *out = (struct workload){ARENA_ARRAY(arena, struct workload_statement, gathering.by_query_id.count)};
+    for (size_t at = 0; map_each(&gathering.by_query_id, &at, &query_id, &found);) {
+        const struct sums *sums = found;
+        enum origin origin = sums->calls[RECORDED] > sums->calls[COUNTED] ? RECORDED : COUNTED;
+        if (sums->text != NULL)
+            out->statements[out->count++] = (struct workload_statement){
+                (int64_t)query_id, sums->text, sums->calls[origin], (double)sums->total_ns[origin] / NS_PER_MS};
+    }
+    map_deinit(&gathering.by_query_id);
     if (out->count != 0) qsort(out->statements, out->count, sizeof *out->statements, most_time_first);
     return ok;
 }
@@ -119,13 +166,15 @@ void workload_restore_syntax(struct bytes text, struct buf *out)
     struct sql_token token, parameter, last = {SQL_SYMBOL};
     for (size_t end = 0; sql_next_token(text, &r.at, &token); end = r.at, last = token) {
         if (token.text.p != text.p + end) buf_put_u8(out, ' ');
-        if (sql_token_among(token, "interval date time timestamp timestamptz uuid json jsonb") && take_parameter(&r, &parameter)) {
+        if (sql_token_among(token, "interval date time timestamp timestamptz uuid json jsonb") &&
+            take_parameter(&r, &parameter)) {
             put_parameter(&r, parameter.text);
             buf_put_text(out, "::");
         }
         if (token.kind == SQL_PARAMETER) put_parameter(&r, token.text);
         else buf_put_bytes(out, token.text);
-        if (sql_token_among(token, "numeric decimal varchar varying char character timestamp timestamptz vector")) skip_modifiers(&r);
+        if (sql_token_among(token, "numeric decimal varchar varying char character timestamp timestamptz vector"))
+            skip_modifiers(&r);
         if (sql_token_among(last, "group") && sql_token_among(token, "by")) put_group_numbers(&r);
     }
 }

@@ -1,4 +1,4 @@
-/* workload.h - the kinds of statement that have run in the session's database, and a form of each that can be planned.
+/* workload.h - the kinds of statement that have run in the session's database in the last 14 days, and a form of each that can be planned.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Rights:    it has the statements of all users, so the caller must have checked that the session administers the database.

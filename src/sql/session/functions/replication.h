@@ -28,7 +28,8 @@ struct replication_sender {
     } stages[REPLY_STAGES];
     int64_t replied_us; /* 0: it has not */
 };
-void replication_show_sender(struct sql_session *session, const struct replication_sender *sender); /* NULL: no longer */
+void replication_show_sender(struct sql_session *session,
+                             const struct replication_sender *sender); /* NULL: no longer */
 
 bool replication_create_slot(struct call *call, const struct value *arguments, struct set_state *state,
                              struct value *row);

@@ -613,9 +613,9 @@ static void count_rows(struct table_scan *scan, struct entries entries)
     if (scan->counting == NOT_COUNTED) return;
     for (size_t i = 0; i < entries.count; i++) bytes += entries.items[i].key.n + entries.items[i].value.n;
     for (size_t i = 0; i < scan->searched_count; i++)
-        usage_add_reading(runtime, scan->relation, scan->searched[i],
-                          (struct usage_reading){scans, scan->terms != NULL ? rows : 0,
- .bytes = scan->terms != NULL ? bytes : 0});
+        usage_add_reading(
+            runtime, scan->relation, scan->searched[i],
+            (struct usage_reading){scans, scan->terms != NULL ? rows : 0, .bytes = scan->terms != NULL ? bytes : 0});
     if (scan->terms != NULL) usage_add(runtime, scan->relation->oid, USAGE_FETCHED, rows);
     else
         usage_add_reading(runtime, scan->relation, scan->counted_index,

@@ -40,7 +40,8 @@ static void set_values(struct sql_context *context, uint32_t type, const struct 
     struct value fractions[DISTRIBUTION_COMMON_MAX];
     double present = total - (double)column->nulls;
     distribution_show(context, column->distribution, type, present, &shown);
-    for (size_t i = 0; i < shown.common_count; i++) fractions[i] = value_float((float)(shown.fractions[i] * present / total));
+    for (size_t i = 0; i < shown.common_count; i++)
+        fractions[i] = value_float((float)(shown.fractions[i] * present / total));
     row[COLUMN_BOUNDS] = list_of(context, type, shown.bounds, shown.bound_count);
     row[COLUMN_COMMON_VALUES] = list_of(context, type, shown.common, shown.common_count);
     if (row[COLUMN_COMMON_VALUES].null ||

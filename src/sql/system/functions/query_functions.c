@@ -22,7 +22,8 @@ static const char *statements_query(struct sql_context *context, const struct va
     const char *list = "";
     for (size_t i = 0; i < view->column_count; i++) {
         bool is_left_out = args[0].i == 0 && strcmp(view->columns[i].name, "query") == 0;
-        list = arena_printf(context->arena, "%s%s%s", list, i != 0 ? ", " : "", is_left_out ? "NULL" : view->columns[i].name);
+        list = arena_printf(context->arena, "%s%s%s", list, i != 0 ? ", " : "",
+                            is_left_out ? "NULL" : view->columns[i].name);
     }
     return arena_printf(context->arena, "SELECT %s FROM pg_stat_statements", list);
 }
