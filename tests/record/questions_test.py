@@ -3,6 +3,7 @@
 down, and the project's end. No value of the data is in it."""
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
+import os
 import sys
 import threading
 import time
@@ -20,6 +21,7 @@ from records import PARTS, command, unpacked, why, window
 from statements import connect, fails, run
 
 MARKER = "zq7marker"
+ZSTD_MAGIC = bytes.fromhex("28b52ffd")  # it begins the rows of each block
 LOOKUP = f"SELECT count(*) FROM orders WHERE customer = 7 AND md5(note) <> '{MARKER}'"
 
 
@@ -111,7 +113,7 @@ def check_answers(node, blocker):
     assert "nightly" in causes["failing job"]["object"], causes
 
     changes = [(each["usename"], each["detail"]) for each in why(node, shop, "changed", "orders")["changes"]]
-    assert changes[0] == ("app", "grant read on relation public.orders to clerk"), changes
+    assert changes[0] == ("app", "GRANT SELECT ON orders TO clerk"), changes
     assert ("app", "DROP INDEX orders_customer") in changes and "CREATE TABLE orders" in changes[-1][1], changes
     for name in ("clerk", "photos", "news"):
         assert {each["usename"] for each in why(node, shop, "changed", name)["changes"]} == {"app"}, name
@@ -179,3 +181,19 @@ with Cluster(sys.argv[1], 3) as cluster:
         assert b"orders" in content and MARKER.encode() not in content.lower() and shop.password.encode() not in content
     change_projects(cluster.nodes[0], "drop", name="shop", purge=True)
     wait_until(lambda: not any(b"orders" in unpacked(member) for member in cluster.nodes), "its part is purged")
+
+with Cluster(sys.argv[1], 0) as cluster:
+    key = cluster.directory / "key"
+    key.write_text(os.urandom(32).hex() + "\n")
+    key.chmod(0o600)
+    encrypted = cluster.new_node()
+    encrypted.options += ["--encryption-key-file", str(key)]
+    for table in ("first", "second"):
+        encrypted.start()
+        encrypted.wait_ready()
+        run(connect(encrypted.port), f"CREATE TABLE {table} (k int)")
+        changes = why(encrypted, None, "changed")["changes"]
+        encrypted.stop()
+    assert [each["object"] for each in changes[:2]] == ["table public.second", "table public.first"], changes
+    files = [path.read_bytes() for path in (encrypted.directory / "record").iterdir()]
+    assert len(files) >= 2 and not any(ZSTD_MAGIC in content for content in files)

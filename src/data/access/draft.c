@@ -127,7 +127,7 @@ enum status access_draft_add(struct data_session *s, enum draft_kind kind, const
 {
     struct access *shared = s->data->access;
     size_t mark = access_draft_mark(s);
-    if (count == 0 || (kind == DRAFT_AUDIT && !audit_is_wanted())) return ST_OK;
+    if (count == 0 || (kind == DRAFT_AUDIT && !audit_is_on())) return ST_OK;
     if (mark + count > DRAFTED_MAX)
         return error_set(err, ST_TOO_LARGE, "a transaction can change at most %d grants", DRAFTED_MAX);
     if (s->draft == NULL) s->draft = mem_zalloc(sizeof *s->draft);

@@ -22,6 +22,7 @@ enum {
     SLOWER_INTERVALS = 24,
     FINEST_STEP_MS = 5000,
     GATHERED_BYTES_MAX = 64 << 20,
+    GATHERED_GROWTH = 6, /* of a row, from an answer to a table */
     COLUMNS_MAX = 32
 };
 
@@ -198,13 +199,16 @@ static bool ask_nodes(struct call *call, struct listing *l)
 {
     struct sql_txn *txn = call->context->txn;
     struct sql_error *err = call->context->error;
-    if (!record_survey(txn, &l->question, call->state_arena, &l->answers, &l->answer_count, err) ||
+    size_t answer_bytes = 0;
+    if (!record_survey(txn, &l->question, call->state_arena, &l->answers, &l->answer_count, err)) return false;
+    for (size_t i = 0; i < l->answer_count; i++) answer_bytes += l->answers[i].rows.n;
+    if (!arena_check(call->state_arena, MIN(answer_bytes * GATHERED_GROWTH, (size_t)GATHERED_BYTES_MAX), err) ||
         !sql_txn_ok(txn, data_offload(txn->side, arrange, l, &txn->data_error), err))
         return false;
     if (l->table.is_cut)
         sql_txn_notice(txn, "WARNING", "01000",
                        "the nodes have too many rows, so some are left out: ask for a shorter time");
-    return arena_check(call->state_arena, l->table.bytes, err);
+    return true;
 }
 
 /* A record that begins later than the default day has nothing to compare with. Its first half is then compared with its second. */

@@ -1,0 +1,54 @@
+"""What the record costs: the instructions that one node runs for a transaction of pgbench, with it and without.
+
+    ./dev bench record [--transactions 3000]
+
+Callgrind counts them, so other work on the machine does not matter. The kernel's instructions are left out, and the
+node runs so slowly that the work of each second weighs far more than under real load. Both overstate the cost.
+"""
+# SPDX-License-Identifier: Apache-2.0
+# bench-packages: postgresql-15 valgrind
+import argparse
+import re
+import subprocess
+
+import pgbench
+from cluster import PATIENT, Cluster, Node
+from rounds import binary
+
+SCRIPTS = ("select-only", "tpcb-like")
+
+
+def callgrind(node: Node, *arguments: str) -> None:
+    assert node.process is not None
+    subprocess.run(["callgrind_control", *arguments, str(node.process.pid)], check=True, capture_output=True)
+
+
+def instructions(node: Node, script: str, transactions: int) -> float:
+    options = ["--no-vacuum", "--protocol=prepared", f"--builtin={script}"]
+    pgbench.run("pgbench", node, *options, f"--transactions={transactions // 10}")
+    callgrind(node, "--zero")
+    pgbench.run("pgbench", node, *options, f"--transactions={transactions}")
+    callgrind(node, "--dump")
+    dump = max(node.directory.parent.glob("callgrind.*"), key=lambda path: path.stat().st_mtime)
+    return int(re.findall(r"^summary: (\d+)", dump.read_text(), re.M)[0]) / transactions
+
+
+def measure(record_size: str, transactions: int) -> list[float]:
+    with Cluster(binary(), 1, [*PATIENT, "--shards", "1", "--idle-poll", "0s", "--record-size", record_size]) as cluster:
+        node = cluster.nodes[0]
+        pgbench.run("pgbench", node, "--initialize", "--quiet")
+        node.stop()
+        plain = node.command()
+        node.command = lambda: [  # type: ignore[method-assign]
+            "valgrind", "--tool=callgrind", f"--callgrind-out-file={cluster.directory}/callgrind", *plain]
+        node.start()
+        node.wait_ready()
+        return [instructions(node, script, transactions * (5 if script == "select-only" else 1)) for script in SCRIPTS]
+
+
+parser = argparse.ArgumentParser(description=__doc__)
+parser.add_argument("--transactions", type=int, default=3000)
+count = parser.parse_args().transactions
+for name, without, with_record in zip(SCRIPTS, measure("0", count), measure("256MiB", count)):
+    print(f"{name}: {without:.0f} instructions without the record, {with_record:.0f} with it: "
+          f"{with_record / without - 1:+.2%}")
