@@ -34,7 +34,8 @@ def instructions(node: Node, script: str, transactions: int) -> float:
 
 
 def measure(record_size: str, transactions: int) -> list[float]:
-    with Cluster(binary(), 1, [*PATIENT, "--shards", "1", "--idle-poll", "0s", "--record-size", record_size]) as cluster:
+    options = [*PATIENT, "--shards", "1", "--idle-poll", "0s", "--record-size", record_size]
+    with Cluster(binary(), 1, options) as cluster:
         node = cluster.nodes[0]
         pgbench.run("pgbench", node, "--initialize", "--quiet")
         node.stop()

@@ -69,10 +69,10 @@ static const struct cli_command commands[] = {
      "It holds no secrets, and no keys or values of users.",
      debug_main, debug_help},
     {"why",
-     "[slower | changed [NAME] | failed] [--at TIME] [--span TIME] [--since TIME] [--json] [--address HOST:PORT]",
+     "[slow | slower | changed [NAME] | failed] [--at TIME] [--span TIME] [--since TIME] [--json] [--address HOST:PORT]",
      "says why it was slow, what got slower, who changed something, and what failed",
-     "Reads the record that each node keeps of the last 14 days. Without a subcommand, it names the\n"
-     "causes of slowness at a time, the likeliest first.",
+     "Reads the record that each node keeps of the last 14 days. Without a subcommand, it does what\n"
+     "'cairn why slow' does.",
      why_main, why_help},
     {"hot", "[--watch] [--json] [--address HOST:PORT]", "shows the busiest keys and partitions",
      "Covers all nodes over about the last ten seconds, and suggests a remedy for uneven load.", hot_main, hot_help},

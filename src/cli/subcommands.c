@@ -10,6 +10,8 @@
 #define NOT_OF_ANY_TABLE "all but yes force on parts as"
 
 const struct cli_subcommand cli_subcommands[] = {
+    {"why slow", "[--at TIME] [--span TIME]", "names the causes of slowness at a time, the likeliest first",
+     "at span database"},
     {"why slower", "[--since TIME]", "lists the statements that have become slower, and whether their plans changed",
      "since database"},
     {"why changed", "[NAME] [--since TIME]", "says who has changed a table, a role or a right", "since database"},

@@ -39,8 +39,8 @@ def an_index_is_lost():
     since = rows("SELECT clock_timestamp()::text")[0][0]
     rows("DROP INDEX orders_customer", other_node)
     rows("SET cairn.cache_tables = never")
-    wait_until(lambda: [rows(LOOKUP) for _ in range(10)] and rows("SELECT 1 FROM cairn.why() WHERE cause = 'lost index'"),
-               "the lost index is named")
+    named = "SELECT 1 FROM cairn.why(span => '1 hour') WHERE cause = 'lost index'"
+    wait_until(lambda: [rows(LOOKUP) for _ in range(10)] and rows(named), "the lost index is named")
     assert rows(f"SELECT reads_before, reads_now, plan_changed FROM cairn.slower('{since}') WHERE query ~ 'md5'") == [
         ("orders by index orders_customer", "all of orders", True)]
     plans = rows("SELECT calls, plan::text FROM cairn.recorded_plans() WHERE query ~ 'md5' ORDER BY first")
@@ -62,7 +62,7 @@ def a_blocker_is_named():
                for node in cluster.nodes]
     for waiter in waiters:
         waiter.start()
-    blocked = f"SELECT count(DISTINCT pid) = 3 FROM cairn.recorded_waits() WHERE blocker_pid = {pid} AND wait = 'row lock'"
+    blocked = f"SELECT count(DISTINCT pid) = 3 FROM cairn.recorded_waits() WHERE blocker_pid = {pid} AND seconds > 3"
     wait_until(lambda: rows(blocked)[0][0], "all three waiters have the holder as their blocker")
     rows("COMMIT", holder)
     for waiter in waiters:
@@ -95,7 +95,8 @@ def other_protocols_are_used():
         cql.connect().execute(f"SELECT key FROM system.local WHERE key = '{MARKER}'")
     rows("SELECT cairn.create_topic('news')")
     producer = kafka.KafkaProducer(bootstrap_servers=node.address, security_protocol="SASL_PLAINTEXT",
-                                   sasl_mechanism="PLAIN", sasl_plain_username=shop.user, sasl_plain_password=shop.password)
+                                   sasl_mechanism="PLAIN", sasl_plain_username=shop.user,
+                                   sasl_plain_password=shop.password)
     producer.send("news", MARKER.encode(), MARKER.encode()).get()
     producer.close()
     s3 = boto3.client("s3", endpoint_url=f"http://{node.address}", aws_access_key_id=shop.key,
@@ -140,7 +141,8 @@ def each_sees_only_their_own():
     for function in (*PARTS, "why", "who_changed"):
         for connection in (clerk, stranger):
             assert not rows(f"SELECT 1 FROM cairn.{function}() r WHERE r::text ~ 'orders'", connection), function
-    assert rows("SELECT DISTINCT project FROM cairn.failures() WHERE job IS NOT NULL", connect(cluster.port)) == [("shop",)]
+    of_cluster = connect(cluster.port)
+    assert rows("SELECT DISTINCT project FROM cairn.failures() WHERE job IS NOT NULL", of_cluster) == [("shop",)]
 
 
 def bad_questions_are_refused():

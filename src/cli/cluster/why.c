@@ -13,6 +13,7 @@
 #include "cli/cli.h"
 #include "cli/client/sql_client.h"
 #include "cli/escape.h"
+#include "cli/help.h"
 #include "cli/result.h"
 #include "scalar/value/scalar.h"
 
@@ -23,9 +24,11 @@ static struct {
     uint64_t span_ns;
 } options;
 static const struct cli_option option_table[] = {
-    {"at", CLI_TEXT, &options.at, "TIME", "the middle of the time to explain [now]"},
+    {"at", CLI_TEXT, &options.at, "TIME",
+     "the middle of the time to explain: 14:02 by this machine's clock, a date and time, or an age [now]"},
     {"span", CLI_DURATION, &options.span_ns, "TIME", "the length of that time [5m]", NS_PER_S, NS_PER_S * 14 * DAY_S},
-    {"since", CLI_TEXT, &options.since, "TIME", "for a subcommand: from when [1d; for changed, 14d]"},
+    {"since", CLI_TEXT, &options.since, "TIME",
+     "from when: an age such as 90m, 14:02, or a date and time [1d; changes: 14d]"},
     {"database", CLI_TEXT, &options.database, "NAME", "the database to connect to, whose tables it can name [cairn]"},
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of any node [" DEFAULT_ADDRESS "]"},
     CLI_JSON_OPTION,
@@ -34,9 +37,11 @@ static const struct cli_option option_table[] = {
 void why_help(void)
 {
     cli_options_help(option_table, ARRAY_COUNT(option_table));
-    printf(
-        "\nA time is 14:02 or '2027-01-08 14:02' by this machine's clock, 2027-01-08T14:02:00Z, or an age such as 90m.\n"
-        "\nExample: cairn why --at 14:02\n");
+    cli_help_text("\nExamples: cairn why --at 14:02\n"
+                  "          cairn why slow --at '2027-01-08 14:02' --span 1h\n"
+                  "          cairn why slower --since 3h\n"
+                  "          cairn why changed orders\n"
+                  "          cairn why failed --since 2027-01-08T14:02:00Z\n");
 }
 
 /* ---- times ---- */
@@ -174,7 +179,7 @@ static const struct question {
     const char *word, *function, *list, *none;
     void (*print)(const json_t *row);
 } questions[] = {
-    {"", "why", "causes", "Nothing was slower than usual.", print_cause},
+    {"slow", "why", "causes", "Nothing was slower than usual.", print_cause},
     {"slower", "slower", "statements", "No statement has become slower.", print_slowdown},
     {"changed", "who_changed", "changes", "The record has no such change.", print_change},
     {"failed", "failures", "failures", "Nothing has failed.", print_failure},
@@ -223,11 +228,11 @@ static bool put_arguments(const struct question *question, const char *name, str
 static const struct question *choose_question(int argc, char **argv)
 {
     const struct question *question = questions, *end = questions + ARRAY_COUNT(questions);
-    while (question < end && strcmp(question->word, argc > 1 ? argv[1] : "") != 0) question++;
+    while (question < end && strcmp(question->word, argc > 1 ? argv[1] : "slow") != 0) question++;
     if (question == end || (argc > 2 && question->print != print_change))
-        cli_error("write: cairn why [slower | changed [NAME] | failed]");
+        cli_error("write: cairn why [slow | slower | changed [NAME] | failed]");
     else if (question == questions && options.since != NULL)
-        cli_error("--since is for a subcommand: use --at and --span");
+        cli_error("--since is not for 'cairn why slow': use --at and --span");
     else if (question != questions && (options.at != NULL || options.span_ns != 0))
         cli_error("--at and --span are not for 'cairn why %s': use --since", question->word);
     else return question;

@@ -16,5 +16,7 @@ struct catalog_table;
 /* NULL is a table that has been dropped, and may have been of any kind. */
 bool access_keys_hold_values(const struct catalog_table *table);
 bool access_sees_values(const struct access *access, struct principal principal);
+/* A plain hash would confirm a guess of the key. This one is the same on all nodes too, so their rates can be added up. */
+uint64_t access_disguise_hash(const struct access *access, uint64_t hash);
 
 #endif

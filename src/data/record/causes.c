@@ -11,10 +11,11 @@
 #include "data/record/causes_internal.h"
 #include "data/record/question.h"
 
-#define SLOW_TIMES       2
-#define WITH_EVIDENCE_NS 1e8 /* so little is worth naming if a plan has changed or has spilled */
-#define BUSY_SESSIONS    1.5 /* a statement that keeps so many busy is a load */
-#define INDEX_MARK       " by index "
+#define SLOW_TIMES          2
+#define WITH_EVIDENCE_NS    1e8 /* so little is worth naming if a plan has changed or has spilled */
+#define WITH_EVIDENCE_TIMES 1.3 /* in place of SLOW_TIMES, likewise */
+#define BUSY_SESSIONS       1.5 /* a statement that keeps so many busy is a load */
+#define INDEX_MARK          " by index "
 enum { CAUSES_MAX = 50, BLOCKED_SAMPLES_MIN = 2, LONG_HOLD_MS = 2900, LONG_SAMPLES_MIN = 5, MORE_TIMES = 4 };
 
 struct unexplained *unexplained_of(struct search *s, uint64_t project)
@@ -51,10 +52,11 @@ static struct runs *runs_in(struct search *s, struct map *map, uint64_t key)
 /* ---- locks ---- */
 
 struct blockage {
-    const struct record_row *wait; /* the one with the most samples */
+    const struct record_row *wait; /* one behind the blocker with the most samples */
     struct runs samples;
     struct map sessions;
     struct map blockers; /* struct runs, by transaction */
+    struct map keys;     /* the hashes of those that were waited for */
 };
 
 static const char *describe_holder(struct search *s, const struct record_row *holder)
@@ -89,17 +91,33 @@ static void name_blockage(struct search *s, const struct blockage *b, const stru
 {
     const struct record_row *wait = b->wait;
     bool is_idle = holder != NULL && !bytes_equal(holder->name, BYTES_LIT(RECORD_RUNNING)), is_queue = !has_culprit(b);
-    struct cause cause = {is_queue ? "lock queue" : "lock", .lost_ns = b->samples.calls * SECOND_NS, .is_symptom = is_queue,
-                          .first_ms = b->samples.first_ms, .last_ms = b->samples.last_ms, .project = wait->project,
-                          .node = holder != NULL && !is_queue ? holder->node : 0, .query_id = wait->query_id,
-                          .object = wait->object, .is_of_key = true, .prefix = wait->prefix};
+    struct cause cause = {is_queue ? "lock queue" : "lock",
+                          .lost_ns = b->samples.calls * SECOND_NS,
+                          .is_symptom = is_queue,
+                          .first_ms = b->samples.first_ms,
+                          .last_ms = b->samples.last_ms,
+                          .project = wait->project,
+                          .node = holder != NULL && !is_queue ? holder->node : 0,
+                          .query_id = wait->query_id,
+                          .object = wait->object,
+                          .is_of_key = true,
+                          .prefix = wait->prefix};
     cause.summary = arena_printf(s->arena, "%zu session%s waited %.0f s in all for the %.*s of %s", b->sessions.count,
                                  b->sessions.count == 1 ? "" : "s", b->samples.calls, TEXT_OF(wait->name),
                                  is_queue ? "one short transaction after another" : describe_holder(s, holder));
     cause.advice = is_queue  ? "Let fewer sessions change the same rows at once, or lock those rows last."
                    : is_idle ? "End that transaction sooner, or set idle_in_transaction_session_timeout."
                              : "Make that transaction shorter, or set lock_timeout for those that wait.";
-    if (is_queue) add_unexplained(s, wait->project, cause.lost_ns, true);
+    if (is_queue && b->keys.count == 1 && b->sessions.count > 1 && wait->key_hash != 0) {
+        cause.name = "hot key";
+        cause.is_symptom = false;
+        cause.summary = arena_printf(s->arena, "%s, all on one key, with the hash %016" PRIx64, cause.summary,
+                                     wait->key_hash);
+        cause.advice = HOT_KEY_ADVICE;
+        map_set(&s->named_keys, wait->key_hash, s);
+    } else if (is_queue) {
+        add_unexplained(s, wait->project, cause.lost_ns, true);
+    }
     add_cause(s, cause);
 }
 
@@ -107,10 +125,14 @@ static void add_to_blockage(struct search *s, struct map *blockages, uint64_t ke
 {
     struct blockage *b = map_get(blockages, key);
     if (b == NULL) map_set(blockages, key, b = ARENA_NEW(s->arena, struct blockage));
-    if (b->wait == NULL || count_of(wait) > count_of(b->wait)) b->wait = wait;
+    struct runs *behind = runs_in(s, &b->blockers, wait->blocker);
+    runs_add(behind, wait);
+    if (wait->key_hash != 0) map_set(&b->keys, wait->key_hash, b);
+    if (b->wait == NULL || b->wait->blocker == 0 ||
+        (wait->blocker != 0 && behind->calls > runs_in(s, &b->blockers, b->wait->blocker)->calls))
+        b->wait = wait;
     runs_add(&b->samples, wait);
     map_set(&b->sessions, wait->process_id, b);
-    runs_add(runs_in(s, &b->blockers, wait->blocker), wait);
     runs_add(runs_in(s, &s->blocked, statement_key(wait)), wait);
 }
 
@@ -123,17 +145,23 @@ static bool is_lock_wait(const struct record_row *row)
 static void find_locks(struct search *s)
 {
     struct map holders = {0}, blockages = {0};
+    struct record_table held = {0}; /* a transaction is described by what it did for longest */
     for (size_t i = 0; i < record_table_size(s->table); i++) {
-        const struct record_row *row = record_table_at(s->table, i), *known = map_get(&holders, row->transaction);
-        if (row->part == RECORD_HOLDER && (known == NULL || count_of(row) > count_of(known)))
-            map_set(&holders, row->transaction, (void *)(uintptr_t)row);
+        const struct record_row *row = record_table_at(s->table, i);
+        if (row->part == RECORD_HOLDER && is_in_window(s, row)) record_table_add(&held, row);
         if (row->part == RECORD_WAIT && is_in_window(s, row) && bytes_equal(row->name, BYTES_LIT(RECORD_RUNNING)))
             runs_add(runs_in(s, &s->running, statement_key(row)), row);
+    }
+    for (size_t i = 0; i < record_table_size(&held); i++) {
+        const struct record_row *row = record_table_at(&held, i), *known = map_get(&holders, row->transaction);
+        if (known == NULL || count_of(row) > count_of(known) ||
+            (count_of(row) == count_of(known) && row->first_ms < known->first_ms))
+            map_set(&holders, row->transaction, (void *)(uintptr_t)row);
     }
     for (size_t i = 0; i < record_table_size(s->table); i++) {
         const struct record_row *row = record_table_at(s->table, i), *holder = map_get(&holders, row->blocker);
         if (is_lock_wait(row) && is_in_window(s, row))
-            add_to_blockage(s, &blockages, holder != NULL ? statement_key(holder) + 1 : hash_u64(row->project), row);
+            add_to_blockage(s, &blockages, statement_key(holder != NULL ? holder : row), row);
     }
     uint64_t key;
     void *found;
@@ -142,8 +170,10 @@ static void find_locks(struct search *s)
         if (b->samples.calls >= BLOCKED_SAMPLES_MIN) name_blockage(s, b, map_get(&holders, b->wait->blocker));
         map_deinit(&b->sessions);
         map_deinit(&b->blockers);
+        map_deinit(&b->keys);
     }
     map_deinit(&holders);
+    record_table_clear(&held);
     map_deinit(&blockages);
 }
 
@@ -341,7 +371,9 @@ static void examine(struct search *s, const struct series *series)
         struct runs runs = runs_of(row);
         if (!is_in_window(s, row)) continue;
         runs_add(&e.window, row);
-        if (e.usual_row != NULL && row->first_ms >= e.usual.first_ms && mean_ns(&runs) > SLOW_TIMES * mean_ns(&e.usual))
+        bool differs = runs.plan_id != e.usual.plan_id || (runs.spilled_bytes != 0 && e.usual.spilled_bytes == 0);
+        if (e.usual_row != NULL && row->first_ms >= e.usual.first_ms &&
+            mean_ns(&runs) > (differs ? WITH_EVIDENCE_TIMES : SLOW_TIMES) * mean_ns(&e.usual))
             runs_add(&e.slow, row);
     }
     struct runs *sampled = map_get(&s->running, statement_key(any));
@@ -435,4 +467,5 @@ void causes_find(struct record_table *table, struct arena *arena, struct buf *ou
     map_deinit(&s.unexplained);
     map_deinit(&s.blocked);
     map_deinit(&s.running);
+    map_deinit(&s.named_keys);
 }

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   a cause needs evidence of its own in the record, and time that was lost. Time that none explains is named as such.
- *            docs/operations/slow.md states the rules for users.
+ *            docs/reference/record.md states the rules for users.
  * Threading: pure. */
 #ifndef CAIRN_DATA_RECORD_CAUSES_H
 #define CAIRN_DATA_RECORD_CAUSES_H

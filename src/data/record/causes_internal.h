@@ -11,6 +11,9 @@
 #define WORTH_NAMING_NS SECOND_NS
 #define TEXT_OF(bytes)  (int)(bytes).n, (bytes).n != 0 ? (const char *)(bytes).p : "" /* for "%.*s" */
 
+#define HOT_KEY_ADVICE \
+    "cairn hot shows the key while it is busy. Spread its writes over several keys, or cache its reads."
+
 /* Of a project: the time that its statements have lost without a cause of their own. */
 struct unexplained {
     double all_ns, writing_ns; /* the second is the part of those that mostly waited for commits, locks or the disk */
@@ -23,6 +26,7 @@ struct search {
     struct map unexplained; /* by project; RECORD_EVERY_PROJECT has the sum */
     struct map blocked;     /* struct runs of waiting, by statement */
     struct map running;     /* likewise, as sampled */
+    struct map named_keys;  /* the hashes of the hot keys that their locks have shown */
 };
 
 static inline bool is_in_window(const struct search *s, const struct record_row *row)

@@ -85,11 +85,12 @@ static void find_hot_key(struct search *s, const struct demand *key, const struc
     struct demand *partition = map_get(partitions, partition_key(key->row));
     struct cause cause = cause_of_demand(s, key, share);
     if (partition != NULL) partition->has_hot_key = true;
+    if (map_get(&s->named_keys, key->row->key_hash) != NULL) return;
     cause.name = "hot key";
     cause.summary = arena_printf(
         s->arena, "one key, with the hash %016" PRIx64 " in partition %" PRIu64 ", got %.0f%% of its table's requests",
         key->row->key_hash, key->row->partition, 100 * share);
-    cause.advice = "cairn hot shows the key while it is busy. Spread its writes over several keys, or cache its reads.";
+    cause.advice = HOT_KEY_ADVICE;
     add_cause(s, cause);
 }
 

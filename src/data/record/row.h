@@ -16,11 +16,11 @@
 enum record_part {
     RECORD_STATEMENT, /* protocol, database, database_oid, user, query_id, plan_id */
     RECORD_FAILURE,   /* the same without a plan; code; name: the reason */
-    RECORD_WAIT,      /* those of a request; name: what for; with a lock process_id, blocker, object and prefix */
-    RECORD_HOLDER,    /* those of a request, process_id, transaction; name: its session's state */
-    RECORD_EVENT,     /* user, database, object, text; name: its kind; for a failed job `code` */
-    RECORD_LOAD,      /* object: a table; partition; for one key also key_hash and prefix */
-    RECORD_NODE,      /* none */
+    RECORD_WAIT,   /* those of a request; name: what for; with a lock process_id, blocker, object, key_hash, prefix */
+    RECORD_HOLDER, /* those of a request, process_id, transaction; name: its session's state */
+    RECORD_EVENT,  /* user, database, object, text; name: its kind; for a failed job `code` */
+    RECORD_LOAD,   /* object: a table; partition; for one key also key_hash and prefix */
+    RECORD_NODE,   /* none */
     /* Notes say what an id stands for. They have no figures, and their `text` is no part of the key. */
     RECORD_TEXT,       /* query_id */
     RECORD_READS,      /* query_id, plan_id: how the plan reads its tables */

@@ -141,14 +141,6 @@ static void put_rates(struct json *j, const struct load_counts *c)
     json_put_u64(j, "load_per_s", load_total(c));
 }
 
-/* A plain hash would confirm a guess of the key. This one is the same on all nodes too, so their rates can be added up. */
-uint64_t disguise_hash(const struct shard *s, uint64_t hash)
-{
-    uint8_t digest[SCRAM_KEY_BYTES];
-    secret_hmac(bytes_str(access_policy(s->access)->cluster_key), bytes_of(&hash, sizeof hash), digest);
-    return get_u64(digest);
-}
-
 static void put_key(struct json *j, struct shard *s, const struct node_report *r, const struct busy_key *k,
                     const struct load_counts *all)
 {
@@ -157,7 +149,7 @@ static void put_key(struct json *j, struct shard *s, const struct node_report *r
     uint64_t id = 0, unused;
     if (s->catalog != NULL) catalog_route(s->catalog, k->key->table, &k->key->at, &id, &unused);
     snprintf(hash, sizeof hash, "%016llx",
-             (unsigned long long)(hidden ? disguise_hash(s, k->key->hash) : k->key->hash));
+             (unsigned long long)(hidden ? access_disguise_hash(s->access, k->key->hash) : k->key->hash));
     if (hidden) json_put_text(j, "key", ACCESS_HIDDEN_KEY);
     else put_key_text(j, k->key);
     json_put_u64(j, "key_bytes", k->key->key_n);

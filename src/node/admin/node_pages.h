@@ -23,7 +23,6 @@ void page_hot(struct shard *s, const struct node_report *r, struct buf *out);   
 /* The member "load" of /status.json: what the node is asked for, and its hottest key. */
 void put_load(struct json *j, struct shard *s, const struct node_report *r);
 /* What part of the node's load its hottest key takes, in thousandths. */
-uint64_t disguise_hash(const struct shard *s, uint64_t hash); /* of a key, so that it confirms no guess */
 uint32_t hottest_permille(const struct node_report *r);
 
 /* A slot under the one name, or an ordered table's unit as text under the other. */

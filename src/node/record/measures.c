@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "node/record/measures.h"
 
-#include "node/admin/node_pages.h"
+#include "data/access/key_privacy.h"
 #include "sql/system/cairn/key_owners.h"
 
 enum { PARTITION_PER_S_MIN = 1, KEY_PER_S_MIN = 2, KEYS_MAX = 4 }; /* the last of a shard's reads, and of its writes */
@@ -60,13 +60,20 @@ static void add_load(struct loads *loads, uint32_t rows, uint64_t partition, con
                              .first_ms = loads->now_ms - loads->span_ms,
                              .last_ms = loads->now_ms};
     if (key != NULL) {
-        row.key_hash = disguise_hash(loads->shard, key->hash);
+        row.key_hash = access_disguise_hash(loads->shard->access, key->hash);
         row.prefix = key_owner_prefix(table->is.name, bytes_of(key->key, MIN(key->key_n, HOT_KEY_KEPT)));
     }
     record_table_add_figures(
         loads->out, row,
         &(struct record_figures){
             {[FIGURE_PARTITIONS] = count_partitions(loads, rows), [FIGURE_COUNT] = per_s * loads->span_ms / 1000}});
+}
+
+/* Most statements read a key of their database's definitions, which no user could mend. */
+static bool is_definition(const struct catalog *catalog, const struct hot_key *key)
+{
+    const struct catalog_table *table = catalog_table_of_rows(catalog, key->table);
+    return table != NULL && key_is_of_definitions(table->is.name, bytes_of(key->key, MIN(key->key_n, HOT_KEY_KEPT)));
 }
 
 static void add_keys(struct loads *loads, const struct hot_rate *keys, size_t count)
@@ -76,7 +83,8 @@ static void add_keys(struct loads *loads, const struct hot_rate *keys, size_t co
         uint64_t partition = 0, epoch;
         for (size_t k = 0; k < count; k++)
             busier += keys[k].per_s > keys[i].per_s || (keys[k].per_s == keys[i].per_s && k < i);
-        if (keys[i].per_s < KEY_PER_S_MIN || busier >= KEYS_MAX) continue;
+        if (keys[i].per_s < KEY_PER_S_MIN || busier >= KEYS_MAX || is_definition(loads->shard->catalog, &keys[i].key))
+            continue;
         catalog_route(loads->shard->catalog, keys[i].key.table, &keys[i].key.at, &partition, &epoch);
         add_load(loads, keys[i].key.table, partition, &keys[i].key, keys[i].per_s);
     }

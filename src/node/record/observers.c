@@ -102,7 +102,7 @@ static const char *const recorded[] = {
     "raft.role",        "store.full",      "store.lost",       "store.stalled",
     "store.unstalled"};
 
-enum { FIRST_LEADERS_TERM = 2 };
+enum { FIRST_TERM = 1 };
 
 static uint64_t number_after(const char *line, const char *name)
 {
@@ -117,7 +117,7 @@ static void observe_log(const char *line)
     while (i < ARRAY_COUNT(recorded) && !bytes_equal(name, bytes_str(recorded[i]))) i++;
     if (i == ARRAY_COUNT(recorded) || line[name.n] == 0) return;
     if (strcmp(recorded[i], "raft.role") == 0 &&
-        (strstr(line, " role=leader") == NULL || number_after(line, " term=") <= FIRST_LEADERS_TERM))
+        (strstr(line, " role=leader") == NULL || number_after(line, " term=") <= FIRST_TERM))
         return;
     const char *fields = line + name.n + 1, *key = strstr(fields, " at=");
     record_event(

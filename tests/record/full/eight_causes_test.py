@@ -98,7 +98,7 @@ def lose_index():
 
 
 def change_plan():
-    load(INCIDENT_SECONDS, by_page, pause=0.02, setting="SET enable_indexscan = off")
+    load(INCIDENT_SECONDS, by_page, pause=0.02, setting="SET enable_indexscan = off; SET cairn.cache_tables = never")
 
 
 def spill():
@@ -196,7 +196,8 @@ with Cluster(sys.argv[1], 0, PATIENT) as cluster:  # patient, because of the slo
         member = cluster.new_node()
         faults = cluster.directory / f"faults-{number}"
         faults.write_bytes(bytes(32))
-        member.variables = {"LD_PRELOAD": str(cluster.binary.with_name("faults_preload.so")), "FAULTS_FILE": str(faults)}
+        member.variables = {"LD_PRELOAD": str(cluster.binary.with_name("faults_preload.so")),
+                            "FAULTS_FILE": str(faults)}
         member.start()
         member.wait_ready()
     cluster.wait_healthy()

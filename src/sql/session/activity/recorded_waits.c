@@ -3,6 +3,8 @@
 #include "sql/session/activity/recorded_waits.h"
 
 #include "base/buf_array.h"
+#include "base/hash.h"
+#include "data/access/key_privacy.h"
 #include "data/backends.h"
 #include "data/txn/table_locks.h"
 #include "model/catalog/catalog.h"
@@ -169,6 +171,7 @@ void recorded_waits_find_blockers(struct data *data, uint32_t project, const str
         const struct catalog_table *table = lock != NULL ? gate_table(data_gate(data), lock->table) : NULL;
         if (table != NULL) {
             row.object = bytes_str(table->is.name);
+            row.key_hash = access_disguise_hash(data_access(data), hash64(lock->key, table->rows));
             row.prefix = key_owner_prefix(table->is.name, lock->key);
         }
         record_table_add(out, &row);

@@ -20,6 +20,12 @@ struct bytes key_owner_prefix(const char *table, struct bytes key)
     return bytes_of(key.p, size <= key.n ? size : 0);
 }
 
+bool key_is_of_definitions(const char *table, struct bytes key)
+{
+    struct bytes prefix = key_owner_prefix(table, key);
+    return prefix.n == PREFIX_BYTES && get_be32(prefix.p) < OID_FIRST_USER;
+}
+
 struct bytes key_owner_name(struct sql_context *context, struct bytes table, struct bytes prefix)
 {
     struct sql_error ignored;

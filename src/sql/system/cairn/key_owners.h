@@ -9,6 +9,7 @@ struct sql_context;
 
 /* Pure. `table` is the name of a table of the cluster. The result may be empty. */
 struct bytes key_owner_prefix(const char *table, struct bytes key);
+bool key_is_of_definitions(const char *table, struct bytes key); /* or of counters, in a SQL database */
 /* May block. Such as "table public.orders"; empty if the session can't tell, as for another database. */
 struct bytes key_owner_name(struct sql_context *context, struct bytes table, struct bytes prefix);
 
