@@ -82,6 +82,9 @@ check
 top => "statements":[
 advise => "capacity":[
 why => "causes":[
+why slow --span 1m => "causes":[
+why slower => "statements":[
+why changed => "changes":[
 why failed => "failures":[
 hot
 locks
