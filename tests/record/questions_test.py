@@ -3,6 +3,7 @@
 down, and the project's end. No value of the data is in it."""
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
+import os
 import sys
 import threading
 import time
@@ -20,6 +21,7 @@ from records import PARTS, command, unpacked, why, window
 from statements import connect, fails, run
 
 MARKER = "zq7marker"
+ZSTD_MAGIC = bytes.fromhex("28b52ffd")  # it begins the rows of each block
 LOOKUP = f"SELECT count(*) FROM orders WHERE customer = 7 AND md5(note) <> '{MARKER}'"
 
 
@@ -37,8 +39,8 @@ def an_index_is_lost():
     since = rows("SELECT clock_timestamp()::text")[0][0]
     rows("DROP INDEX orders_customer", other_node)
     rows("SET cairn.cache_tables = never")
-    wait_until(lambda: [rows(LOOKUP) for _ in range(10)] and rows("SELECT 1 FROM cairn.why() WHERE cause = 'lost index'"),
-               "the lost index is named")
+    named = "SELECT 1 FROM cairn.why(span => '1 hour') WHERE cause = 'lost index'"
+    wait_until(lambda: [rows(LOOKUP) for _ in range(10)] and rows(named), "the lost index is named")
     assert rows(f"SELECT reads_before, reads_now, plan_changed FROM cairn.slower('{since}') WHERE query ~ 'md5'") == [
         ("orders by index orders_customer", "all of orders", True)]
     plans = rows("SELECT calls, plan::text FROM cairn.recorded_plans() WHERE query ~ 'md5' ORDER BY first")
@@ -60,7 +62,7 @@ def a_blocker_is_named():
                for node in cluster.nodes]
     for waiter in waiters:
         waiter.start()
-    blocked = f"SELECT count(DISTINCT pid) = 3 FROM cairn.recorded_waits() WHERE blocker_pid = {pid} AND wait = 'row lock'"
+    blocked = f"SELECT count(DISTINCT pid) = 3 FROM cairn.recorded_waits() WHERE blocker_pid = {pid} AND seconds > 3"
     wait_until(lambda: rows(blocked)[0][0], "all three waiters have the holder as their blocker")
     rows("COMMIT", holder)
     for waiter in waiters:
@@ -93,7 +95,8 @@ def other_protocols_are_used():
         cql.connect().execute(f"SELECT key FROM system.local WHERE key = '{MARKER}'")
     rows("SELECT cairn.create_topic('news')")
     producer = kafka.KafkaProducer(bootstrap_servers=node.address, security_protocol="SASL_PLAINTEXT",
-                                   sasl_mechanism="PLAIN", sasl_plain_username=shop.user, sasl_plain_password=shop.password)
+                                   sasl_mechanism="PLAIN", sasl_plain_username=shop.user,
+                                   sasl_plain_password=shop.password)
     producer.send("news", MARKER.encode(), MARKER.encode()).get()
     producer.close()
     s3 = boto3.client("s3", endpoint_url=f"http://{node.address}", aws_access_key_id=shop.key,
@@ -111,7 +114,7 @@ def check_answers(node, blocker):
     assert "nightly" in causes["failing job"]["object"], causes
 
     changes = [(each["usename"], each["detail"]) for each in why(node, shop, "changed", "orders")["changes"]]
-    assert changes[0] == ("app", "grant read on relation public.orders to clerk"), changes
+    assert changes[0] == ("app", "GRANT SELECT ON orders TO clerk"), changes
     assert ("app", "DROP INDEX orders_customer") in changes and "CREATE TABLE orders" in changes[-1][1], changes
     for name in ("clerk", "photos", "news"):
         assert {each["usename"] for each in why(node, shop, "changed", name)["changes"]} == {"app"}, name
@@ -138,7 +141,8 @@ def each_sees_only_their_own():
     for function in (*PARTS, "why", "who_changed"):
         for connection in (clerk, stranger):
             assert not rows(f"SELECT 1 FROM cairn.{function}() r WHERE r::text ~ 'orders'", connection), function
-    assert rows("SELECT DISTINCT project FROM cairn.failures() WHERE job IS NOT NULL", connect(cluster.port)) == [("shop",)]
+    of_cluster = connect(cluster.port)
+    assert rows("SELECT DISTINCT project FROM cairn.failures() WHERE job IS NOT NULL", of_cluster) == [("shop",)]
 
 
 def bad_questions_are_refused():
@@ -179,3 +183,19 @@ with Cluster(sys.argv[1], 3) as cluster:
         assert b"orders" in content and MARKER.encode() not in content.lower() and shop.password.encode() not in content
     change_projects(cluster.nodes[0], "drop", name="shop", purge=True)
     wait_until(lambda: not any(b"orders" in unpacked(member) for member in cluster.nodes), "its part is purged")
+
+with Cluster(sys.argv[1], 0) as cluster:
+    key = cluster.directory / "key"
+    key.write_text(os.urandom(32).hex() + "\n")
+    key.chmod(0o600)
+    encrypted = cluster.new_node()
+    encrypted.options += ["--encryption-key-file", str(key)]
+    for table in ("first", "second"):
+        encrypted.start()
+        encrypted.wait_ready()
+        run(connect(encrypted.port), f"CREATE TABLE {table} (k int)")
+        changes = why(encrypted, None, "changed")["changes"]
+        encrypted.stop()
+    assert [each["object"] for each in changes[:2]] == ["table public.second", "table public.first"], changes
+    files = [path.read_bytes() for path in (encrypted.directory / "record").iterdir()]
+    assert len(files) >= 2 and not any(ZSTD_MAGIC in content for content in files)

@@ -23,6 +23,7 @@ enum {
     SLOWER_INTERVALS = 24,
     FINEST_STEP_MS = 5000,
     GATHERED_BYTES_MAX = 64 << 20,
+    GATHERED_GROWTH = 6, /* of a row, from an answer to a table */
     COLUMNS_MAX = 32
 };
 
@@ -199,13 +200,16 @@ static bool ask_nodes(struct call *call, struct listing *l)
 {
     struct sql_txn *txn = call->context->txn;
     struct sql_error *err = call->context->error;
-    if (!record_survey(txn, &l->question, call->state_arena, &l->answers, &l->answer_count, err) ||
+    size_t answer_bytes = 0;
+    if (!record_survey(txn, &l->question, call->state_arena, &l->answers, &l->answer_count, err)) return false;
+    for (size_t i = 0; i < l->answer_count; i++) answer_bytes += l->answers[i].rows.n;
+    if (!arena_check(call->state_arena, MIN(answer_bytes * GATHERED_GROWTH, (size_t)GATHERED_BYTES_MAX), err) ||
         !sql_txn_ok(txn, data_offload(txn->side, arrange, l, &txn->data_error), err))
         return false;
     if (l->table.is_cut)
         sql_txn_notice(txn, "WARNING", "01000",
                        "the nodes have too many rows, so some are left out: ask for a shorter time");
-    return arena_check(call->state_arena, l->table.bytes, err);
+    return true;
 }
 
 /* A record that begins later than the default day has nothing to compare with. Its first half is then compared with its second. */
@@ -223,13 +227,14 @@ static bool ask_of_young_record(struct call *call, struct listing *l)
 
 #define FIELDS(X)                                                                                                      \
     X(rank)                                                                                                            \
-    X(cause) X(summary) X(advice) X(seconds) X(time) X(began) X(first) X(ended) X(last) X(project) X(node) X(database) \
-        X(protocol) X(usename) X(pid) X(queryid) X(query) X(planid) X(planid_now) X(planid_before) X(plan_changed)     \
-            X(reads) X(reads_now) X(reads_before) X(plan) X(timed_plan) X(before_ms) X(now_ms) X(factor) X(kind)       \
-                X(wait) X(object) X(detail) X(job) X(code) X(reason) X(blocker_pid) X(blocker_usename)                 \
-                    X(blocker_query) X(calls) X(count) X(rows) X(rows_read) X(spilled_bytes) X(total_ms) X(mean_ms)    \
-                        X(max_ms) X(p50_ms) X(p99_ms) X(locks_ms) X(consensus_ms) X(disk_ms) X(nodes_ms) X(cpu_ms)     \
-                            X(other_ms) X(histogram)
+    X(cause)                                                                                                           \
+    X(summary)                                                                                                         \
+    X(advice) X(seconds) X(time) X(began) X(first) X(ended) X(last) X(project) X(node) X(database) X(protocol)         \
+        X(usename) X(pid) X(queryid) X(query) X(planid) X(planid_now) X(planid_before) X(plan_changed) X(reads)        \
+            X(reads_now) X(reads_before) X(plan) X(timed_plan) X(before_ms) X(now_ms) X(factor) X(kind) X(wait)        \
+                X(object) X(detail) X(job) X(code) X(reason) X(blocker_pid) X(blocker_usename) X(blocker_query)        \
+                    X(calls) X(count) X(rows) X(rows_read) X(spilled_bytes) X(total_ms) X(mean_ms) X(max_ms) X(p50_ms) \
+                        X(p99_ms) X(locks_ms) X(consensus_ms) X(disk_ms) X(nodes_ms) X(cpu_ms) X(other_ms)
 #define AS_ENUM(name) FIELD_##name,
 #define AS_TEXT(name) #name,
 enum field { FIELDS(AS_ENUM) };
