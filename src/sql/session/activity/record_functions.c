@@ -225,17 +225,15 @@ static bool ask_of_young_record(struct call *call, struct listing *l)
 
 /* ---- columns ---- */
 
-#define FIELDS(X)                                                                                                      \
-    X(rank)                                                                                                            \
-    X(cause)                                                                                                           \
-    X(summary)                                                                                                         \
-    X(advice)                                                                                                          \
-    X(seconds) X(time) X(began) X(first) X(ended) X(last) X(project) X(node) X(database) X(protocol) X(usename) X(pid) \
-        X(queryid) X(query) X(planid) X(planid_now) X(planid_before) X(plan_changed) X(reads) X(reads_now)             \
-            X(reads_before) X(plan) X(timed_plan) X(before_ms) X(now_ms) X(factor) X(kind) X(wait) X(object) X(detail) \
-                X(job) X(code) X(reason) X(blocker_pid) X(blocker_usename) X(blocker_query) X(calls) X(count) X(rows)  \
-                    X(rows_read) X(spilled_bytes) X(total_ms) X(mean_ms) X(max_ms) X(p50_ms) X(p99_ms) X(locks_ms)     \
-                        X(consensus_ms) X(disk_ms) X(nodes_ms) X(cpu_ms) X(other_ms)
+/* clang-format off */
+#define FIELDS(X) \
+    X(rank) X(cause) X(summary) X(advice) X(seconds) X(time) X(began) X(first) X(ended) X(last) X(project) X(node) \
+    X(database) X(protocol) X(usename) X(pid) X(queryid) X(query) X(planid) X(planid_now) X(planid_before) \
+    X(plan_changed) X(reads) X(reads_now) X(reads_before) X(plan) X(timed_plan) X(before_ms) X(now_ms) X(factor) \
+    X(kind) X(wait) X(object) X(detail) X(job) X(code) X(reason) X(blocker_pid) X(blocker_usename) X(blocker_query) \
+    X(calls) X(count) X(rows) X(rows_read) X(spilled_bytes) X(total_ms) X(mean_ms) X(max_ms) X(p50_ms) X(p99_ms) \
+    X(locks_ms) X(consensus_ms) X(disk_ms) X(nodes_ms) X(cpu_ms) X(other_ms) X(histogram)
+/* clang-format on */
 #define AS_ENUM(name) FIELD_##name,
 #define AS_TEXT(name) #name,
 enum field { FIELDS(AS_ENUM) };
