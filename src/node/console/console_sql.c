@@ -218,7 +218,8 @@ static bool is_set(const struct console_request *r, const char *name)
 enum status console_sql(struct console_request *r)
 {
     return run_order(r, &(struct order){bytes_str(console_field(r, "sql")), console_field(r, "database"),
-                                        is_set(r, "trial"), is_set(r, "read_only"), is_set(r, "whole"), is_set(r, "patient")});
+                                        is_set(r, "trial"), is_set(r, "read_only"), is_set(r, "whole"),
+                                        is_set(r, "patient")});
 }
 
 enum status console_report(struct console_request *r)
