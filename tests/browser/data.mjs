@@ -124,7 +124,7 @@ async function fewerRights() {
 
 try {
   await logIn('app~shop');
-  assert.deepEqual(await page.locator('nav h2').allTextContents(), ['Data', 'Activity', 'Project']);
+  assert.deepEqual(await page.locator('nav h2').allTextContents(), ['Data', 'Activity', 'Diagnosis', 'Project']);
   for (const step of [rows, documents, records, differences, fewerRights]) await step();
 } catch (error) {
   console.error(problems, await page.locator('main').innerText());
