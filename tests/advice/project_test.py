@@ -39,7 +39,7 @@ WORKLOAD = {
     """SELECT "Home town", count(*) FROM customers WHERE "Home town" IN ('marked', 'marked2')
        AND id::numeric(9, 1) <> 5 GROUP BY 1""": 'CONCURRENTLY ON public.customers ("Home town")',
     "SELECT id FROM customers WHERE tags @> '{marked}'": "CONCURRENTLY ON public.customers USING gin (tags)",
-    "SELECT * FROM customers WHERE email <> 'marked' AND joined < now() - interval '1 day' ORDER BY joined DESC LIMIT 5":
+    "SELECT * FROM customers WHERE email <> 'marked' AND joined < now() - interval '1d' ORDER BY joined DESC LIMIT 5":
         "CONCURRENTLY ON public.customers (joined)",
     "SELECT o.* FROM customers c JOIN orders o ON o.customer = c.id WHERE c.id = 7":
         "CONCURRENTLY ON sales.orders (customer)",

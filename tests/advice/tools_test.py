@@ -134,7 +134,8 @@ def check_lag(cluster, stream):
     of_slot = ("SELECT pg_wal_lsn_diff(pg_current_wal_lsn(), confirmed_flush_lsn), restart_lsn - pg_current_wal_lsn() "
                "FROM pg_replication_slots WHERE slot_name = 'idle'")
     run(sql, "SELECT pg_create_logical_replication_slot('idle', 'pgoutput')")
-    assert run(sql, of_slot) == [(0, 0)] and run(sql, of_sender) == [(0, None)], (run(sql, of_slot), run(sql, of_sender))
+    assert run(sql, of_slot) == [(0, 0)]
+    assert run(sql, of_sender) == [(0, None)]
     run(sql, "INSERT INTO followed SELECT i, repeat(md5(i::text), 30) FROM generate_series(1, 100) i")
     [(behind, ahead)] = run(sql, of_slot)
     assert 96000 < behind < 400000 and ahead == -behind, (behind, ahead)

@@ -16,7 +16,7 @@ const struct function advice_functions[] = {
     LISTING("pg_stat_get_statements_info", statement_stats_info, statement_info_columns),
     SQL_FUNCTION("pg_stat_statements_reset", statement_stats_reset, TYPE_VOID, (TYPE_OID, TYPE_OID, TYPE_INT8),
                  .flags = VOLATILE),
-    LISTING("pg_stat_get_wal_senders", replication_lag_senders, sender_columns),
+    LISTING("pg_stat_get_slot_senders", replication_lag_senders, sender_columns),
     SQL_FUNCTION("cairn.set_query_setting", query_settings_set, TYPE_VOID, (TYPE_INT8, TYPE_TEXT, TYPE_TEXT),
                  .flags = CHANGES),
     SQL_FUNCTION("cairn.reset_query_settings", query_settings_reset, TYPE_VOID, (TYPE_INT8), .flags = CHANGES),

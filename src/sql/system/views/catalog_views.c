@@ -118,7 +118,7 @@ static struct column pg_replication_slots_columns[] = {
 QUERY(12219, pg_replication_slots, pg_replication_slots_columns,
     "SELECT s.*, 'pgoutput'::name AS plugin, 'logical'::text AS slot_type, d.datname AS database, "
     "s.confirmed_flush_lsn AS restart_lsn, false AS two_phase, "
-    "CASE WHEN active THEN (SELECT max(pid) FROM pg_stat_get_wal_senders() w WHERE w.slot_name = s.slot_name) END AS active_pid "
+    "CASE WHEN active THEN (SELECT max(pid) FROM pg_stat_get_slot_senders() w WHERE w.slot_name = s.slot_name) END AS active_pid "
     "FROM pg_get_replication_slots() s JOIN pg_database d ON d.oid = s.datoid");
 
 static struct column pg_rules_columns[] = {
@@ -272,7 +272,7 @@ static struct column pg_stat_replication_columns[] = {
     ZERO(18, sync_priority, INT4), C(19, sync_state, TEXT), C(20, reply_time, TIMESTAMPTZ)};
 QUERY(12237, pg_stat_replication, pg_stat_replication_columns,
     "SELECT w.*, usesysid, usename, application_name, client_addr, client_port, backend_start, 'async'::text AS sync_state "
-    "FROM pg_stat_get_wal_senders() w LEFT JOIN pg_stat_activity USING (pid)");
+    "FROM pg_stat_get_slot_senders() w LEFT JOIN pg_stat_activity USING (pid)");
 
 static struct column pg_stat_replication_slots_columns[] = {
     C(1, slot_name, TEXT), C(2, spill_txns, INT8), C(3, spill_count, INT8), C(4, spill_bytes, INT8),
