@@ -111,11 +111,12 @@ def check_statistics(port):
 
 
 def check_senders(port, sender_port):
-    sql = connect(port)
+    run(connect(port), "CREATE DATABASE quiet")  # where no table is being sampled
+    sql = connect(port, "quiet")
     run(sql, "CREATE TABLE followed (id int PRIMARY KEY, pad text); CREATE PUBLICATION news FOR TABLE followed")
     run(sql, "SELECT pg_create_logical_replication_slot('reader', 'pgoutput')")
     assert run(sql, "SELECT active_pid FROM pg_replication_slots") == [(None,)]
-    stream = follow(sender_port, "reader", "news")
+    stream = follow(sender_port, "reader", "news", "quiet")
     pid = stream.connection.get_backend_pid()
     run(sql, "INSERT INTO followed VALUES (0)")
     *_, (lsn, _) = raw_messages(stream, 1)
@@ -129,13 +130,13 @@ def check_senders(port, sender_port):
 
 def check_lag(cluster, stream):
     """A difference of LSNs is the bytes that a reader has yet to confirm."""
-    sql = connect(cluster.nodes[1].port)
+    sql = connect(cluster.nodes[1].port, "quiet")
     of_sender = "SELECT pg_wal_lsn_diff(pg_current_wal_lsn(), replay_lsn), replay_lag FROM pg_stat_replication"
     of_slot = ("SELECT pg_wal_lsn_diff(pg_current_wal_lsn(), confirmed_flush_lsn), restart_lsn - pg_current_wal_lsn() "
                "FROM pg_replication_slots WHERE slot_name = 'idle'")
     run(sql, "SELECT pg_create_logical_replication_slot('idle', 'pgoutput')")
     assert run(sql, of_slot) == [(0, 0)]
-    assert run(sql, of_sender) == [(0, None)]
+    assert run(sql, of_sender) == [(0, None)], run(sql, of_sender)
     run(sql, "INSERT INTO followed SELECT i, repeat(md5(i::text), 30) FROM generate_series(1, 100) i")
     [(behind, ahead)] = run(sql, of_slot)
     assert 96000 < behind < 400000 and ahead == -behind, (behind, ahead)
@@ -193,4 +194,5 @@ with Cluster(sys.argv[1], 3) as cluster:
     check_logged_plans(cluster)
     check_lag(cluster, check_senders(cluster.port, cluster.nodes[0].port))
     got = [name for name in columns if name not in ("protocol", "rows_read")], check_statistics(cluster.port)
-    assert got == wanted, (got, wanted)
+    assert got[0] == wanted[0], set(got[0]) ^ set(wanted[0])
+    assert got[1] == wanted[1], [pair for pair in zip(got[1], wanted[1]) if pair[0] != pair[1]]

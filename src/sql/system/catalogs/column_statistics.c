@@ -5,6 +5,8 @@
  * table whose policies apply to the user. */
 #include "sql/system/catalogs/column_statistics.h"
 
+#include <math.h>
+
 #include "scalar/value/array.h"
 #include "scalar/value/distribution.h"
 #include "sql/catalog/placement/placement.h"
@@ -41,7 +43,7 @@ static void set_values(struct sql_context *context, uint32_t type, const struct 
     double present = total - (double)column->nulls;
     distribution_show(context, column->distribution, type, present, &shown);
     for (size_t i = 0; i < shown.common_count; i++)
-        fractions[i] = value_float((float)(shown.fractions[i] * present / total));
+        fractions[i] = value_float((float)(round(shown.fractions[i] * present / total * 1e6) / 1e6));
     row[COLUMN_BOUNDS] = list_of(context, type, shown.bounds, shown.bound_count);
     row[COLUMN_COMMON_VALUES] = list_of(context, type, shown.common, shown.common_count);
     if (row[COLUMN_COMMON_VALUES].null ||
