@@ -10,6 +10,8 @@
 #define NOT_OF_ANY_TABLE "all but yes force on parts as"
 
 const struct cli_subcommand cli_subcommands[] = {
+    {"advise indexes", "[--database NAME]", "lists the indexes that would help, and those that are unused", "database"},
+    {"advise capacity", "[--database NAME]", "names the key, partition or node that limits the load", "database"},
     {"why slow", "[--at TIME] [--span TIME]", "names the causes of slowness at a time, the likeliest first",
      "at span database"},
     {"why slower", "[--since TIME]", "lists the statements that have become slower, and whether their plans changed",

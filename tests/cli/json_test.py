@@ -81,6 +81,8 @@ sql "SELECT id, 1.10, 'NaN'::float8, true, NULL, '[1,\\n2]', '[1]'::jsonb FROM p
 check
 top => "statements":[
 advise => "capacity":[
+advise indexes => "indexes":[
+advise capacity => "capacity":[
 why => "causes":[
 why slow --span 1m => "causes":[
 why slower => "statements":[

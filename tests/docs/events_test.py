@@ -16,7 +16,7 @@ COMPOSED = {
     "src/mesh/mesh_peer.c": ["mesh.refused", "mesh.disconnected", "mesh.unreachable"],
     "src/node/migrate/migrate.c": ["migration.marked", "migration.passed"],
     "src/sql/session/activity/statement_log.c":
-        ["sql.failed", "sql.statement", "sql.duration", "sql.lock_wait", "sql.message"],
+        ["sql.failed", "sql.statement", "sql.duration", "sql.plan", "sql.plan_line", "sql.lock_wait", "sql.message"],
 }
 
 

@@ -8,7 +8,6 @@
 #include "scalar/value/datetime.h"
 #include "sql/catalog/replication/slots.h"
 #include "sql/session/activity/answers.h"
-#include "sql/session/functions/replication.h"
 #include "sql/session/session_internal.h"
 
 /* A slot may have moved on since the statement read its position. */

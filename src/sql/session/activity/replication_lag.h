@@ -12,6 +12,19 @@
 
 struct sql_session;
 
+/* How far a stream has come, for pg_stat_replication. */
+enum reply_stage { STAGE_WRITE, STAGE_FLUSH, STAGE_REPLAY, REPLY_STAGES };
+struct replication_sender {
+    const char *slot;
+    bool has_caught_up; /* at some time */
+    uint64_t sent_lsn;
+    struct {
+        uint64_t lsn;            /* that the client has reported, or 0 */
+        int64_t behind_since_us; /* since then it has lacked a change that was sent; 0: it has all */
+    } stages[REPLY_STAGES];
+    int64_t replied_us; /* 0: it has not */
+};
+
 bool replication_lag_measure(struct sql_context *context, uint64_t low, uint64_t high,
                              uint64_t *bytes); /* for lsn_distance_register */
 

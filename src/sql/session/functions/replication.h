@@ -7,6 +7,7 @@
 
 #include "base/hlc.h"
 #include "scalar/func/func.h"
+#include "sql/session/activity/replication_lag.h"
 #include "sql/session/session.h"
 
 /* Before each command that is no SQL. One that streams has no time limit, and must be outside a transaction. */
@@ -16,18 +17,6 @@ void replication_use_snapshot(struct sql_session *session, hlc_t time);
 /* Returns a name for SET TRANSACTION SNAPSHOT, which is good until the connection's next command. */
 const char *replication_export_snapshot(struct sql_session *session, hlc_t time);
 
-/* How far a stream has come, for pg_stat_replication. */
-enum reply_stage { STAGE_WRITE, STAGE_FLUSH, STAGE_REPLAY, REPLY_STAGES };
-struct replication_sender {
-    const char *slot;
-    bool has_caught_up; /* at some time */
-    uint64_t sent_lsn;
-    struct {
-        uint64_t lsn;            /* that the client has reported, or 0 */
-        int64_t behind_since_us; /* since then it has lacked a change that was sent; 0: it has all */
-    } stages[REPLY_STAGES];
-    int64_t replied_us; /* 0: it has not */
-};
 void replication_show_sender(struct sql_session *session,
                              const struct replication_sender *sender); /* NULL: no longer */
 
