@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "base/buf_array.h"
+#include "base/status.h"
 #include "data/record/causes.h"
 #include "data/record/question.h"
 
