@@ -40,7 +40,7 @@ def measure(record_size: str, transactions: int) -> list[float]:
         pgbench.run("pgbench", node, "--initialize", "--quiet")
         node.stop()
         plain = node.command()
-        node.command = lambda: [  # type: ignore[method-assign]
+        node.command = lambda: [  # type: ignore[assignment]
             "valgrind", "--tool=callgrind", f"--callgrind-out-file={cluster.directory}/callgrind", *plain]
         node.start()
         node.wait_ready()

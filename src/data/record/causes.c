@@ -381,7 +381,7 @@ static void examine(struct search *s, const struct series *series)
     e.cause.first_ms = e.window.first_ms;
     e.cause.last_ms = e.window.last_ms;
     e.cause.lost_ns = e.slow.total_ns - e.slow.calls * mean_ns(&e.usual);
-    if (e.cause.lost_ns >= WITH_EVIDENCE_NS &&
+    if (e.usual_row != NULL && e.cause.lost_ns >= WITH_EVIDENCE_NS &&
         (!is_new || 2 * e.cause.lost_ns >= e.window.total_ns || has_changed_plan(&e)))
         examine_slow(&e);
     else if (e.window.calls != 0) examine_load(&e, is_new);

@@ -224,17 +224,15 @@ static bool ask_of_young_record(struct call *call, struct listing *l)
 
 /* ---- columns ---- */
 
-#define FIELDS(X)                                                                                                      \
-    X(rank)                                                                                                            \
-    X(cause)                                                                                                           \
-    X(summary)                                                                                                         \
-    X(advice)                                                                                                          \
-    X(seconds) X(time) X(began) X(first) X(ended) X(last) X(project) X(node) X(database) X(protocol) X(usename) X(pid) \
-        X(queryid) X(query) X(planid) X(planid_now) X(planid_before) X(plan_changed) X(reads) X(reads_now)             \
-            X(reads_before) X(plan) X(timed_plan) X(before_ms) X(now_ms) X(factor) X(kind) X(wait) X(object) X(detail) \
-                X(job) X(code) X(reason) X(blocker_pid) X(blocker_usename) X(blocker_query) X(calls) X(count) X(rows)  \
-                    X(rows_read) X(spilled_bytes) X(total_ms) X(mean_ms) X(max_ms) X(p50_ms) X(p99_ms) X(locks_ms)     \
-                        X(consensus_ms) X(disk_ms) X(nodes_ms) X(cpu_ms) X(other_ms)
+/* clang-format off */
+#define FIELDS(X) \
+    X(rank) X(cause) X(summary) X(advice) X(seconds) X(time) X(began) X(first) X(ended) X(last) X(project) X(node) \
+    X(database) X(protocol) X(usename) X(pid) X(queryid) X(query) X(planid) X(planid_now) X(planid_before) \
+    X(plan_changed) X(reads) X(reads_now) X(reads_before) X(plan) X(timed_plan) X(before_ms) X(now_ms) X(factor) \
+    X(kind) X(wait) X(object) X(detail) X(job) X(code) X(reason) X(blocker_pid) X(blocker_usename) X(blocker_query) \
+    X(calls) X(count) X(rows) X(rows_read) X(spilled_bytes) X(total_ms) X(mean_ms) X(max_ms) X(p50_ms) X(p99_ms) \
+    X(locks_ms) X(consensus_ms) X(disk_ms) X(nodes_ms) X(cpu_ms) X(other_ms)
+/* clang-format on */
 #define AS_ENUM(name) FIELD_##name,
 #define AS_TEXT(name) #name,
 enum field { FIELDS(AS_ENUM) };
@@ -319,7 +317,7 @@ static struct value field_value(const struct item *item, enum field field)
     case FIELD_summary: return text_value(item, bytes_str(item->cause.summary));
     case FIELD_advice: return value_string(item->cause.advice);
     case FIELD_seconds:
-        return ms_value(item->cause.name != NULL ? item->cause.lost_ns / 1000 : 1e6 * (double)figures[FIGURE_COUNT]);
+        return ms_value(item->listing->kind == WHY ? item->cause.lost_ns / 1000 : 1e6 * (double)figures[FIGURE_COUNT]);
     case FIELD_began:
     case FIELD_first: return time_value(row->first_ms);
     case FIELD_time:
@@ -418,7 +416,7 @@ static bool next_row(struct call *call, const struct value *arguments, struct se
 {
     if (state->data == NULL && !begin(call, arguments, state->data = ARENA_NEW(call->state_arena, struct listing)))
         return false;
-    struct item item = {call->context, state->data, state->position + 1};
+    struct item item = {call->context, state->data, state->position + 1, .cause = {"", "", ""}};
     if (!take_item(item.listing, (size_t)state->position++, &item)) return end_of_set(state);
     for (size_t i = 0; call->function->columns[i].name != NULL; i++)
         row[i] = value_copy(call->context->arena, field_value(&item, (enum field)item.listing->fields[i]));
