@@ -1,9 +1,9 @@
 """What the record costs: the instructions that one node runs for a transaction of pgbench, with it and without.
 
-    ./dev bench record [--transactions 3000]
+    ./dev bench record [--transactions 200]
 
-Callgrind counts them, so other work on the machine does not matter. The kernel's instructions are left out, and the
-node runs so slowly that the work of each second weighs far more than under real load. Both overstate the cost.
+Callgrind counts them, without those of the kernel. The node then runs so slowly that its work of each second weighs
+far more than under real load.
 """
 # SPDX-License-Identifier: Apache-2.0
 # bench-packages: postgresql-15 valgrind
@@ -15,7 +15,8 @@ import pgbench
 from cluster import PATIENT, Cluster, Node
 from rounds import binary
 
-SCRIPTS = ("select-only", "tpcb-like")
+SCRIPTS = {"select-only": 10, "tpcb-like": 1}  # and how many times the transactions each gets
+ROUNDS = 8  # the cheapest counts, since compactions and the like fall into some
 
 
 def callgrind(node: Node, *arguments: str) -> None:
@@ -25,7 +26,6 @@ def callgrind(node: Node, *arguments: str) -> None:
 
 def instructions(node: Node, script: str, transactions: int) -> float:
     options = ["--no-vacuum", "--protocol=prepared", f"--builtin={script}"]
-    pgbench.run("pgbench", node, *options, f"--transactions={transactions // 10}")
     callgrind(node, "--zero")
     pgbench.run("pgbench", node, *options, f"--transactions={transactions}")
     callgrind(node, "--dump")
@@ -34,7 +34,7 @@ def instructions(node: Node, script: str, transactions: int) -> float:
 
 
 def measure(record_size: str, transactions: int) -> list[float]:
-    options = [*PATIENT, "--shards", "1", "--idle-poll", "0s", "--record-size", record_size]
+    options = [*PATIENT, "--shards", "1", "--idle-poll", "0s", "--column-files", "0", "--record-size", record_size]
     with Cluster(binary(), 1, options) as cluster:
         node = cluster.nodes[0]
         pgbench.run("pgbench", node, "--initialize", "--quiet")
@@ -44,11 +44,12 @@ def measure(record_size: str, transactions: int) -> list[float]:
             "valgrind", "--tool=callgrind", f"--callgrind-out-file={cluster.directory}/callgrind", *plain]
         node.start()
         node.wait_ready()
-        return [instructions(node, script, transactions * (5 if script == "select-only" else 1)) for script in SCRIPTS]
+        return [min(instructions(node, script, transactions * weight) for _ in range(ROUNDS))
+                for script, weight in SCRIPTS.items()]
 
 
 parser = argparse.ArgumentParser(description=__doc__)
-parser.add_argument("--transactions", type=int, default=3000)
+parser.add_argument("--transactions", type=int, default=200)
 count = parser.parse_args().transactions
 for name, without, with_record in zip(SCRIPTS, measure("0", count), measure("256MiB", count)):
     print(f"{name}: {without:.0f} instructions without the record, {with_record:.0f} with it: "
