@@ -342,15 +342,17 @@ static double busy_sessions(const struct runs *runs)
     return runs->total_ns / (1e6 * (double)MAX(runs->last_ms - runs->first_ms, 1000));
 }
 
-/* It was no slower than usual, but it may be new, or far more frequent. */
+/* It was no slower than usual, but it may be new, far more frequent, or have begun to spill. */
 static void examine_load(struct examination *e, bool is_new)
 {
     const struct runs *window = &e->window;
     bool is_heavy = is_new ? busy_sessions(window) >= BUSY_SESSIONS || mean_ns(window) >= SECOND_NS
                            : busy_sessions(window) >= MAX(BUSY_SESSIONS, MORE_TIMES * busy_sessions(&e->usual));
     e->slow = (struct runs){0};
-    e->cause.lost_ns = window->total_ns;
-    if (is_new && window->spilled_bytes != 0 && window->total_ns >= WITH_EVIDENCE_NS) name_spill(e, window);
+    bool spills = window->spilled_bytes != 0 && (is_new || e->usual.spilled_bytes == 0);
+    e->cause.lost_ns = spills && !is_new ? MAX(window->total_ns - window->calls * mean_ns(&e->usual), 0)
+                                         : window->total_ns;
+    if (spills && window->total_ns >= WITH_EVIDENCE_NS) name_spill(e, window);
     else if (is_heavy && map_get(&e->search->blocked, statement_key(series_at(e->series, e->series->first))) == NULL)
         name_symptom(e, "new load", window,
                      arena_printf(e->search->arena, "%.0f call%s took %s in all, and the day before had %s",

@@ -98,6 +98,8 @@ static void plans_and_spills(void **state)
     expect("");
     run(1, PLAN, 50, 40, 1 << 20);
     expect("spill");
+    run(1, PLAN, 1000, 2, 1 << 20);
+    expect("spill");
 }
 
 static void an_earlier_incident_is_not_usual(void **state)

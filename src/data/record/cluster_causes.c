@@ -10,10 +10,11 @@
 #include "data/record/causes_internal.h"
 #include "data/record/question.h"
 
-#define HOT_SHARE    0.2 /* of its table's requests */
-#define SKEWED_SHARE 0.6
-#define SHARE_TIMES  1.8
-#define SLOW_SYNC_NS 5e7
+#define HOT_SHARE     0.2 /* of its table's requests */
+#define SKEWED_SHARE  0.6
+#define PROJECT_SHARE 0.1 /* of all its tables, for either */
+#define SHARE_TIMES   1.8
+#define SLOW_SYNC_NS  5e7
 enum { REQUESTS_PER_S_MIN = 4, PARTITIONS_MIN = 2, SYNC_TIMES = 4 };
 
 /* ---- keys and partitions ---- */
@@ -46,16 +47,19 @@ static double grown_share(const struct search *s, const struct demand *demand, c
 {
     const struct record_row *of = demand->row;
     const struct runs *window = &demand->window;
-    double all = 0, seconds = (double)(window->last_ms - window->first_ms) / 1000;
+    double all = 0, of_project = 0, seconds = (double)(window->last_ms - window->first_ms) / 1000;
     if (of == NULL || table == NULL || window->calls < REQUESTS_PER_S_MIN * seconds ||
         window->calls < table->window.calls / 20)
         return 0;
     for (size_t i = 0; i < record_table_size(s->table); i++) {
         const struct record_row *row = record_table_at(s->table, i);
-        if (row->part == RECORD_LOAD && row->key_hash == 0 && row->project == of->project && is_in_window(s, row) &&
-            row->last_ms > window->first_ms && row->first_ms < window->last_ms && bytes_equal(row->object, of->object))
-            all += count_of(row);
+        if (row->part != RECORD_LOAD || row->key_hash != 0 || row->project != of->project || !is_in_window(s, row) ||
+            row->last_ms <= window->first_ms || row->first_ms >= window->last_ms)
+            continue;
+        of_project += count_of(row);
+        if (bytes_equal(row->object, of->object)) all += count_of(row);
     }
+    if (window->calls < PROJECT_SHARE * of_project) return 0;
     double share = MIN(window->calls / MAX(all, 1), 1);
     return share >= SHARE_TIMES * demand->earlier / MAX(table->earlier, 1) ? share : 0;
 }
