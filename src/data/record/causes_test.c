@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "base/buf_array.h"
+#include "base/status.h"
 #include "data/record/causes.h"
 #include "data/record/question.h"
 
@@ -96,6 +97,8 @@ static void plans_and_spills(void **state)
     run(1, OTHER_PLAN, 1000, 2, 0); /* no slower */
     expect("");
     run(1, PLAN, 50, 40, 1 << 20);
+    expect("spill");
+    run(1, PLAN, 1000, 2, 1 << 20);
     expect("spill");
 }
 

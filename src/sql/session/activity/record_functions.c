@@ -331,7 +331,7 @@ static struct value field_value(const struct item *item, enum field field)
     case FIELD_summary: return text_value(item, bytes_str(item->cause.summary));
     case FIELD_advice: return value_string(item->cause.advice);
     case FIELD_seconds:
-        return ms_value(item->cause.name != NULL ? item->cause.lost_ns / 1000 : 1e6 * (double)figures[FIGURE_COUNT]);
+        return ms_value(item->listing->kind == WHY ? item->cause.lost_ns / 1000 : 1e6 * (double)figures[FIGURE_COUNT]);
     case FIELD_began:
     case FIELD_first: return time_value(row->first_ms);
     case FIELD_time:
@@ -431,7 +431,7 @@ static bool next_row(struct call *call, const struct value *arguments, struct se
 {
     if (state->data == NULL && !begin(call, arguments, state->data = ARENA_NEW(call->state_arena, struct listing)))
         return false;
-    struct item item = {call->context, state->data, state->position + 1};
+    struct item item = {call->context, state->data, state->position + 1, .cause = {"", "", ""}};
     if (!take_item(item.listing, (size_t)state->position++, &item)) return end_of_set(state);
     for (size_t i = 0; call->function->columns[i].name != NULL; i++)
         row[i] = value_copy(call->context->arena, field_value(&item, (enum field)item.listing->fields[i]));
