@@ -1,17 +1,18 @@
 // Pages and filters rows, documents and records, and compares a branch. full/data_test.py prepares the project.
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict';
-import { launch, overflowing } from './browser.mjs';
+import { launch, overflowing, signIn } from './browser.mjs';
 
 const [address, password, ODD, screenshots] = process.argv.slice(2);
 const browser = await launch(), problems = [];
 let page;
 
 async function logIn(username) {
-  page = await (await browser.newContext({ viewport: { width: 1280, height: 800 }, httpCredentials: { username, password } })).newPage();
+  page = await (await browser.newContext({ viewport: { width: 1280, height: 800 } })).newPage();
   page.setDefaultTimeout(Number(process.env.CAIRN_BROWSER_TIMEOUT_MS ?? 120000));
   page.on('pageerror', error => problems.push(error.stack));
-  await page.goto(`http://${address}/?project`);
+  await page.goto(`http://${address}/`);
+  await signIn(page, username, password, true);
   await sees('Project shop');
 }
 
@@ -99,7 +100,7 @@ async function differences() {
   const row = name => page.getByRole('row', { name });
   await follow('Branches');
   await press('Compare trial');
-  for (const name of ['parent table public.later', 'email text NOT NULL', `"${ODD}" of cairn 0 0 7`, 'crm.a/b % 0 0 1']) await row(name).waitFor();
+  for (const name of ['parent table public.later', 'email of cairn text NOT NULL', `"${ODD}" of cairn 0 0 7`, 'crm.a/b % 0 0 1']) await row(name).waitFor();
   await done('differences');
   await page.getByLabel('as it was at the branching').check();
   await row('0 0 7').waitFor();
@@ -123,7 +124,7 @@ async function fewerRights() {
 
 try {
   await logIn('app~shop');
-  assert.deepEqual(await page.locator('nav h2').allTextContents(), ['Data', 'Activity', 'Project']);
+  assert.deepEqual(await page.locator('nav h2').allTextContents(), ['Data', 'Activity', 'Diagnosis', 'Project']);
   for (const step of [rows, documents, records, differences, fewerRights]) await step();
 } catch (error) {
   console.error(problems, await page.locator('main').innerText());

@@ -82,6 +82,14 @@ sql "SELECT id, 1.10, 'NaN'::float8, true, NULL, '[1,\\n2]', '[1]'::jsonb FROM p
 ! sql "SELECT 1 / (3000 - n) FROM generate_series(1, 3000) n"
 check
 top => "statements":[
+advise => "capacity":[
+advise indexes => "indexes":[
+advise capacity => "capacity":[
+why => "causes":[
+why slow --span 1m => "causes":[
+why slower => "statements":[
+why changed => "changes":[
+why failed => "failures":[
 hot
 locks
 sizes

@@ -31,7 +31,7 @@ def request(method, path, body=None, headers=None, user=None):
     return answer
 
 
-def post(name, expected=200, user=None, **body):
+def post(name, /, expected=200, user=None, **body):
     def ask():
         status, _, answer = request("POST", f"/api/console/{name}", json.dumps(body), JSON, user)
         return status != 503 and (status, answer)  # 503: not executed, as while a leader changes
@@ -102,37 +102,43 @@ def history_is_kept(user):
     assert all(later[0] > time for later in samples(time))
 
 
-def statements(which=0, user=None):
-    status, _, body = request("GET", f"/api/console/statements/3600000/{which}", user=user)
-    assert status == 200, body
-    return json.loads(body)["statements"]
+def report(name, *parameters, user=None):
+    answer = post("report", user=user, name=name, parameters=parameters)
+    assert "error" not in answer, answer
+    [result] = answer["results"]
+    return [dict(zip((column["name"] for column in result["columns"]), row)) for row in result["rows"]]
+
+
+def runs(user=None):
+    parts = report("statement", query_id, "default", "-infinity", "1 hour", user=user)
+    return [step for part in parts for step in json.loads(part["steps"])]
 
 
 def run_statements():
     for number in ("1", "-1", " -1.5e-3", "- .5"):
         assert "error" not in post("sql", sql=f"SELECT n +{number}, n -1 FROM t WHERE s = 'secret'")
-    found = post("sql", sql="SELECT query, calls FROM pg_stat_statements WHERE query LIKE 'SELECT n +%'")
-    [[text, calls]] = found["results"][0]["rows"]
+    found = post("sql", sql="SELECT query, calls, queryid FROM pg_stat_statements WHERE query LIKE 'SELECT n +%'")
+    [[text, calls, found_id]] = found["results"][0]["rows"]
     assert (text.replace("+ ", "+"), calls) == ("SELECT n +$1, n -$2 FROM t WHERE s = $3", "4"), found
+    return found_id
 
 
 def history_survives_a_restart():
-    def recorded():
-        return [each["id"] for each in statements() if "n +" in each["text"] and each["periods"][0]["calls"] == 4]
-
     def samples():
         return json.loads(request("GET", "/api/console/history/0")[2])["samples"]
 
-    [which] = wait_until(recorded, "the statement is in the history")
-    [before], first_sample = statements(which), samples()[0]
-    assert sum(count for period in before["periods"] for _, count in period["buckets"]) == 4
-    assert json.loads(before["plan"])[0]["Plan"]
-    assert "s = ?" in before["plan"] and "secret" not in before["plan"], before
+    def counted():
+        return sum(int(count) for step in runs() for count in step["histogram"].split()[1::2])
+
+    first_sample = wait_until(samples, "there is a sample")[0]
+    assert counted() == 4, runs()
+    plans = report("plans", query_id, "default", "-infinity")
+    assert plans and all("s = ?" in each["plan"] and "secret" not in each["plan"] for each in plans), plans
     node.stop()
     node.start()
     node.wait_ready()
     cluster.wait_healthy()
-    wait_until(lambda: statements(which) == [before] and samples()[0] == first_sample, "the history is back")
+    wait_until(lambda: counted() == 4 and samples()[0] == first_sample, "the history is back")
 
 
 def topics_are_listed():
@@ -208,6 +214,47 @@ def keys_are_listed():
     post("keys", 400, table="default", **{"from": "ffff"})
 
 
+def files_are_listed():
+    def read(**body):
+        return request("POST", "/api/console/file", json.dumps({"bucket": "texts"} | body), JSON)[::2]
+
+    cairn("bucket", "create", "texts")
+    for key, content in ("a//b", "odd"), ("a/c", ""), ("a/large", "x" * 3_000_000), ("a/denied", "hidden"):
+        assert request("PUT", f"/texts/{key}", content)[0] == 200
+        assert read(key=key) == (200, content.encode())
+    listed = post("files", bucket="texts", prefix="a/")["entries"]
+    assert [(each["key"], each.get("size")) for each in listed[:2]] == [("a//", None), ("a/c", 0)], listed
+    assert read(key="a/large", length=5) == (200, b"xxxxx")
+    denial = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::texts/a/denied"}
+    assert request("PUT", "/texts?policy", json.dumps({"Version": "2012-10-17", "Statement": [denial]}))[0] < 300
+    for status, key in (404, "absent"), (400, ""), (400, "k" * 2000), (403, "a/denied"):
+        assert read(key=key)[0] == status, key
+    post("files", 404, bucket="absent")
+    post("files", 400, bucket="texts", after="k" * 2000)
+
+
+def reports_run():
+    assert ["1", "cairn"] in post("report", name="databases")["results"][0]["rows"]
+    assert post("report", name="shares", parameters=["' OR true"])["results"][0]["rows"] == []
+    assert report("statements", "-infinity", "")
+    assert "error" in post("report", name="shares")
+    post("report", 404, name="absent")
+    for parameters in [1], ["x"] * 5:
+        post("report", 400, name="shares", parameters=parameters)
+
+
+def own_times_add_up():
+    def steps(step):
+        return [step, *(each for below in step.get("Plans", []) for each in steps(below))]
+
+    for mode in "never", "always":
+        answer = post("sql", sql=f"""SET cairn.distribute = {mode}; EXPLAIN (ANALYZE, FORMAT JSON)
+            WITH slow AS MATERIALIZED (SELECT pg_sleep(0.05)) SELECT count(*) FROM slow, t
+            WHERE n > (SELECT length(pg_sleep(0.03)::text)) AND n < (SELECT max(n) FROM t)""")
+        root = json.loads(answer["results"][1]["rows"][0][0])[0]["Plan"]
+        assert abs(sum(step["Own Time"] for step in steps(root)) - root["Actual Total Time"]) < 0.1, root
+
+
 def other_sites_are_refused():
     body = json.dumps({"sql": "DROP TABLE t"})
     for headers, status in ((JSON | {"Origin": "http://elsewhere.invalid"}, 403),
@@ -232,9 +279,10 @@ def grants_apply():
         status, _, body = request("POST", "/api/users/create", json.dumps(fields | {"password": "a password"}), JSON,
                                   user)
         assert status == 200, body
-    status, headers, _ = request("GET", "/console/")
-    assert status == 401 and "Basic" in headers["WWW-Authenticate"]
-    assert request("GET", "/console/", user="guest")[0] == 200
+    assert request("GET", "/console/")[0] == 200, "the page for signing in needs no login"
+    for method, path in ("GET", "/status.json"), ("POST", "/api/console/project"), ("GET", "/webhdfs/v1/?op=OPEN"):
+        answers = (request(method, path, headers=headers) for headers in ({}, {"X-Cairn-Console": "1"}))
+        assert [(status, "WWW-Authenticate" in got) for status, got, _ in answers] == [(401, True), (401, False)], path
     post("sql", 401, sql="SELECT 1")
     assert post("sql", user="guest", sql="SELECT * FROM t")["error"]["code"] == "42501"
     assert post("sql", user="root", sql="SELECT current_user")["results"][0]["rows"] == [["root"]]
@@ -242,13 +290,18 @@ def grants_apply():
     post("value", 403, "guest", table="default", key=b"key:1".hex())
     post("records", 403, "guest", topic="orders")
     post("backups", 403, "guest")
-    for path in ("nodes/2/hot.json", "history/0", "statements/1/0"):
+    post("files", 403, "guest", bucket="texts")
+    post("file", 403, "guest", bucket="texts", key="a//b")
+    assert post("files", user="guest")["entries"] == []
+    assert post("report", user="guest", name="sessions")["error"]["code"] == "42501"
+    for path in ("nodes/2/hot.json", "history/0"):
         assert request("GET", f"/api/console/{path}", user="guest")[0] == 403
     assert post("topics", user="guest") == {"offsets": [], "topics": [], "cut": False}
     cairn("user", "grant", "guest", "--role", "monitor", CAIRN_USER="root", CAIRN_PASSWORD="a password")
     wait_until(lambda: request("GET", "/api/console/history/0", user="guest")[0] == 200, "the grant applies")
-    assert {each["user"] for each in statements(user="guest")} <= {"guest"}
-    assert any("n +" in each["text"] for each in statements(user="root"))
+    assert "error" not in post("report", user="guest", name="sessions")
+    assert post("sql", user="guest", sql="SELECT 1")["error"]["code"] == "42501", "only reports need no CONNECT"
+    assert runs("root") and not runs("guest")
     history_is_kept("root")
     other_nodes_report("root")
 
@@ -257,12 +310,15 @@ with Cluster(sys.argv[1], 2) as cluster:
     node = cluster.nodes[0]
     every_file_is_served()
     sql_runs()
-    run_statements()
+    query_id = run_statements()
     topics_are_listed()
     a_trial_changes_nothing()
     backups_are_reported()
     keys_are_listed()
     records_are_paged()
+    files_are_listed()
+    reports_run()
+    own_times_add_up()
     a_branch_is_compared()
     other_sites_are_refused()
     other_nodes_report()

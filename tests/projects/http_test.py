@@ -90,7 +90,7 @@ def listed_routes():
     routes |= {f"POST /api/console/{name}": "ROUTE_OF_PROJECT" in rest
                for name, rest in rows("node/console/console.c", r'\{"(\w+)", console_([^}]*)')}
     routes |= {f"POST /api/backup/{verb}": False for verb in rows("backup/server/server.c", r'\{"([\w-]+)", serve_')}
-    routes |= {f"GET /api/console/{page}": False for page in ("history/0", "statements/1000/0", "nodes/1/hot.json")}
+    routes |= {f"GET /api/console/{page}": False for page in ("history/0", "nodes/1/hot.json")}
     return routes | {f"{method} {path.replace('ID', '1')}": True
                      for method, paths in rows("node/node_jobs.c", r"\* (GET|POST) +(/api/jobs.*)")
                      for path in re.findall(r"/[\w/]+", paths)}
@@ -133,6 +133,10 @@ def every_route():
     call("POST /api/console/sql", {"sql": "INSERT INTO t VALUES ('more'); TABLE t"}, marked=True)
     call("POST /api/console/keys", {"table": "default"}, marked=True)
     call("POST /api/console/value", {"table": "default", "key": b"k".hex(), "type": "string"}, marked=True)
+    call("POST /api/console/report", {"name": "sessions"})
+    call("POST /api/console/files", {})
+    shop.sql(f"SELECT cairn.put_file('/results/note', '{shop.marker}')")
+    call("POST /api/console/file", {"bucket": "results", "key": "note"}, marked=True)
     call("POST /api/console/topics", {}, marked=True)
     shop.sql(f"SELECT cairn.produce('{shop.marker}', NULL, v) FROM t")
     call("POST /api/console/records", {"topic": shop.marker}, marked=True)

@@ -27,6 +27,8 @@ COMMANDS = [
     ("node drain 3 --force --no-wait", "being drained"), ("node undrain 3", "undrained"),
     ("rebalance --explain", "share held"), ("recover --explain", ""), ("recover --log", "No majority"),
     ("alerts", ""), ("alerts silence HotKey", ""), ("locks", ""), ("top", "STATEMENT"),
+    ("why", ""), ("why changed root", "root"),
+    ("advise", "index"),
     ("debug bundle", "Wrote"),
     ("settings set hold-limit 1GiB", "1GiB"), ("settings", "1GiB"), ("upgrade hold", "held"), ("upgrade finish", ""),
     ("user whoami", "root"), ("user list", "admin on cluster"), ("query SET k v", "OK"),
@@ -95,7 +97,8 @@ def the_console_opens_under_the_names_of_the_certificate(root):
     reads = ["/console/", "/console/main.js", "/logs/people.csv", *re.findall(r"\bget\('(/.*?)'", scripts),
              *(f"/api/console/nodes/2/{page}" for page in pages)]
     posts = {"sql": {"sql": "SELECT 1"}, "keys": {"table": "default"}, "value": {"table": "default", "key": "6b"},
-             "backups": {}, "topics": {"search": ""}, "project": {}, "records": {"topic": "feed"}}
+             "backups": {}, "topics": {"search": ""}, "project": {}, "records": {"topic": "feed"},
+             "report": {"name": "sessions"}, "files": {}}
     code, printed = cairn("sql \"CREATE MATERIALIZED VIEW feed WITH (continuous, topic = 'feed') AS TABLE people\"",
                           root.node.address)
     assert code == 0, printed

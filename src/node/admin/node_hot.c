@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/hex.h"
 #include "base/mem.h"
 #include "data/access/key_privacy.h"
 #include "node/admin/node_pages.h"
@@ -141,14 +142,6 @@ static void put_rates(struct json *j, const struct load_counts *c)
     json_put_u64(j, "load_per_s", load_total(c));
 }
 
-/* A plain hash would confirm a guess of the key. This one is the same on all nodes too, so their rates can be added up. */
-static uint64_t disguise_hash(const struct shard *s, uint64_t hash)
-{
-    uint8_t digest[SCRAM_KEY_BYTES];
-    secret_hmac(bytes_str(access_policy(s->access)->cluster_key), bytes_of(&hash, sizeof hash), digest);
-    return get_u64(digest);
-}
-
 static void put_key(struct json *j, struct shard *s, const struct node_report *r, const struct busy_key *k,
                     const struct load_counts *all)
 {
@@ -157,9 +150,14 @@ static void put_key(struct json *j, struct shard *s, const struct node_report *r
     uint64_t id = 0, unused;
     if (s->catalog != NULL) catalog_route(s->catalog, k->key->table, &k->key->at, &id, &unused);
     snprintf(hash, sizeof hash, "%016llx",
-             (unsigned long long)(hidden ? disguise_hash(s, k->key->hash) : k->key->hash));
+             (unsigned long long)(hidden ? access_disguise_hash(s->access, k->key->hash) : k->key->hash));
     if (hidden) json_put_text(j, "key", ACCESS_HIDDEN_KEY);
     else put_key_text(j, k->key);
+    if (!hidden && s->catalog != NULL && access_keys_hold_values(catalog_table_of_rows(s->catalog, k->key->table))) {
+        char hex[2 * HOT_KEY_KEPT + 1]; /* for cairn.describe_key */
+        hex_format(bytes_of(k->key->key, MIN(k->key->key_n, HOT_KEY_KEPT)), hex);
+        json_put_text(j, "stored_key", hex);
+    }
     json_put_u64(j, "key_bytes", k->key->key_n);
     json_put_text(j, "hash", hash);
     json_put_u64(j, "table", table_id(s, k->key->table));

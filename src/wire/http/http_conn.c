@@ -22,6 +22,7 @@
 #include "base/mem.h"
 #include "data/access/external.h"
 #include "data/account.h"
+#include "wire/http/http_challenge.h"
 #include "wire/http/http_hangup.h"
 #include "wire/http/http_internal.h"
 #include "wire/http/http_project.h"
@@ -874,6 +875,12 @@ void http_header(struct http_exchange *x, const char *name, const char *value)
     buf_printf(&x->headers, "%s: %s\r\n", name, value);
 }
 
+void http_challenge(struct http_exchange *x)
+{
+    if (x->conn != NULL && pairs_get(buf_view(&x->conn->headers), HTTP_NO_CHALLENGE_HEADER) == NULL)
+        http_header(x, "WWW-Authenticate", HTTP_CHALLENGE);
+}
+
 void http_describe(struct http_exchange *x, const struct http_request *r, const char *route)
 {
     struct kind_text text;
@@ -893,6 +900,7 @@ bool http_client_has_hung_up(struct http_exchange *x)
 void http_answer(struct http_exchange *x, int status, const char *type, struct bytes body)
 {
     struct http_conn *c = x->conn;
+    if (status >= 400) backend_request_fail(&x->listed, "%d", status);
     backend_request_end(&x->listed, status < 400);
     if (c != NULL) {
         ASSERT(c->state == HANDLING && c->exchange == x);

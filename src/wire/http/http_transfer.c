@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/mem.h"
+#include "wire/http/http_challenge.h"
 #include "wire/http/http_internal.h"
 #include "wire/http/http_project.h"
 #include "wire/http/http_text.h"
@@ -113,6 +114,12 @@ static void discard_body(struct http_transfer *t)
         if (http_transfer_read(t, &piece, NULL) != ST_OK) return;
 }
 
+void http_transfer_challenge(struct http_transfer *t)
+{
+    if (pairs_get(http_transfer_head(t)->headers, HTTP_NO_CHALLENGE_HEADER) == NULL)
+        http_transfer_header(t, "WWW-Authenticate", HTTP_CHALLENGE);
+}
+
 void http_transfer_begin(struct http_transfer *t, int status, uint64_t length)
 {
     struct buf head = {0};
@@ -122,6 +129,7 @@ void http_transfer_begin(struct http_transfer *t, int status, uint64_t length)
     discard_body(t);
     t->begun = true;
     t->succeeded = status < 400;
+    if (!t->succeeded) backend_request_fail(&t->listed, "%d", status);
     t->keep_alive = t->keep_alive && t->complete && t->failure.status == ST_OK;
     t->unsent = bodyless || strcmp(t->head.method, "HEAD") == 0 ? 0 : length;
     http_date(env_wall_ms(t->env), date);

@@ -17,8 +17,10 @@
 #include "sql/session/activity/answers.h"
 #include "sql/session/activity/cancel_request.h"
 #include "sql/session/activity/oversight.h"
+#include "sql/session/activity/replication_lag.h"
 #include "sql/session/activity/share_view.h"
 #include "sql/session/activity/usage_views.h"
+#include "sql/session/advice/load.h"
 #include "sql/session/background/idle_segments.h"
 #include "sql/session/commands/database_clients.h"
 #include "sql/session/commands/stored_settings.h"
@@ -250,12 +252,13 @@ void activity_respond(struct sql_engine *engine, struct bytes question, struct b
         host->compact(host->ctx, question, answer);
     }
     if ((int)kind == ASK_FOR_SNAPSHOTS) cluster_holds_respond(engine->options.data, answer);
+    if (kind == ASK_LOAD) load_respond(engine, answer);
     if (kind == ASK_SHARES) share_view_put(engine, answer);
-    if (kind == ASK_STATEMENTS) statement_stats_put(engine, answer);
-    if (kind == ASK_TO_RESET_STATEMENTS) statement_stats_clear(engine);
+    statement_stats_respond(engine, question, answer);
     void (*put)(const struct sql_session *, struct buf *) = kind == ASK_SESSIONS       ? put_session
                                                             : kind == ASK_LOCKS        ? put_locks
                                                             : kind == ASK_TRANSACTIONS ? blocking_put_transactions
+                                                            : kind == ASK_SENDERS      ? replication_lag_put_sender
                                                             : kind == ASK_CLIENTS      ? connection_limits_put_client
                                                                                        : NULL;
     bool whole = kind == ASK_SESSIONS && id == WITH_STATE_CHANGE;
@@ -325,7 +328,7 @@ static bool keep_sessions(struct call *call, struct set_state *state)
     return answers_keep(call, state, &rows) && ok;
 }
 
-/* As in PostgreSQL, what another user's session does is for administrators alone. */
+/* Another user's statement can hold values, so it is for administrators alone. A monitor sees the rest of the session. */
 bool activity_sessions(struct call *call, const struct value *arguments, struct set_state *state, struct value *row)
 {
     struct sql_txn *txn = call->context->txn;
@@ -336,11 +339,12 @@ bool activity_sessions(struct call *call, const struct value *arguments, struct 
         if ((!row[SESSION_USER].null && bytes_equal(value_view(row[SESSION_USER]), bytes_str(sql_txn_user(txn)))) ||
             privileges_check_cluster(txn, MAY_ADMINISTER, &ignored))
             return true;
+        row[SESSION_QUERY] = value_string("<insufficient privilege>");
+        if (privileges_check_cluster(txn, MAY_MONITOR, &ignored)) return true;
         if (row[1].null || !bytes_equal(value_view(row[1]), bytes_str(sql_txn_database(txn)))) continue;
         row[SESSION_USER] = value_null(); /* such a user may not list users */
         for (size_t i = SESSION_FIRST_PRIVATE; i < SESSION_QUERY; i++) row[i] = value_null();
         row[SESSION_STATE_CHANGE] = value_null();
-        row[SESSION_QUERY] = value_string("<insufficient privilege>");
         return true;
     }
     return end_of_set(state);

@@ -7,6 +7,7 @@
 
 #include "base/hlc.h"
 #include "scalar/func/func.h"
+#include "sql/session/activity/replication_lag.h"
 #include "sql/session/session.h"
 
 /* Before each command that is no SQL. One that streams has no time limit, and must be outside a transaction. */
@@ -15,6 +16,9 @@ bool replication_may_use_snapshot(struct sql_session *session, struct sql_error 
 void replication_use_snapshot(struct sql_session *session, hlc_t time);
 /* Returns a name for SET TRANSACTION SNAPSHOT, which is good until the connection's next command. */
 const char *replication_export_snapshot(struct sql_session *session, hlc_t time);
+
+void replication_show_sender(struct sql_session *session,
+                             const struct replication_sender *sender); /* NULL: no longer */
 
 bool replication_create_slot(struct call *call, const struct value *arguments, struct set_state *state,
                              struct value *row);
