@@ -95,7 +95,9 @@ def check_statistics(port):
     shown = {}
     for column, kind in (("id", "int"), ("day", "date"), ("price", "numeric"), ("ratio", "float8"), ("name", "text"),
                          ("tag", "uuid")):
-        [shown[column]] = run(sql, f"""SELECT b[1], b[cardinality(b)], most_common_vals::text, cardinality(b) > 50,
+        plain = "float8" if kind == "numeric" else kind  # a number's scale is not kept
+        [shown[column]] = run(sql, f"""SELECT b[1]::{plain}, b[cardinality(b)]::{plain},
+                most_common_vals::text, cardinality(b) > 50,
                 b = ARRAY(SELECT {column} FROM sampled WHERE {column} = ANY (b) ORDER BY 1)
             FROM (SELECT *, histogram_bounds::text::{kind}[] b FROM pg_stats) s
             WHERE tablename = 'sampled' AND attname = '{column}'""")
@@ -194,5 +196,4 @@ with Cluster(sys.argv[1], 3) as cluster:
     check_logged_plans(cluster)
     check_lag(cluster, check_senders(cluster.port, cluster.nodes[0].port))
     got = [name for name in columns if name not in ("protocol", "rows_read")], check_statistics(cluster.port)
-    assert got[0] == wanted[0], set(got[0]) ^ set(wanted[0])
-    assert got[1] == wanted[1], [pair for pair in zip(got[1], wanted[1]) if pair[0] != pair[1]]
+    assert got == wanted, (got, wanted)

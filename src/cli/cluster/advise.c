@@ -17,11 +17,7 @@ static const struct cli_option option_table[] = {
     CLI_JSON_OPTION,
 };
 
-void advise_help(void)
-{
-    cli_options_help(option_table, ARRAY_COUNT(option_table));
-    printf("\nExample: cairn advise indexes --database shop\n");
-}
+void advise_help(void) { cli_options_help(option_table, ARRAY_COUNT(option_table)); }
 
 /* Programs that read JSON would round a query id as a number. */
 static const char indexes_query[] =

@@ -63,6 +63,7 @@ static struct expr *key_of_condition(const struct scan_wishes *scan, const struc
                                      struct wished_key *out)
 {
     if ((condition->kind != EXPR_CALL && condition->kind != EXPR_ANY) || condition->arg_count != 2) return NULL;
+    ASSERT(condition->args[0] != NULL && condition->args[1] != NULL);
     for (size_t side = 0; side < (condition->kind == EXPR_ANY ? 1u : 2u); side++)
         if (as_key(scan, condition->args[side], out) &&
             !column_set_overlaps(condition->args[1 - side]->columns, scan->logical->outputs))
