@@ -57,6 +57,7 @@ enum cluster_feature {
     FEATURE_LONG_VALUES = CLUSTER_VERSION_7,      /* a scan reads only the long values that it needs */
     FEATURE_RECLAIMED_SPACE = CLUSTER_VERSION_7,  /* a table's replicas compact on request */
     FEATURE_PIECE_PARTS = CLUSTER_VERSION_7,      /* a large prepared piece is stored in parts */
+    FEATURE_RECORD = CLUSTER_VERSION_7,           /* nodes are asked for their parts of the record */
     FEATURE_STANDBY_CLONES = CLUSTER_VERSION_7,   /* a standby clones a branch's rows from their relatives */
     FEATURE_TERM_COUNTS = CLUSTER_VERSION_7,      /* the statistics of a column have its common terms */
 };

@@ -133,7 +133,7 @@ bool record_survey(struct sql_txn *txn, const struct record_question *question, 
                        .err = err};
     for (size_t i = 0; i < map.node_count; i++) {
         a.answers[i].node_id = map.nodes[i].node_id;
-        if (map.nodes[i].self || gate_has_feature(gate, FEATURE_TERM_COUNTS)) a.states[i] = NODE_AWAITED;
+        if (map.nodes[i].self || gate_has_feature(gate, FEATURE_RECORD)) a.states[i] = NODE_AWAITED;
     }
     struct buf body = {0};
     buf_put_u8(&body, RECORD_SURVEY);
