@@ -94,7 +94,8 @@ def calm(seconds):
 
 def lose_index():
     run(admin, "DROP INDEX orders_customer")
-    load(INCIDENT_SECONDS, by_customer, pause=0.02)
+    # From the column cache, a scan of so small a table is as quick as the index.
+    load(INCIDENT_SECONDS, by_customer, pause=0.02, setting="SET cairn.cache_tables = never")
 
 
 def change_plan():
