@@ -152,6 +152,22 @@ def check_lag(cluster, stream):
     assert run(sql, "SELECT pg_wal_lsn_diff('0/30', '0/10'), '0/10'::pg_lsn - '0/30'::pg_lsn") == [(32, -32)]
 
 
+def check_stored_differences(cluster):
+    """What a table stores or checks is a plain difference, whatever else the statement reads."""
+    sql = connect(cluster.nodes[1].port, "quiet")
+    run(sql, """CREATE FUNCTION apart(a pg_lsn, b pg_lsn) RETURNS numeric IMMUTABLE LANGUAGE plpgsql
+            AS 'BEGIN RETURN pg_wal_lsn_diff(a, b); END';
+        CREATE TABLE marks (a pg_lsn, b pg_lsn, lag numeric, plain numeric GENERATED ALWAYS AS (a - b) STORED,
+            CHECK (b + (a - b) = a));
+        CREATE INDEX ON marks ((a - b)); CREATE INDEX ON marks (apart(a, b))""")
+    run(sql, """INSERT INTO marks SELECT pg_current_wal_lsn(), restart_lsn, pg_current_wal_lsn() - restart_lsn
+        FROM pg_replication_slots, generate_series(1, 2) WHERE slot_name = 'idle'""")
+    run(sql, """DO $$BEGIN PERFORM pg_current_wal_lsn(); CREATE INDEX ON marks ((b - a));
+        ALTER TABLE marks ADD CHECK (a - b = plain), ADD later numeric GENERATED ALWAYS AS (b - a) STORED; END$$""")
+    assert run(sql, "SELECT plain = a - b, later = b - a, lag < plain FROM marks") == [(True, True, True)] * 2
+    assert run(sql, "SELECT * FROM cairn.check_table('marks')") == []
+
+
 def check_work(cluster):
     """Reads and spills count wherever they happen."""
     sql = connect(cluster.port)
@@ -195,5 +211,6 @@ with Cluster(sys.argv[1], 3) as cluster:
     check_work(cluster)
     check_logged_plans(cluster)
     check_lag(cluster, check_senders(cluster.port, cluster.nodes[0].port))
+    check_stored_differences(cluster)
     got = [name for name in columns if name not in ("protocol", "rows_read")], check_statistics(cluster.port)
     assert got == wanted, (got, wanted)
