@@ -103,6 +103,7 @@ def other_protocols_are_used():
                       aws_secret_access_key=shop.secret, region_name="us-east-1")
     s3.create_bucket(Bucket="photos")
     s3.put_object(Bucket="photos", Key=MARKER, Body=MARKER)
+    rows(f"SELECT * FROM read_csv('/photos/{MARKER}')")
     with contextlib.suppress(botocore.exceptions.ClientError):
         s3.get_object(Bucket="photos", Key=MARKER + "2")
 

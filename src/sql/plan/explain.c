@@ -266,10 +266,11 @@ static const char *operator_name(struct printer *printer, const struct plan *pla
     return arena_printf(printer->builder->arena, "%s%s%s Join", sites[plan->site], method, joins[plan->join]);
 }
 
-static const char *source_name(const struct plan *plan)
+/* The title of a source is a constant of the statement, such as a path or a key. */
+static const char *source_name(const struct printer *printer, const struct plan *plan)
 {
     if (plan->kind == PLAN_SCAN) return plan->scan->relation->name;
-    if (plan->kind == PLAN_SOURCE) return plan->source->title;
+    if (plan->kind == PLAN_SOURCE) return printer->options->mask != NULL ? "?" : plan->source->title;
     if (plan->kind == PLAN_CTE_SCAN || plan->kind == PLAN_WORK_SCAN) return plan->cte->name;
     return plan->target_count != 0 && plan->kind != PLAN_LOCK ? plan->targets[0].relation->name : NULL;
 }
@@ -312,7 +313,7 @@ static const char *relationship_of(const struct plan *plan, size_t input)
 static void print_text_title(struct printer *printer, const struct plan *plan)
 {
     struct buf *out = printer->out;
-    const char *source = source_name(plan);
+    const char *source = source_name(printer, plan);
     buf_printf(out, "%s", operator_name(printer, plan));
     if (plan->scan != NULL && plan->scan->index != NULL) buf_printf(out, " using %s", plan->scan->index->name);
     if (plan->scan != NULL && plan->scan->nearest.index != NULL)
@@ -349,7 +350,7 @@ static void print_json_title(struct printer *printer, const struct plan *plan)
     buf_printf(out, "{\"Node Type\": \"%s\"", operator_name(printer, plan));
     print_json_field(printer, "Parent Relationship", printer->relationship);
     print_json_field(printer, "Join Type", join_type(plan));
-    print_json_field(printer, "Relation Name", source_name(plan));
+    print_json_field(printer, "Relation Name", source_name(printer, plan));
     print_json_field(printer, "Alias", plan->scan != NULL ? plan->scan->alias : NULL);
     print_json_field(printer, "Index Name",
                      plan->scan != NULL && plan->scan->index != NULL ? plan->scan->index->name : NULL);
