@@ -166,6 +166,10 @@ def check_stored_differences(cluster):
         ALTER TABLE marks ADD CHECK (a - b = plain), ADD later numeric GENERATED ALWAYS AS (b - a) STORED; END$$""")
     assert run(sql, "SELECT plain = a - b, later = b - a, lag < plain FROM marks") == [(True, True, True)] * 2
     assert run(sql, "SELECT * FROM cairn.check_table('marks')") == []
+    assert run(sql, "SELECT pg_current_wal_lsn() > a, a - b = plain FROM marks") == [(True, True)] * 2
+    for setting in "enable_seqscan", "enable_indexscan":  # no index stands in for a lag
+        assert run(sql, f"""RESET ALL; SET {setting} = off; SELECT count(*) FROM marks, pg_replication_slots
+            WHERE slot_name = 'idle' AND a - b < (SELECT min(plain) FROM marks)""") == [(2,)]
 
 
 def check_work(cluster):

@@ -21,6 +21,7 @@ struct bound_statement {
     bool compares_xmin;          /* bind_xmin.h */
     bool names_xmin, has_stamps; /* likewise */
     bool may_hold_xmin, checks_ids;
+    bool names_slots; /* so far: see lsn_lag.h */
 
     /* The arrays behind the description. */
     uint32_t *parameter_types;

@@ -312,6 +312,7 @@ bool bind_comparison(struct binder *binder, const char *name, struct expr **left
 const char *bind_operator_name(struct binder *binder, PgQuery__Node **names, size_t count, int location);
 
 struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax);
+const struct function *bind_hidden_function(const char *name); /* one with FUNCTION_HIDDEN */
 struct expr *bind_plain_call(struct binder *binder, const char *name, struct expr **args, size_t count, int location);
 /* `row.name` calls name(row) if the row has no such field. Call it after that has failed: the error stays if no function fits. */
 struct expr *bind_field_as_call(struct binder *binder, const PgQuery__Node *whole, const PgQuery__Node *row,

@@ -11,7 +11,6 @@
 #include "scalar/func/text/collator.h"
 #include "scalar/func/text/encodings.h"
 #include "scalar/func/types/json_populate.h"
-#include "scalar/func/types/log_functions.h"
 #include "scalar/func/types/row_functions.h"
 #include "scalar/func/variadic.h"
 #include "scalar/geometry/shape_functions.h"
@@ -23,7 +22,6 @@
 #include "sql/catalog/txn/txn.h"
 #include "sql/procedure/built_in_queries.h"
 #include "sql/procedure/runner.h"
-#include "sql/session/activity/replication_lag.h"
 #include "sql/system/system.h"
 #include "sql/system/views/newer_catalogs.h"
 
@@ -229,7 +227,6 @@ void sql_register_built_ins(const struct function *front_end_functions)
     system_relations_register(system_defined_relation);
     newer_catalogs_register();
     server_version_register(server_version_of);
-    lsn_distance_register(replication_lag_measure);
     current_of_register(cursor_row_functions);
     returned_partition_register(routing_functions);
     routine_runner_register(&procedure_runner);

@@ -8,20 +8,19 @@
 #include "scalar/value/numeric.h"
 #include "scalar/value/xid8.h"
 
-static bool (*measure_distance)(struct sql_context *context, uint64_t low, uint64_t high, uint64_t *bytes);
-
-void lsn_distance_register(typeof(measure_distance) measure) { measure_distance = measure; }
+bool lsn_arguments(struct call *call, const struct value *args, uint64_t out[2])
+{
+    for (size_t i = 0; i < 2; i++)
+        if (!lsn_parse(value_view(args[i]), &out[i]))
+            return fail_input_syntax(call->context, TYPE_PG_LSN, value_view(args[i]));
+    return true;
+}
 
 static bool difference(struct call *call, const struct value *args, struct value *out)
 {
     uint64_t lsns[2];
-    for (size_t i = 0; i < ARRAY_COUNT(lsns); i++) /* they may be given as text */
-        if (!lsn_parse(value_view(args[i]), &lsns[i]))
-            return fail_input_syntax(call->context, TYPE_PG_LSN, value_view(args[i]));
-    uint64_t low = MIN(lsns[0], lsns[1]), high = MAX(lsns[0], lsns[1]), bytes = high - low;
-    if (measure_distance != NULL && call->context->txn != NULL && !measure_distance(call->context, low, high, &bytes))
-        return false;
-    return give(out, numeric_from_wide(call->context->arena, lsns[0] == high ? (__int128)bytes : -(__int128)bytes, 0));
+    return lsn_arguments(call, args, lsns) &&
+           give(out, numeric_from_wide(call->context->arena, (__int128)lsns[0] - lsns[1], 0));
 }
 
 static bool from_numeric(struct call *call, const struct value *args, struct value *out)

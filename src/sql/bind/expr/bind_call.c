@@ -10,6 +10,7 @@
 #include "sql/bind/expr/bind_json.h"
 #include "sql/bind/expr/bind_user_operator.h"
 #include "sql/bind/expr/lsn_as_text.h"
+#include "sql/bind/expr/lsn_lag.h"
 #include "sql/bind/names/bind_additions.h"
 #include "sql/bind/names/bind_rows.h"
 #include "sql/bind/names/bind_schemas.h"
@@ -38,6 +39,7 @@ static bool resolve_function(struct binder *binder, const char *name, struct exp
         bind_failed_at(binder, location);
         return false;
     }
+    bind_lsn_lag(binder, out, args);
     size_t declared = binder->notes != NULL ? function_parameter_count(out->function) : 0;
     for (size_t i = 0; i < count; i++) {
         /* A literal for a parameter of any type is stored without a type. A copy of it has no note. */
@@ -46,6 +48,13 @@ static bool resolve_function(struct binder *binder, const char *name, struct exp
         args[i] = bind_coerce(binder, args[i], out->argument_types[i], -1, CAST_IMPLICIT);
     }
     return !binder->builder->failed;
+}
+
+const struct function *bind_hidden_function(const char *name)
+{
+    size_t number = 0;
+    while (strcmp(function_at(number)->name, name) != 0) number++;
+    return function_at(number);
 }
 
 struct expr *bind_plain_call(struct binder *binder, const char *name, struct expr **args, size_t count, int location)

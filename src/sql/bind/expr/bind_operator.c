@@ -5,6 +5,7 @@
 #include "sql/bind/expr/bind_extension.h"
 #include "sql/bind/expr/bind_user_operator.h"
 #include "sql/bind/expr/lsn_as_text.h"
+#include "sql/bind/expr/lsn_lag.h"
 #include "sql/bind/names/bind_xmin.h"
 #include "sql/catalog/names/user_operators.h"
 #include "sql/catalog/names/user_types.h"
@@ -111,6 +112,7 @@ __attribute__((noinline)) struct expr *bind_operator(struct binder *binder, cons
     struct resolved_call call;
     if (!resolve_operator(binder, name, &left, &right, location, &call)) return NULL;
     if (is_routine(call)) return bind_routine_operator(binder, call, (struct expr *[]){left, right}, 2);
+    bind_lsn_lag(binder, &call, (struct expr *[]){left, right});
     return bind_operator_call(binder, EXPR_CALL, call, left, right);
 }
 

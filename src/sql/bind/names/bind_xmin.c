@@ -31,13 +31,6 @@ bool expr_is_xmin(const struct expr *expr)
     return expr->kind == EXPR_CALL && strcmp(expr->function->name, "pg_row_version") == 0;
 }
 
-static const struct function *hidden_function(const char *name)
-{
-    size_t number = 0;
-    while (strcmp(function_at(number)->name, name) != 0) number++;
-    return function_at(number);
-}
-
 /* Perhaps under casts. */
 static bool is_computed_xid(const struct expr *expr)
 {
@@ -69,7 +62,7 @@ struct expr *bind_id_check(struct binder *binder, struct expr *expr)
     if (expr == NULL || !(expr_may_be_xmin(expr) || expr_is_number_of_text(expr))) return expr;
     binder->statement->may_hold_xmin = true;
     if (!binder->statement->checks_ids) return expr;
-    struct resolved_call call = {.function = hidden_function(ID_CHECK),
+    struct resolved_call call = {.function = bind_hidden_function(ID_CHECK),
                                  .result_type = expr->type,
                                  .argument_types = arena_copy(binder->arena, &expr->type, sizeof expr->type)};
     return expr_call(binder->builder, EXPR_CALL, &call, &expr, 1);
@@ -168,7 +161,7 @@ bool bind_xmin_comparison(struct binder *binder, const char *name, const PgQuery
     types[0] = key->type;
     types[1] = TYPE_INT8;
     struct resolved_call call = {
-        .function = hidden_function(XMIN_COMPARISON), .result_type = TYPE_INT4, .argument_types = types};
+        .function = bind_hidden_function(XMIN_COMPARISON), .result_type = TYPE_INT4, .argument_types = types};
     struct expr *sign = expr_call(binder->builder, EXPR_CALL, &call, (struct expr *[]){key, id}, 2);
     struct expr *zero = expr_constant(binder->builder, TYPE_INT4, value_int(0));
     binder->statement->compares_xmin = binder->statement->description.models.transaction_ids = true;

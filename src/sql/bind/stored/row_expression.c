@@ -98,14 +98,12 @@ static bool bind_expression(struct sql_txn *txn, const PgQuery__Node *node,
     return !builder.failed;
 }
 
-/* Binding computes the calls of constants, so the edition and has_read_lsns matter here as in row_expression_eval. */
+/* Binding computes the calls of constants, so the edition matters here too. */
 bool row_expression_bind(struct sql_txn *txn, const PgQuery__Node *node, const struct row_expression_options *options,
                          struct arena *arena, const struct row_expression **out, struct sql_error *err)
 {
     enum edition current = txn->context.edition;
     if (options->edition_use != IN_CURRENT_EDITION) txn->context.edition = options->edition;
-    bool had_read_lsns = txn->bottom.has_read_lsns;
-    txn->bottom.has_read_lsns = false;
     struct row_expression *result, *newest;
     bool ok = bind_expression(txn, node, options, arena, &result, err);
     if (ok && options->edition_use == IN_EITHER_EDITION &&
@@ -115,7 +113,6 @@ bool row_expression_bind(struct sql_txn *txn, const PgQuery__Node *node, const s
         if (bind_expression(txn, node, options, arena, &newest, &ignored)) result->newest = newest;
     }
     txn->context.edition = current;
-    txn->bottom.has_read_lsns = had_read_lsns;
     if (ok) *out = result;
     return ok;
 }
@@ -189,8 +186,8 @@ static bool evaluate_with_rights(struct sql_txn *txn, const struct row_expressio
 }
 
 /* The edition is set in the transaction, so that the routines that the expression calls have it too. */
-static bool evaluate_in_edition(struct sql_txn *txn, const struct row_expression *expression, const struct value *row,
-                                struct arena *scratch, struct value *out, struct sql_error *err)
+bool row_expression_eval(struct sql_txn *txn, const struct row_expression *expression, const struct value *row,
+                         struct arena *scratch, struct value *out, struct sql_error *err)
 {
     enum edition current = txn->context.edition;
     if (!editions_differ(expression->description.corrections, expression->edition, current))
@@ -205,17 +202,5 @@ static bool evaluate_in_edition(struct sql_txn *txn, const struct row_expression
     txn->context.edition = expression->edition;
     bool ok = evaluate_with_rights(txn, expression, row, scratch, out, err);
     txn->context.edition = current;
-    return ok;
-}
-
-/* An index entry, a check or a generated value must not depend on what else the statement has read. So a difference of LSNs is a plain
- * one here, also in the routines that the expression calls (session/activity/replication_lag.h). */
-bool row_expression_eval(struct sql_txn *txn, const struct row_expression *expression, const struct value *row,
-                         struct arena *scratch, struct value *out, struct sql_error *err)
-{
-    if (!txn->bottom.has_read_lsns) return evaluate_in_edition(txn, expression, row, scratch, out, err);
-    txn->bottom.has_read_lsns = false;
-    bool ok = evaluate_in_edition(txn, expression, row, scratch, out, err);
-    txn->bottom.has_read_lsns = true;
     return ok;
 }

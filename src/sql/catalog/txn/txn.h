@@ -48,7 +48,6 @@ struct sql_run {
     bool shares_snapshot; /* with the statement that it runs inside */
     bool switched_view;   /* it has failed with the definitions of its first choice (session/definitions.h) */
     bool lost_worker;     /* of the client's statement: it sends no more tasks (distribute/repeat.c) */
-    bool has_read_lsns;   /* of the client's statement: see session/activity/replication_lag.h */
     bool is_concurrent;   /* DDL with CONCURRENTLY, behind which writers must not queue for long */
     enum ddl_reach ddl_reach;
 };

@@ -5,7 +5,9 @@
 #include "data/changes/project_holds.h"
 #include "router/gate/gate.h"
 #include "scalar/func/support.h"
+#include "scalar/func/types/log_functions.h"
 #include "scalar/value/datetime.h"
+#include "scalar/value/numeric.h"
 #include "sql/catalog/replication/slots.h"
 #include "sql/session/activity/answers.h"
 #include "sql/session/session_internal.h"
@@ -24,12 +26,13 @@ static int fitness(const struct sql_txn *txn, const struct catalog_hold *hold, h
     return 1 + 2 * (hold->position < after) + (hold->table == txn->database->table);
 }
 
-bool replication_lag_measure(struct sql_context *context, uint64_t low, uint64_t high, uint64_t *bytes)
+/* Leaves *bytes as it is if no slot keeps the changes. */
+static bool measure(struct sql_context *context, uint64_t low, uint64_t high, uint64_t *bytes)
 {
     struct sql_txn *txn = context->txn;
     struct catalog_hold hold, best = {};
     int best_fitness = 0;
-    if (!txn->bottom.has_read_lsns || low == high) return true;
+    if (low == high) return true;
     for (size_t at = 0; data_next_hold(data_of(txn->side), &at, &hold);) {
         int fits = fitness(txn, &hold, ts_before_lsn(low));
         if (fits > best_fitness) best = hold;
@@ -39,6 +42,15 @@ bool replication_lag_measure(struct sql_context *context, uint64_t low, uint64_t
     enum status st = data_hold_measure_between(txn->side, &best, ts_before_lsn(low), ts_before_lsn(high), bytes,
                                                &txn->data_error);
     return sql_txn_ok(txn, st, context->error);
+}
+
+bool replication_lag_bytes(struct call *call, const struct value *arguments, struct value *out)
+{
+    uint64_t lsns[2];
+    if (!lsn_arguments(call, arguments, lsns)) return false;
+    uint64_t low = MIN(lsns[0], lsns[1]), high = MAX(lsns[0], lsns[1]), bytes = high - low;
+    return measure(call->context, low, high, &bytes) &&
+           give(out, numeric_from_wide(call->context->arena, lsns[0] == high ? (__int128)bytes : -(__int128)bytes, 0));
 }
 
 /* ---- senders ---- */
@@ -88,7 +100,6 @@ bool replication_lag_senders(struct call *call, const struct value *arguments, s
 {
     struct sql_txn *txn = call->context->txn;
     struct arena *arena = call->context->arena;
-    txn->bottom.has_read_lsns = true;
     if (!gate_has_feature(data_gate(data_of(txn->data)), FEATURE_ADVICE)) return end_of_set(state);
     if (state->data == NULL && !answers_ask_and_keep(call, state, ASK_SENDERS)) return false;
     if (!answers_take_row(call, state, row)) return end_of_set(state);

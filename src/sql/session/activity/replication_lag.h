@@ -1,9 +1,8 @@
 /* replication_lag.h - how far the readers of slots are behind: pg_stat_replication, and the difference of two LSNs.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   an LSN is a timestamp, so it rises while nothing is written. Monitors subtract LSNs, and take the result for bytes. So once
- *            a statement has read the current LSN, the slots or the senders (sql_run.has_read_lsns), its differences are the bytes of the
- *            changes that a slot keeps between the two. Where no slot keeps those, and in all other statements, they stay plain differences.
+ * Purpose:   an LSN is a timestamp, so it rises while nothing is written. Monitors subtract LSNs, and take the result for bytes. So
+ *            the binder gives them the bytes of the changes that a slot keeps between the two (sql/bind/expr/lsn_lag.h).
  * Threading: the session's fiber, except for replication_lag_put_sender. */
 #ifndef CAIRN_SQL_SESSION_ACTIVITY_REPLICATION_LAG_H
 #define CAIRN_SQL_SESSION_ACTIVITY_REPLICATION_LAG_H
@@ -25,8 +24,8 @@ struct replication_sender {
     int64_t replied_us; /* 0: it has not */
 };
 
-bool replication_lag_measure(struct sql_context *context, uint64_t low, uint64_t high,
-                             uint64_t *bytes); /* for lsn_distance_register */
+/* Where no slot keeps the changes, it gives the plain difference. */
+bool replication_lag_bytes(struct call *call, const struct value *arguments, struct value *out);
 
 void replication_lag_put_sender(const struct sql_session *session, struct buf *out); /* answers ASK_SENDERS */
 extern const struct function_column sender_columns[];

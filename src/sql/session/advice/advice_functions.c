@@ -1,5 +1,6 @@
 /* advice_functions.c - the table of the SQL functions that say why statements are slow, and what to do about it.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/bind/expr/lsn_lag.h"
 #include "sql/session/activity/replication_lag.h"
 #include "sql/session/activity/statement_stats.h"
 #include "sql/session/advice/capacity.h"
@@ -16,6 +17,8 @@ const struct function advice_functions[] = {
     LISTING("pg_stat_get_statements_info", statement_stats_info, statement_info_columns),
     SQL_FUNCTION("pg_stat_statements_reset", statement_stats_reset, TYPE_VOID, (TYPE_OID, TYPE_OID, TYPE_INT8),
                  .flags = VOLATILE),
+    SQL_FUNCTION(LSN_LAG, replication_lag_bytes, TYPE_NUMERIC, (TYPE_PG_LSN, TYPE_PG_LSN),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION | FUNCTION_HIDDEN),
     LISTING("pg_stat_get_slot_senders", replication_lag_senders, sender_columns),
     SQL_FUNCTION("cairn.set_query_setting", query_settings_set, TYPE_VOID, (TYPE_INT8, TYPE_TEXT, TYPE_TEXT),
                  .flags = CHANGES),

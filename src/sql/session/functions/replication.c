@@ -130,7 +130,6 @@ bool replication_drop_slot(struct call *call, const struct value *arguments, str
 bool replication_current_lsn(struct call *call, const struct value *arguments, struct value *out)
 {
     hlc_t now;
-    call->context->txn->bottom.has_read_lsns = true;
     if (!slots_current_time(call->context->txn, &now, call->context->error)) return false;
     *out = lsn_value(call->context->arena, lsn_after(now));
     return true;

@@ -133,7 +133,6 @@ bool replication_slots_next(struct call *call, const struct value *args, struct 
     const char *table = NULL;
     size_t at = (size_t)state->position;
     bool in_use;
-    txn->bottom.has_read_lsns = true;
     if (at == 0 && !sql_txn_ok(txn, data_catch_up_settings(txn->side, &txn->data_error), call->context->error))
         return false;
     while (table == NULL && data_next_hold(data, &at, &hold))
