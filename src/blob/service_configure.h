@@ -9,6 +9,14 @@
 
 void blob_service_set_lost_after(struct blob_service *s, uint64_t lost_after_ns); /* as in blob_options */
 
+/* The memory for what readers of cold data fetch before they need it. A node's shards share it, as the part of one might not hold a chunk. */
+struct cold_budget {
+    size_t bytes_max;
+    _Atomic size_t used_bytes;
+};
+/* Before the first read; without it, nothing is fetched ahead. The budget must outlive the service. */
+void blob_service_set_cold_budget(struct blob_service *s, struct cold_budget *budget);
+
 /* A view of the service, whose clients are those of that project. blob_service_free ends it. */
 struct blob_service *blob_service_new_view(struct blob_service *s, struct data *of_project);
 

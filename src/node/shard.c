@@ -6,6 +6,7 @@
 #include "backup/storage/bucket_reader.h"
 #include "base/mem.h"
 #include "base/mem_reuse.h"
+#include "blob/service_configure.h"
 #include "cql/exec/cql_engine.h"
 #include "data/access/external.h"
 #include "data/thread_use.h"
@@ -283,6 +284,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
         &(struct backup_service_options){n->options.backup_places, n->options.backup_storage, users_count, s});
     blobs.cold = n->options.cold_client != NULL ? *n->options.cold_client : backup_cold_client(s->backups);
     s->blobs = blob_service_new(&blobs);
+    blob_service_set_cold_budget(s->blobs, node_memory_cold_budget(n->memory));
     s->salvage = salvage_new(s);
     enum status st = shard_open_port(s, err);
     if (st != ST_OK) return st;

@@ -9,10 +9,12 @@
 #include "base/mutation.h"
 #include "blob/cold/cold_internal.h"
 #include "blob/rows.h"
+#include "blob/service_configure.h"
 #include "blob/service_internal.h"
+#include "data/memory_pressure.h"
 #include "data/read_only.h"
 
-#define MEMORY_BYTES_MAX ((size_t)96 << 20)
+#define SHARD_BYTES_MAX ((size_t)96 << 20) /* of the node's budget */
 
 enum {
     MARK_PAUSES = 5,     /* a mark that was seen counts for so many times pause_ns, … */
@@ -28,7 +30,8 @@ struct cold_state {
     uint64_t write_problem_until_ns;
     uint64_t rests_until_ns; /* calls fail with `failure` until then */
     struct buf dropped;      /* struct cold_object */
-    size_t memory_bytes;
+    struct cold_budget *budget;
+    size_t memory_bytes; /* that this shard has taken of it */
 };
 
 struct cold_state *cold_state_new(void) { return mem_zalloc(sizeof(struct cold_state)); }
@@ -55,10 +58,22 @@ struct cold_request cold_request_to(const struct blob_service *s, const struct c
     return (struct cold_request){s->options.cold.ctx, s->shared->options.data, &place->address, folder, err};
 }
 
+/* ---- memory ---- */
+
+void blob_service_set_cold_budget(struct blob_service *s, struct cold_budget *budget) { state_of(s)->budget = budget; }
+
 bool cold_take_memory(struct blob_service *s, size_t bytes)
 {
-    if (state_of(s)->memory_bytes + bytes > MEMORY_BYTES_MAX) return false;
-    state_of(s)->memory_bytes += bytes;
+    struct cold_state *state = state_of(s);
+    struct cold_budget *budget = state->budget;
+    if (budget == NULL || state->memory_bytes + bytes > SHARD_BYTES_MAX ||
+        data_memory_is_short(s->shared->options.data))
+        return false;
+    if ((budget->used_bytes += bytes) > budget->bytes_max) {
+        budget->used_bytes -= bytes;
+        return false;
+    }
+    state->memory_bytes += bytes;
     return true;
 }
 
@@ -66,6 +81,7 @@ void cold_give_memory(struct blob_service *s, size_t bytes)
 {
     ASSERT(state_of(s)->memory_bytes >= bytes);
     state_of(s)->memory_bytes -= bytes;
+    if (bytes != 0) state_of(s)->budget->used_bytes -= bytes;
 }
 
 /* ---- the place ---- */

@@ -31,7 +31,7 @@ void cold_drop(struct blob_service *s, const struct cold_object *object);
 /* Why this shard can't use the store, or NULL. Does not block; borrowed until the fiber does. */
 const char *cold_problem(const struct blob_service *s);
 
-/* A shard's memory for what readers fetch before they need it. False: there is no room. These do not block. */
+/* Memory for what readers fetch before they need it. False: there is no room, or the node is short of memory. These do not block. */
 bool cold_take_memory(struct blob_service *s, size_t bytes);
 void cold_give_memory(struct blob_service *s, size_t bytes);
 

@@ -10,6 +10,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mem_trim.h"
+#include "blob/service_configure.h"
 #include "data/kept_memory.h"
 #include "data/plan_cache.h"
 #include "data/shares.h"
@@ -28,6 +29,7 @@
 #define ACTIVITY_FADES_MS      UINT64_C(10000)
 #define IDLE_WEIGHT            256 /* in look-ups: the few of a store's own upkeep do not make it the busiest */
 #define DEEP_STACKS_PART       8   /* of the limit */
+#define COLD_READS_PART        8   /* likewise */
 #define STAYS_EXHAUSTED_NS     (3 * NS_PER_S) /* spilling and evicting end a shortage sooner, if they can */
 #define RECOVERED_NS           NS_PER_S       /* a shorter relief does not count */
 #define SHRINKING_ROUND_NS     (10 * NS_PER_MS)
@@ -47,6 +49,7 @@ struct node_memory {
     struct node *node;
     struct memory_account account;
     struct shard_memory *shards;
+    struct cold_budget cold;
     _Atomic uint64_t client_cap_bytes;
     _Atomic uint64_t used_bytes[MEMORY_USES], granted_bytes[MEMORY_USES], other_bytes; /* as of the last plan */
     atomic_bool stays_exhausted;
@@ -349,6 +352,8 @@ void node_memory_set_client_cap(struct node_memory *m, uint64_t bytes)
 
 struct memory_account *node_memory_account(struct node_memory *m) { return &m->account; }
 
+struct cold_budget *node_memory_cold_budget(struct node_memory *m) { return &m->cold; }
+
 void node_memory_report(const struct node_memory *m, struct memory_report *out)
 {
     *out = (struct memory_report){.limit_bytes = m->account.limit_bytes,
@@ -377,6 +382,7 @@ struct node_memory *node_memory_new(struct node *n, struct env_loop *first_loop)
     env_timer_init(first_loop, &m->timer, on_timer);
     set_caps(&m->state, n);
     m->account.limit_bytes = m->state.limit_bytes;
+    m->cold.bytes_max = m->state.limit_bytes != 0 ? m->state.limit_bytes / COLD_READS_PART : SIZE_MAX;
     m->account.largest_value_bytes = memory_largest_value(m->state.limit_bytes);
     measure(m);
     limit_work(n, m->state.cap_bytes);

@@ -11,6 +11,7 @@
 #include "env/env.h"
 #include "node/memory/memory_plan.h"
 
+struct cold_budget;
 struct node;
 struct node_memory;
 struct shard;
@@ -21,6 +22,7 @@ void node_memory_stop(struct node_memory *m); /* shard 0 */
 void node_memory_free(struct node_memory *m); /* after the stores; NULL is fine */
 
 struct memory_account *node_memory_account(struct node_memory *m);
+struct cold_budget *node_memory_cold_budget(struct node_memory *m);
 void node_memory_tick(struct shard *s);                                 /* of each shard, once a second */
 void node_memory_set_client_cap(struct node_memory *m, uint64_t bytes); /* client-memory has changed */
 size_t node_memory_clients_max(const struct shard *s); /* of this shard: none while memory is exhausted */
