@@ -12,9 +12,10 @@ void blob_service_set_lost_after(struct blob_service *s, uint64_t lost_after_ns)
 /* The memory for what readers of cold data fetch before they need it. A node's shards share it, as the part of one might not hold a chunk. */
 struct cold_budget {
     size_t bytes_max;
+    size_t loads_max; /* for each shard: of packs that are needed now, and for which there is no room */
     _Atomic size_t used_bytes;
 };
-/* Before the first read; without it, nothing is fetched ahead. The budget must outlive the service. */
+/* Before the first read. The budget must outlive the service. */
 void blob_service_set_cold_budget(struct blob_service *s, struct cold_budget *budget);
 
 /* A view of the service, whose clients are those of that project. blob_service_free ends it. */

@@ -35,7 +35,8 @@ struct blob_service {
     struct spare_tickets spare;
     uint64_t attaches_from_ns; /* after an upload has failed */
     struct cold_state *cold;
-    struct list cached_packs; /* see attached/pack_cache.c */
+    struct list cached_packs;    /* see attached/pack_cache.c */
+    struct turns uncached_loads; /* likewise */
     uint64_t packs_overdue_until_ns;
     /* The bucket policy that was parsed last (files/permit.c). */
     struct arena policy_arena;

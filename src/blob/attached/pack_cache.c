@@ -5,7 +5,7 @@
  * never change, so it is never out of date. It has a fiber, which loads it and drops it once it has been idle for a while.
  *
  * An entry makes room only if it is spent or idle. So when there are more readers than room, some keep their packs and the others
- * go without, where evicting the oldest would leave all of them without. */
+ * go without, where evicting the oldest would leave all of them without. Those take turns to load, as each holds a whole pack. */
 #include "base/mem.h"
 #include "blob/attached/attached_rows.h"
 #include "blob/attached/pack.h"
@@ -56,6 +56,8 @@ static void load_and_keep(void *ctx)
     struct cached_pack *pack = ctx;
     struct blob_client c;
     struct buf extents = {0};
+    bool is_kept = link_linked(&pack->link);
+    if (!is_kept) turns_take(&pack->service->uncached_loads);
     blob_client_open(&c, pack->service, PRINCIPAL_NODE);
     extent_put(&extents, &pack->extent);
     buf_reserve(&pack->content, pack->extent.size);
@@ -65,6 +67,7 @@ static void load_and_keep(void *ctx)
     pack->used_ns = service_now_ns(pack->service);
     pack->users--;
     turns_give(&pack->loading);
+    if (!is_kept) turns_give(&pack->service->uncached_loads);
     while (st == ST_OK && link_linked(&pack->link) && service_now_ns(pack->service) - pack->used_ns < KEPT_NS)
         st = data_sleep(c.session, CHECK_NS, &c.err);
     blob_client_close(&c);

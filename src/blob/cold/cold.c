@@ -60,15 +60,17 @@ struct cold_request cold_request_to(const struct blob_service *s, const struct c
 
 /* ---- memory ---- */
 
-void blob_service_set_cold_budget(struct blob_service *s, struct cold_budget *budget) { state_of(s)->budget = budget; }
+void blob_service_set_cold_budget(struct blob_service *s, struct cold_budget *budget)
+{
+    state_of(s)->budget = budget;
+    turns_init(&s->uncached_loads, budget->loads_max);
+}
 
 bool cold_take_memory(struct blob_service *s, size_t bytes)
 {
     struct cold_state *state = state_of(s);
     struct cold_budget *budget = state->budget;
-    if (budget == NULL || state->memory_bytes + bytes > SHARD_BYTES_MAX ||
-        data_memory_is_short(s->shared->options.data))
-        return false;
+    if (state->memory_bytes + bytes > SHARD_BYTES_MAX || data_memory_is_short(s->shared->options.data)) return false;
     if ((budget->used_bytes += bytes) > budget->bytes_max) {
         budget->used_bytes -= bytes;
         return false;
@@ -81,7 +83,7 @@ void cold_give_memory(struct blob_service *s, size_t bytes)
 {
     ASSERT(state_of(s)->memory_bytes >= bytes);
     state_of(s)->memory_bytes -= bytes;
-    if (bytes != 0) state_of(s)->budget->used_bytes -= bytes;
+    state_of(s)->budget->used_bytes -= bytes;
 }
 
 /* ---- the place ---- */

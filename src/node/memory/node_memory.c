@@ -27,9 +27,10 @@
 #define LIMIT_PER_COMPACTION   (256 * MIB) /* one may take about 40 MiB */
 #define EVICTED_BLOCK_BYTES    (64 * MIB)  /* in one round, so that the next measurement is not late */
 #define ACTIVITY_FADES_MS      UINT64_C(10000)
-#define IDLE_WEIGHT            256 /* in look-ups: the few of a store's own upkeep do not make it the busiest */
-#define DEEP_STACKS_PART       8   /* of the limit */
-#define COLD_READS_PART        8   /* likewise */
+#define IDLE_WEIGHT            256       /* in look-ups: the few of a store's own upkeep do not make it the busiest */
+#define DEEP_STACKS_PART       8         /* of the limit */
+#define COLD_READS_PART        8         /* likewise */
+#define COLD_LOAD_BYTES        (8 * MIB) /* a pack, and the windows in which it arrives */
 #define STAYS_EXHAUSTED_NS     (3 * NS_PER_S) /* spilling and evicting end a shortage sooner, if they can */
 #define RECOVERED_NS           NS_PER_S       /* a shorter relief does not count */
 #define SHRINKING_ROUND_NS     (10 * NS_PER_MS)
@@ -383,6 +384,7 @@ struct node_memory *node_memory_new(struct node *n, struct env_loop *first_loop)
     set_caps(&m->state, n);
     m->account.limit_bytes = m->state.limit_bytes;
     m->cold.bytes_max = m->state.limit_bytes != 0 ? m->state.limit_bytes / COLD_READS_PART : SIZE_MAX;
+    m->cold.loads_max = MAX(m->cold.bytes_max / COLD_LOAD_BYTES / n->shard_count, 1);
     m->account.largest_value_bytes = memory_largest_value(m->state.limit_bytes);
     measure(m);
     limit_work(n, m->state.cap_bytes);

@@ -1,21 +1,24 @@
 #!/usr/bin/python3
-"""A node of 256 MiB moves files and a topic to a cold store, and stays within its limit while many clients read them."""
+"""A node of 256 MiB moves files and a topic to a cold store, and stays within its limit while clients read them."""
 # test-sanitizer: no, as it measures resident memory
 # SPDX-License-Identifier: Apache-2.0
 import re
 import sys
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 import kafka  # noqa: E402
-from cluster import PATIENT, WITHOUT_UNDO, Cluster, wait_until  # noqa: E402
+from cluster import PATIENCE_SECONDS, PATIENT, WITHOUT_UNDO, Cluster, wait_until  # noqa: E402
 from cold_clients import consume, create_topic, figures, set_store, set_transition  # noqa: E402
 from file_clients import MIB, content, s3_client  # noqa: E402
 
-LIMIT_MIB, FILES, READERS, RECORDS = 256, 4, 12, 400
+LIMIT_MIB, FILES, READERS, CONSUMERS, RECORDS = 256, 4, 12, 48, 400
 FILE, RECORD = content(40 * MIB), content(100_000)
 TIERED = {"remote.storage.enable": "true", "local.retention.ms": "0", "segment.ms": "1"}
+PARTITION = kafka.TopicPartition("events", 0)
+together = threading.Barrier(CONSUMERS)
 
 
 def check_peak(node, after):
@@ -40,11 +43,20 @@ def read_file(body):
         assert body.read(MIB) == FILE[at:at + MIB]
 
 
+def read_first_record(node):
+    consumer = kafka.KafkaConsumer(bootstrap_servers=node.address, max_partition_fetch_bytes=1, check_crcs=False)
+    consumer.assign([PARTITION])
+    consumer.seek(PARTITION, 0)
+    together.wait(PATIENCE_SECONDS)
+    assert next(consumer).value == RECORD
+    consumer.close()
+
+
 with Cluster(sys.argv[1]) as store:
     endpoint = f"http://{store.nodes[0].address}"
     s3_client(store.nodes[0]).create_bucket(Bucket="vault")
-    options = ["--backup-places", endpoint, "--shards", "4", "--memory-limit", f"{LIMIT_MIB}MiB"]
-    with Cluster(sys.argv[1], options=options + PATIENT + WITHOUT_UNDO) as cluster, ThreadPoolExecutor(READERS) as pool:
+    options = ["--backup-places", endpoint, "--shards", "4", "--memory-limit", f"{LIMIT_MIB}MiB", *PATIENT]
+    with Cluster(sys.argv[1], options=options + WITHOUT_UNDO) as cluster, ThreadPoolExecutor(CONSUMERS) as pool:
         node = cluster.nodes[0]
         s3 = s3_client(node, max_pool_connections=READERS)
         fill(node, s3)
@@ -54,8 +66,9 @@ with Cluster(sys.argv[1]) as store:
         wait_until(lambda: figures(node).get("cold_bytes", 0) > FILES * len(FILE) + (RECORDS - 1) * len(RECORD),
                    "all is cold")
         check_peak(node, "moving")
-        # Each has fetched what it may before any is read.
+        # These wait, and so hold all that the node may read ahead. The consumers then find no room for their packs.
         bodies = [s3.get_object(Bucket="files", Key=str(number % FILES))["Body"] for number in range(READERS)]
         assert all(each.value == RECORD for each in consume(node, "events", RECORDS))
+        list(pool.map(read_first_record, [node] * CONSUMERS))
         list(pool.map(read_file, bodies))
         check_peak(node, "reading")
