@@ -219,8 +219,9 @@ class Life:
         with self.step("it returns"):
             self.start(second)
             self.settle()
+        received_mib = second.metric("cairn_peer_received_bytes_total") / 2**20
         self.expect_at_most("bytes sent for the returning node, over those that it missed",
-                            second.metric("cairn_peer_received_bytes_total") / 2**20 / (MISSED_SHARE * self.size_mib), 2)
+                            received_mib / (MISSED_SHARE * self.size_mib), 2)
         with self.step("a node is replaced"):
             self.stop(third)
             shutil.rmtree(third.directory)
