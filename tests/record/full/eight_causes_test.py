@@ -216,7 +216,7 @@ with Cluster(sys.argv[1], 0, PATIENT) as cluster:  # patient, because of the slo
     assert {cause["cause"] for cause in why(cluster.nodes[1], other, *window(*everything))["causes"]} <= {
         "slow disk", "node"}, "another project sees only what concerns the nodes"
     for member in cluster.nodes:
-        assert b"UPDATE" in unpacked(member) and MARKER.encode() not in unpacked(member)
+        assert b"UPDATE accounts" in unpacked(member) and MARKER.encode() not in unpacked(member)
 
     restart(13 * DAY)
     wait_until(lambda: all(len(list((node.directory / "record").glob("*-0"))) == 1 for node in cluster.nodes),
@@ -225,4 +225,5 @@ with Cluster(sys.argv[1], 0, PATIENT) as cluster:  # patient, because of the slo
     assert merged >= {"lost index", "changed plan", "spill", "lock", "failing job"}, merged
 
     restart(15 * DAY)
-    wait_until(lambda: not any(b"UPDATE" in unpacked(node) for node in cluster.nodes), "the old files are gone")
+    wait_until(lambda: not any(b"UPDATE accounts" in unpacked(node) for node in cluster.nodes),
+               "the old files are gone")
