@@ -1,14 +1,15 @@
 // The sizes of databases and buckets. They are measured once, when the page opens.
 // SPDX-License-Identifier: Apache-2.0
 import { post, query, queryEachDatabase, request } from './api.js';
-import { cluster } from './cluster.js';
+import { cluster, hasRole } from './cluster.js';
 import { bar, card, fill, h, loader, numbers, table } from './dom.js';
-import { bytes, count } from './format.js';
+import { bytes, count, counted, moment } from './format.js';
 import { limitedToReadable } from './rights.js';
 
 const DATABASE = `SELECT pg_database_size(current_database()) AS size, count(*) AS tables FROM pg_stat_user_tables`;
 const COLLECTIONS = `SELECT database, count(*) AS collections, sum(documents) AS documents, sum(bytes + index_bytes) AS size
   FROM cairn.collections(), cairn.collection_size(database, name) GROUP BY 1`;
+const AGEING_SHOWN = 20;
 const ESTIMATES = 'estimates for one replica, with indexes';
 
 /** An item has a `name`, and either a `size` and further `cells`, or a `remark` that says why it has none. */
@@ -53,28 +54,38 @@ async function buckets(parent, load) {
   }
 }
 
-async function coldData() {
+const nameOf = object => `${object.kind} ${object.database ? `${object.database}: ` : ''}${object.name}`;
+
+function coldData(objects) {
+  const { cold_bytes: stored, cold_waiting_bytes: waiting } = cluster.status?.files ?? {};
+  return card('Cold data', stored == null ? '' : `the cold store holds ${bytes(stored)}, and ${bytes(waiting)} are on their way`,
+    sizeTable(['Local', 'Cold'], objects.map(each => ({
+      name: nameOf(each), size: each.bytes, cells: [bytes(each.bytes - each.cold_bytes), bytes(each.cold_bytes)],
+    }))));
+}
+
+function nextToGo(objects) {
+  const dropTime = ({ ageing }) => ageing.drop_at_ms ?? 0;
+  const when = ({ drop_at_ms: time, ttl_column: column, paused }) => paused ? 'paused' : time ? moment(time) : `rows by ${column}`;
+  return card('Next to go', `the first ${Math.min(objects.length, AGEING_SHOWN)} of ${counted(objects.length, 'table')} that age`, table(['Name', 'When', ...numbers('Size')],
+    objects.toSorted((a, b) => dropTime(a) - dropTime(b)).slice(0, AGEING_SHOWN).map(each => [nameOf(each), when(each.ageing), bytes(each.bytes)])));
+}
+
+async function oldData() {
   const { objects } = await (await request('/api/sizes', {})).json();
-  const { cold_bytes: stored, cold_waiting_bytes: waiting } = cluster.status.files;
-  return card('Cold data', `the cold store holds ${bytes(stored)}, and ${bytes(waiting)} are on their way`,
-    sizeTable(['Local', 'Cold'], objects.filter(each => each.cold_bytes).map(each => ({
-      name: `${each.kind} ${each.name}`, size: each.bytes, cells: [bytes(each.bytes - each.cold_bytes), bytes(each.cold_bytes)],
-    })), 'This project has none.'));
+  const [cold, ageing] = [objects.filter(each => each.cold_bytes), objects.filter(each => each.ageing)];
+  return h('div', {}, cold.length > 0 && coldData(cold), ageing.length > 0 && nextToGo(ageing));
 }
 
 export function sizesPage(root) {
-  const [ofSql, ofBuckets, ofCold, ofDocuments] = [h('div'), h('div'), h('div'), h('div')];
+  const [ofSql, ofBuckets, ofOld, ofDocuments] = [h('div'), h('div'), h('div'), h('div')];
   const loadBuckets = loader(ofBuckets);
-  fill(root, ofSql, limitedToReadable('buckets'), ofBuckets, ofCold, ofDocuments);
+  fill(root, ofSql, limitedToReadable('buckets'), ofBuckets, ofOld, ofDocuments);
   loader(ofSql)(databases);
   buckets(ofBuckets, loadBuckets).catch(error => loadBuckets(() => Promise.reject(error)));
-  let [hasAsked, showsCold] = [false, false];
-  return () => {
-    if (!showsCold && (cluster.status.files?.cold_bytes || cluster.status.files?.cold_waiting_bytes)) {
-      showsCold = true;
-      loader(ofCold)(coldData);
-    }
-    // Asking would create the table of documents.
+  if (hasRole('monitor')) loader(ofOld)(oldData);
+  let hasAsked = false;
+  return () => { // asking would create the table of documents
     if (hasAsked || ![...cluster.tables.values()].some(each => each.name === '_documents')) return;
     hasAsked = true;
     loader(ofDocuments)(documentDatabases);

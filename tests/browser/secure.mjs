@@ -131,6 +131,17 @@ async function figuresAreTrue() {
   await done('subplans');
 }
 
+async function sizesSayWhatGoesNext() {
+  sql(`CREATE TABLE clicks (at timestamptz PRIMARY KEY) PARTITION BY RANGE (at) WITH (partition_every = '1 day', keep = '90 days');
+    CREATE TABLE logins (id int PRIMARY KEY, ends timestamptz); CREATE INDEX ON logins (ends)`);
+  sql("ALTER TABLE logins SET (ttl_column = 'ends')");
+  const { go, sees, row, done } = await as('root');
+  await go('Sizes');
+  await sees('rows by ends', row('logins'));
+  await sees(/clicks_/);
+  await done('next-to-go');
+}
+
 async function noPercentileExceedsTheLongest() {
   const { page, go } = await as('root');
   await go('Overview');
@@ -175,4 +186,4 @@ async function branchesKnowTheirParent() {
 }
 
 await runSteps(signsInAndOut, takesACertificate, everyPageAsMonitor, everyPageWithoutRights, everyPageOnAPhone, timesHaveAZone, everyKeyIsReachable,
-  figuresAreTrue, noPercentileExceedsTheLongest, aRefreshKeepsThePlace, branchesKnowTheirParent);
+  figuresAreTrue, sizesSayWhatGoesNext, noPercentileExceedsTheLongest, aRefreshKeepsThePlace, branchesKnowTheirParent);
