@@ -189,18 +189,63 @@ static void get_health(struct shard *s, struct http_exchange *x, const struct ht
 
 /* ---- a change of the catalog ---- */
 
+enum { RESHAPE_TRIES_MAX = 8 };
+
+/* An operator's split or merge, or its withdrawal. */
+struct reshape {
+    uint16_t opcode;
+    uint64_t partition_id;
+    struct point at; /* of a split; in slot 0 it is withdrawn */
+    enum catalog_merge_step step;
+};
+
 /* On the shard that was asked: any gate finds meta's leader. */
 struct catalog_change {
     struct request request;
+    struct shard *shard;
     struct http_exchange *exchange;
     struct buf answer;
+    struct reshape reshape; /* its opcode is 0 for any other change */
+    unsigned tries;
 };
+
+static void change_proposed(struct request *r);
+
+static void propose_change(struct catalog_change *c, uint16_t opcode, struct buf *op)
+{
+    c->request = (struct request){.kind = REQUEST_WRITE,
+                                  .table = TABLE_CATALOG,
+                                  .opcode = opcode,
+                                  .timeout_ns = CHANGE_NS,
+                                  .done = change_proposed,
+                                  .body = *op};
+    gate_submit(c->shard->gate, &c->request);
+}
+
+/* The op names the partition's epoch, which the planner raises whenever it moves a replica or the leader. That is no reason to refuse
+ * the operator, so a stale op is made again. The op itself checks that its point still lies in the partition. */
+static void propose_reshape(struct catalog_change *c)
+{
+    const struct reshape *reshape = &c->reshape;
+    struct catalog_partition p;
+    struct buf op = {0};
+    uint64_t epoch = catalog_partition(c->shard->catalog, reshape->partition_id, &p) ? p.epoch : 0;
+    if (reshape->opcode == CATALOG_SPLIT) catalog_op_split(&op, epoch, reshape->partition_id, &reshape->at, true);
+    else catalog_op_merge(&op, epoch, reshape->partition_id, reshape->step);
+    c->tries++;
+    propose_change(c, reshape->opcode, &op);
+}
+
+static bool is_stale(struct bytes error)
+{
+    return bytes_equal(bytes_of(error.p, MIN(error.n, 6)), BYTES_LIT("STALE "));
+}
 
 static void change_proposed(struct request *r)
 {
     struct catalog_change *c = CONTAINER_OF(r, struct catalog_change, request);
     struct reader in = reader_of(r->result);
-    struct result result;
+    struct result result = {0};
     char text[400];
     buf_deinit(&r->body);
     if (r->status == ST_OUTCOME_UNKNOWN) {
@@ -209,6 +254,10 @@ static void change_proposed(struct request *r)
         snprintf(text, sizeof text, "nothing was changed: %s. Ask again", r->err.text);
         answer_error(c->exchange, 503, text);
     } else if (!result_next(&in, &result) || result.tag == 'e') {
+        if (c->reshape.opcode != 0 && c->tries < RESHAPE_TRIES_MAX && is_stale(result.bytes)) {
+            propose_reshape(c);
+            return;
+        }
         snprintf(text, sizeof text, "nothing was changed: %.*s", (int)MIN(result.bytes.n, 300u),
                  (const char *)result.bytes.p);
         answer_error(c->exchange, 409, text);
@@ -219,18 +268,24 @@ static void change_proposed(struct request *r)
     mem_free(c);
 }
 
+static struct catalog_change *change_new(struct shard *s, struct http_exchange *x, struct buf *answer)
+{
+    struct catalog_change *c = mem_alloc(sizeof *c);
+    buf_put_u8(answer, '\n');
+    *c = (struct catalog_change){.shard = s, .exchange = x, .answer = *answer};
+    return c;
+}
+
 void change_catalog(struct shard *s, struct http_exchange *x, uint16_t opcode, struct buf *op, struct buf *answer)
 {
-    struct catalog_change *c = mem_zalloc(sizeof *c);
-    buf_put_u8(answer, '\n');
-    *c = (struct catalog_change){.exchange = x, .answer = *answer};
-    c->request = (struct request){.kind = REQUEST_WRITE,
-                                  .table = TABLE_CATALOG,
-                                  .opcode = opcode,
-                                  .timeout_ns = CHANGE_NS,
-                                  .done = change_proposed,
-                                  .body = *op};
-    gate_submit(s->gate, &c->request);
+    propose_change(change_new(s, x, answer), opcode, op);
+}
+
+static void reshape_partition(struct shard *s, struct http_exchange *x, struct reshape reshape, struct buf *answer)
+{
+    struct catalog_change *c = change_new(s, x, answer);
+    c->reshape = reshape;
+    propose_reshape(c);
 }
 
 /* ---- splits and merges ---- */
@@ -240,21 +295,19 @@ struct middle {
     struct request request;
     struct shard *shard;
     struct http_exchange *exchange;
-    uint64_t partition_id, epoch;
+    uint64_t partition_id;
 };
 
 /* On the shard that was asked: any gate finds meta's leader. In slot 0: it is withdrawn. */
-static void propose_split(struct shard *s, struct http_exchange *x, uint64_t partition_id, uint64_t epoch,
-                          const struct point *at)
+static void propose_split(struct shard *s, struct http_exchange *x, uint64_t partition_id, const struct point *at)
 {
-    struct buf op = {0}, answer = {0};
+    struct buf answer = {0};
     struct json j = {&answer, false};
     json_begin_object(&j, NULL);
     json_put_u64(&j, "partition", partition_id);
     if (at->slot != 0) put_point(&j, "slot", "at", at);
     json_end_object(&j);
-    catalog_op_split(&op, epoch, partition_id, at, true);
-    change_catalog(s, x, CATALOG_SPLIT, &op, &answer);
+    reshape_partition(s, x, (struct reshape){CATALOG_SPLIT, partition_id, *at}, &answer);
 }
 
 static void middle_answered(struct request *r)
@@ -264,7 +317,7 @@ static void middle_answered(struct request *r)
     struct result result = {0};
     if (r->status == ST_OK && result_next(&in, &result) && result.tag == 'b') {
         struct point at = kv_found_point(&result);
-        propose_split(m->shard, m->exchange, m->partition_id, m->epoch, &at);
+        propose_split(m->shard, m->exchange, m->partition_id, &at);
     } else {
         answer_error(m->exchange, r->status == ST_OK ? 409 : 503,
                      r->status == ST_OK ? "nothing was changed: all keys of the partition lie together, or it has none"
@@ -278,7 +331,7 @@ static void middle_answered(struct request *r)
 static void find_middle(struct shard *s, struct http_exchange *x, uint32_t rows, const struct catalog_partition *p)
 {
     struct middle *m = mem_zalloc(sizeof *m);
-    *m = (struct middle){.shard = s, .exchange = x, .partition_id = p->id, .epoch = p->epoch};
+    *m = (struct middle){.shard = s, .exchange = x, .partition_id = p->id};
     m->request = (struct request){.kind = REQUEST_READ,
                                   .table = catalog_table_of_rows(s->catalog, rows)->id,
                                   .of_rows = rows,
@@ -359,7 +412,7 @@ static void change_split(struct shard *s, struct http_exchange *x, const struct 
         return;
     }
     if (wanted && at.slot == 0) at = point_of_slot(p.lo.slot + (p.hi.slot - p.lo.slot) / 2u);
-    propose_split(s, x, p.id, p.epoch, &at);
+    propose_split(s, x, p.id, &at);
 }
 
 static void post_split(struct shard *s, struct http_exchange *x, const struct http_request *r)
@@ -383,14 +436,14 @@ static void change_merge(struct shard *s, struct http_exchange *x, const struct 
     }
     struct catalog_partition p, next;
     if (!named_partition(s, x, r->query, wanted, &unused, &p) || !go_to_base(s, x, &p)) return;
-    struct buf op = {0}, answer = {0};
+    struct buf answer = {0};
     struct json j = {&answer, false};
     json_begin_object(&j, NULL);
     json_put_u64(&j, "partition", p.id);
     if (catalog_next_partition(s->catalog, &p, &next)) json_put_u64(&j, "with", next.id);
     json_end_object(&j);
-    catalog_op_merge(&op, p.epoch, p.id, wanted ? MERGE_WANT : MERGE_WITHDRAW);
-    change_catalog(s, x, CATALOG_MERGE, &op, &answer);
+    reshape_partition(s, x, (struct reshape){CATALOG_MERGE, p.id, .step = wanted ? MERGE_WANT : MERGE_WITHDRAW},
+                      &answer);
 }
 
 static void post_merge(struct shard *s, struct http_exchange *x, const struct http_request *r)
