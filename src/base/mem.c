@@ -15,11 +15,13 @@
 
 #ifdef __SANITIZE_ADDRESS__
 /* Undefined behaviour traps (cmake/fast_tools.cmake), and is reported with its stack. The value 2 keeps cmocka's handler away.
- * Recording 30 callers of each allocation, and touching 256 MiB before any is used again, would take a tenth of a test's time. */
+ * Recording 30 callers of each allocation, and touching 256 MiB before any is used again, would take a tenth of a test's time.
+ * The check for uses of a frame after its return doubles that time, so only the hunt turns it on. */
 const char *__asan_default_options(void);
 const char *__asan_default_options(void)
 {
-    return "handle_sigill=2:handle_sigtrap=2:malloc_context_size=8:quarantine_size_mb=64";
+    return "handle_sigill=2:handle_sigtrap=2:malloc_context_size=8:quarantine_size_mb=64:"
+           "detect_stack_use_after_return=0";
 }
 #endif
 

@@ -95,6 +95,8 @@ class Runner:
         self.skipped = 0
         self.failed: list[str] = []  # the labels of tests, and the names of other steps
         self.remarks: list[str] = []  # on second tries
+        if findings:  # too slow for the gate: see src/base/mem.c
+            os.environ["ASAN_OPTIONS"] += ":detect_stack_use_after_return=1"
         self.environment = os.environ | {
             "PYTHONPATH": str(ROOT / "tests" / "lib"),
             "PYTHONDONTWRITEBYTECODE": "1",
