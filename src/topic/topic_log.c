@@ -168,7 +168,7 @@ bool log_decode_batch(const struct data_row *row, struct stored_batch *out)
     uint8_t format = reader_u8(&in);
     out->is_attached = format == ATTACHED_FORMAT;
     if (row->key.n != LOG_KEY_BYTES || (format != TOPIC_FORMAT && !out->is_attached)) return false;
-    out->end = (int64_t)get_be64(row->key.p + LOG_KEY_BYTES - 8) + 1;
+    out->end = (int64_t)(get_be64(row->key.p + LOG_KEY_BYTES - 8) + 1);
     out->appended_ms = reader_u64(&in);
     out->kept_ms = reader_u64(&in);
     out->aborted_at = 0;

@@ -405,10 +405,16 @@ enum status data_hold_create(struct data_session *s, struct catalog_hold *hold, 
 }
 
 /* One that is starting may have lost its maker, so whoever finds it starts it too. */
+/* This node's catalog may still show a hold that has been dropped, and whose history is going. Windows are spared the write that rules
+ * this out: each reader of a stream asks for one, and gets an error if it has gone. */
 enum status data_hold_ensure(struct data_session *s, struct catalog_hold *hold, struct error *err)
 {
+    struct catalog_hold found;
+    if (hold->window_ms == 0 && data_find_hold(s->data, hold->name, &found)) {
+        enum status st = data_catch_up_settings(s, err);
+        if (st != ST_OK) return st;
+    }
     for (;;) {
-        struct catalog_hold found;
         bool exists = data_find_hold(s->data, hold->name, &found);
         if (!exists) found = *hold;
         enum status st = !exists                        ? data_hold_create(s, &found, err)
