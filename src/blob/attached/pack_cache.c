@@ -17,7 +17,7 @@
 #define IDLE_NS  (3 * NS_PER_S)
 #define KEPT_NS  (10 * NS_PER_S)
 
-enum { PACKS_AHEAD = 6 };
+enum { PACKS_AHEAD = 14 };
 
 struct cached_pack {
     struct link link; /* while it is kept, and has taken the shard's memory */

@@ -26,8 +26,9 @@
 #define DISCOVERY_NS      (2 * NS_PER_S)
 #define DISCOVERY_EACH_NS (50 * NS_PER_MS) /* more, for each database */
 #define DISCOVERY_MAX_NS  (30 * NS_PER_S)
-#define TURN_NS           NS_PER_S         /* of one table's partitions, and again of its rows */
-#define SHORT_REST_NS     (20 * NS_PER_MS) /* a shorter one can't tell whether the node is busy */
+#define TURN_NS           NS_PER_S /* of one table's partitions, and again of its rows */
+#define SHORT_REST_NS     (20 * NS_PER_MS)
+#define RESTS_KEPT_NS     (2 * NS_PER_S)
 #define REST_MAX_NS       (10 * NS_PER_S)
 #define INSERT_WAITS_NS   (3 * NS_PER_S) /* for the locks that its partition needs */
 #define LEAP_MIN_US       (5 * SECOND_US)
@@ -53,6 +54,9 @@ struct upkeep {
     struct map cursors;   /* struct expiry_cursor, of the targets that have due rows left */
     struct map turns;     /* by database and table: with which of its targets the table's next turn begins */
     uint64_t unrested_ns;
+    struct {
+        uint64_t ns, cpu_ns; /* the latter of the whole process */
+    } rests;                 /* the recent ones */
     struct {
         int64_t wall_us; /* 0: it has not been read */
         uint64_t read_ns;
@@ -176,16 +180,28 @@ static uint64_t process_cpu_ns(const struct upkeep *u)
     return process.cpu_user_ns + process.cpu_system_ns;
 }
 
-/* After work outside any transaction. It rests as long as it has worked, and much longer if the node is busy meanwhile. */
-static void rest(struct upkeep *u, uint64_t began_ns)
+/* Sleeps, and notes how much the node works meanwhile. False: it stops. */
+static bool sleep_and_watch(struct upkeep *u, uint64_t ns)
 {
     struct error stopping;
+    uint64_t cpu_ns = process_cpu_ns(u);
+    if (data_sleep(u->sweep.session, ns, &stopping) != ST_OK) return false;
+    u->rests.ns += ns;
+    u->rests.cpu_ns += process_cpu_ns(u) - cpu_ns;
+    for (; u->rests.ns > RESTS_KEPT_NS; u->rests.ns /= 2) u->rests.cpu_ns /= 2;
+    return true;
+}
+
+/* After work outside any transaction. It rests as long as it has worked, and much longer if the node is busy. Several rests decide
+ * that, as one alone may meet a flush or a compaction, which the deletes themselves have caused. */
+static void rest(struct upkeep *u, uint64_t began_ns)
+{
     u->unrested_ns += env_now_ns(u->engine->env) - began_ns;
     if (u->unrested_ns < SHORT_REST_NS) return;
-    uint64_t worked_ns = MIN(u->unrested_ns, REST_MAX_NS), cpu_ns = process_cpu_ns(u);
+    uint64_t worked_ns = MIN(u->unrested_ns, REST_MAX_NS);
     u->unrested_ns = 0;
-    if (data_sleep(u->sweep.session, worked_ns, &stopping) == ST_OK && process_cpu_ns(u) - cpu_ns > worked_ns / 5)
-        (void)!data_sleep(u->sweep.session, MIN(BUSY_REST_FACTOR * worked_ns, REST_MAX_NS), &stopping);
+    if (sleep_and_watch(u, worked_ns) && u->rests.cpu_ns > u->rests.ns / 4)
+        (void)sleep_and_watch(u, MIN(BUSY_REST_FACTOR * worked_ns, REST_MAX_NS));
 }
 
 /* ---- one table ---- */
