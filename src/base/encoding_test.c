@@ -67,7 +67,7 @@ static void test_files(void **state)
         struct error err;
         if (encoding_decode_file(cases[i].content, &text, &err) == ST_OK &&
             encoding_check_text(buf_view(&text), &err) == ST_OK) {
-            assert_string_equal(text.p, cases[i].result);
+            assert_string_equal((const char *)text.p, cases[i].result);
         } else {
             assert_memory_equal(cases[i].result, "line", 4);
             assert_memory_equal(err.text, cases[i].result, strlen(cases[i].result));
