@@ -23,6 +23,7 @@ def one_session_for_all(clients: list[Any]) -> list[Any]:
     sessions = [client.start_session() for client in clients]
     shared = {"id": Binary(uuid.uuid4().bytes, 4)}
     for session in sessions:
+        assert session.session_id != shared  # pymongo 4 makes a session's state when this is first read
         session._server_session.session_id = shared
         session._server_session.mark_dirty()
     return sessions

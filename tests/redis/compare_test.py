@@ -5,6 +5,7 @@
 import json
 import random
 import shlex
+import subprocess
 import sys
 import unittest
 
@@ -356,6 +357,9 @@ class Compare(unittest.TestCase):
         self.assertEqual(*heard)
 
 
+if "v=7.0." not in subprocess.check_output(["redis-server", "--version"], text=True):
+    print("SKIP: Cairn prints numbers and errors as Redis 7.0 does, and another version is installed")
+    sys.exit(77)
 with Cluster(sys.argv[1]) as cluster, redis_server() as redis_port:
     passed = unittest.main(argv=sys.argv[:1] + sys.argv[2:], exit=False).result.wasSuccessful()
     cluster.nodes[0].stop()

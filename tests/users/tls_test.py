@@ -133,7 +133,8 @@ def main():
     run(CAIRN, "cert", "node")
     run(CAIRN, "cert", "node", "--dir", "foreign")
     issue("application", "/CN=application", 1)
-    issue("expired", "/OU=cairn-node/CN=expired", -1)
+    issue("expired", "/OU=cairn-node/CN=expired", 0)
+    time.sleep(1)  # it was valid in the second of its making
     assert os.stat("certs/ca.key").st_mode & 0o77 == 0 and os.stat("certs/node/tls.key").st_mode & 0o77 == 0
     bad_files_stop_the_start()
     with Cluster(CAIRN, nodes=3, options=["--tls", "certs/node"]) as cluster:

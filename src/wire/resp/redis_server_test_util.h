@@ -111,9 +111,22 @@ static inline int group_teardown(void **state)
     return 0;
 }
 
+/* Cairn prints numbers and errors as Redis 7.0 does. Later versions differ in both. */
+static inline bool redis_is_comparable(void)
+{
+    static const char request[] = "INFO server\r\n";
+    char reply[200] = "";
+    int fd = redis_connect();
+    bool has_answered = write(fd, request, strlen(request)) > 0 && read(fd, reply, sizeof reply - 1) > 0;
+    close(fd);
+    return has_answered && strstr(reply, "redis_version:7.0.") != NULL;
+}
+
 static inline int group_setup(void **state)
 {
-    if (!redis_start(false)) printf("redis-server does not start here: the comparison is skipped\n");
+    if (redis_start(false) && redis_is_comparable()) return 0;
+    printf("SKIP the comparison: no redis-server 7.0 starts here\n");
+    redis_stop();
     return 0;
 }
 

@@ -66,6 +66,7 @@ static int32_t map_in_locale(const char *locale, int wanted, struct bytes text, 
 {
     UErrorCode status = U_ZERO_ERROR;
     UCaseMap *map = ucasemap_open(locale, 0, &status);
+    if (U_FAILURE(status)) return -1;
     const char *from = (const char *)text.p;
     int32_t length = (int32_t)text.n;
     int32_t size = wanted == TO_LOWER   ? ucasemap_utf8ToLower(map, result, capacity, from, length, &status)
