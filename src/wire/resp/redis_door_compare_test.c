@@ -318,7 +318,6 @@ static void test_script_resp3(void **state) { compare_script("commands", "3"); }
 /* Against a server in cluster mode that has all slots. */
 static int cluster_setup(void **state)
 {
-    if (redis.fd < 0) return 0; /* its tests skip themselves */
     struct buf reply = {0};
     struct bytes add[] = {BYTES_LIT("CLUSTER"), BYTES_LIT("ADDSLOTSRANGE"), BYTES_LIT("0"), BYTES_LIT("16383")};
     struct bytes set[] = {BYTES_LIT("SET"), BYTES_LIT("a"), BYTES_LIT("1")};
