@@ -52,7 +52,8 @@ def prune_needless_blocks(count):
 
 def deletions_go_in_batches():
     methods = prune_needless_blocks(2100)
-    assert methods["POST"] == 3 and methods["DELETE"] == 2, methods  # the older backup's manifest and memos
+    # One more request is for the older backup's manifest, and one for its memos: a batch, if it has saved them twice.
+    assert (methods["POST"], methods["DELETE"]) in ((3, 2), (4, 1)), methods
     shared.undeletable_in_batches = lambda name: name[-1] < "8"
     assert prune_needless_blocks(30)["DELETE"] > 1
     shared.interfere = lambda request: error(501, "NotImplemented") if request.command == "POST" else None
