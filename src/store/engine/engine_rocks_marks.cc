@@ -4,6 +4,10 @@
  * A marked file is compacted into the next level, whose new files are marked in turn, until the tombstone has met all that it
  * covers. The marks are in the manifest, so a restart loses none.
  *
+ * Tombstones that are neighbours in a file may lie scattered among the rows of other files. Scans lose little to those, and a compaction
+ * would rewrite all the live rows between them. So a run of tombstones counts only if a scan of a sample of it meets mostly dead
+ * rows. The space of scattered rows comes back by engine_shrink.
+ *
  * A compaction ends its files so that each reaches over only a little of the next level. But it can end one only at a key, so a file with
  * two range tombstones may reach over a whole table between them. Compacting that would take the room of the table a second time. Such a
  * file is not marked, and the rows below its tombstones are left to engine_shrink. */
@@ -23,20 +27,24 @@
 namespace
 {
 constexpr uint64_t RUN_MIN = 32768;         /* a steady sweep of history leaves shorter runs, between rows that stay */
+constexpr uint64_t SAMPLE = 1024;           /* tombstones at the end of a run */
+constexpr uint64_t STEPS_A_ROW_MAX = 5;     /* a dead row takes two, so two in three may be dead */
 constexpr uint64_t ENDS_BYTES = 128u << 20; /* of the two files that lie under the ends of any file */
 
 class MarksDeletions : public rocksdb::TablePropertiesCollector
 {
   public:
-    MarksDeletions(rocksdb::DB *db, int level) : db_(level > 0 ? db : nullptr), level_(level) {}
+    MarksDeletions(rocksdb::DB *db, int level) : db_(db), level_(level) {}
 
     /* The range tombstones come last, in the order of their first keys. */
     rocksdb::Status AddUserKey(const rocksdb::Slice &key, const rocksdb::Slice &value, rocksdb::EntryType type,
                                rocksdb::SequenceNumber, uint64_t) override
     {
         run_ = type == rocksdb::kEntryDelete ? run_ + 1 : 0;
-        marked_ = marked_ || type == rocksdb::kEntryRangeDeletion || run_ == RUN_MIN;
-        if (db_ == nullptr) return rocksdb::Status::OK();
+        if (run_ == RUN_MIN - SAMPLE) sample_from_ = key.ToString();
+        marked_ = marked_ || type == rocksdb::kEntryRangeDeletion || (run_ == RUN_MIN && is_mostly_dead(key));
+        if (run_ == RUN_MIN) run_ = 0;
+        if (db_ == nullptr || level_ <= 0) return rocksdb::Status::OK();
         if (type == rocksdb::kEntryRangeDeletion) add_range(key.ToString(), value.ToString());
         else last_.assign(key.data(), key.size());
         if (first_.empty()) first_ = key.ToString();
@@ -52,6 +60,27 @@ class MarksDeletions : public rocksdb::TablePropertiesCollector
     bool NeedCompact() const override { return marked_; }
 
   private:
+    /* RocksDB holds no lock while it writes a file. In doubt, yes. */
+    bool is_mostly_dead(const rocksdb::Slice &sample_to) const
+    {
+        if (db_ == nullptr) return true;
+        rocksdb::ReadOptions options;
+        options.iterate_upper_bound = &sample_to;
+        options.fill_cache = false;
+        options.max_skippable_internal_keys = STEPS_A_ROW_MAX * SAMPLE;
+        std::unique_ptr<rocksdb::Iterator> rows(db_->NewIterator(options));
+        uint64_t live = 0, steps = 0;
+        rocks_count_misses(true);
+        const uint64_t before = rocks_count_steps().skipped;
+        for (rows->Seek(sample_from_); rows->Valid() && steps < STEPS_A_ROW_MAX * SAMPLE; rows->Next()) {
+            steps = rocks_count_steps().skipped - before;
+            live++;
+        }
+        steps = rocks_count_steps().skipped - before;
+        rocks_count_misses(false);
+        return steps >= STEPS_A_ROW_MAX * live || !rows->status().ok();
+    }
+
     void add_range(std::string lo, std::string hi)
     {
         if (deleted_.empty() || deleted_.back().second < lo) deleted_.emplace_back(std::move(lo), std::move(hi));
@@ -65,7 +94,6 @@ class MarksDeletions : public rocksdb::TablePropertiesCollector
         return range != deleted_.end() && range->first <= file.smallestkey && file.largestkey < range->second;
     }
 
-    /* RocksDB holds no lock while it finishes a file. */
     bool reaches_too_far() const
     {
         const std::string &first = std::min(first_, deleted_.front().first),
@@ -81,11 +109,11 @@ class MarksDeletions : public rocksdb::TablePropertiesCollector
         return kept_bytes > db_->GetOptions().max_compaction_bytes + ENDS_BYTES;
     }
 
-    rocksdb::DB *const db_; /* null: the file's reach does not matter, or can't be measured */
+    rocksdb::DB *const db_; /* null: it is being opened or closed */
     const int level_;
     uint64_t run_ = 0;
     bool marked_ = false;
-    std::string first_, last_;
+    std::string first_, last_, sample_from_;
     std::vector<std::pair<std::string, std::string>> deleted_;
 };
 

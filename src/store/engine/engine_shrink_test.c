@@ -200,6 +200,35 @@ static void an_older_snapshot_keeps_its_rows(void **unused)
     end();
 }
 
+/* ---- marks ---- */
+
+static uint64_t files_in_level0(void)
+{
+    struct engine_stats stats;
+    settle();
+    engine_stats(engine, &stats);
+    return stats.level0_files;
+}
+
+/* Each round leaves a file of tombstones that are neighbours there, but a fifth of the table's rows. */
+static void tombstones_are_compacted_once_scans_meet_mostly_dead_rows(void **unused)
+{
+    enum { ROWS = 200000, ROUNDS = 5 };
+    struct engine_ingest *run;
+    begin(0);
+    assert_int_equal(engine_ingest_new(engine, &run, NULL), ST_OK);
+    for (uint32_t row = 0; row < ROWS; row++)
+        assert_int_equal(engine_ingest_add(run, KEY(HEADS, row), BYTES_LIT("row"), NULL), ST_OK);
+    assert_int_equal(engine_ingest_finish(run, NULL), ST_OK);
+    for (uint32_t round = 0; round < 4; round++) {
+        struct engine_batch *b = engine_batch_new();
+        for (uint32_t row = round; row < ROWS; row += ROUNDS) engine_batch_delete(b, KEY(HEADS, row));
+        write_batch(b);
+        assert_int_equal(files_in_level0(), round < 3 ? round + 1 : 0);
+    }
+    end();
+}
+
 /* ---- the peak ---- */
 
 static atomic_bool is_watched;
@@ -252,6 +281,7 @@ int main(void)
         cmocka_unit_test(a_third_comes_back_at_any_size),
         cmocka_unit_test(a_twentieth_comes_back_only_on_request),
         cmocka_unit_test(an_older_snapshot_keeps_its_rows),
+        cmocka_unit_test(tombstones_are_compacted_once_scans_meet_mostly_dead_rows),
         cmocka_unit_test(a_compaction_takes_under_three_tenths),
     };
     env = env_real_new();
