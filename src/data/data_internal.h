@@ -162,8 +162,13 @@ struct table_definition;
 bool table_is_of_all_projects(const struct table_definition *definition);
 enum status table_unknown(struct data *d, uint32_t table, struct error *err); /* why the catalog lacks it */
 enum status table_ref_of(struct data *d, uint32_t table, struct table_ref *out, struct error *err);
+enum backup_reads {
+    BACKUP_READS_KEYS,
+    BACKUP_READS_VERSIONS
+}; /* a table with primary replication has no version log */
 /* For backups and the archive: these also find a dropped table that is kept for them, and such a table has no grants to check. */
-enum status table_ref_for_backup(struct data *d, uint32_t table, struct table_ref *out, struct error *err);
+enum status table_ref_for_backup(struct data *d, uint32_t table, enum backup_reads reads, struct table_ref *out,
+                                 struct error *err);
 enum status session_permit_backup(struct data_session *s, uint32_t table, struct error *err);
 /* For how long this node's disk has been full of rows. 0: it is not, or something else has filled it, which holds can't help. */
 uint64_t data_disk_full_for_ns(struct data *d);

@@ -19,10 +19,10 @@ enum status table_unknown(struct data *d, uint32_t table, struct error *err)
     return error_set(err, ST_UNAVAILABLE, "this node does not know the table yet");
 }
 
-static enum status make_ref(const struct catalog_table *t, struct table_ref *out, struct error *err)
+static enum status make_ref(const struct catalog_table *t, bool needs_raft, struct table_ref *out, struct error *err)
 {
     const char *kind = NULL;
-    if (definition_replication(&t->is) == REPLICATION_PRIMARY) kind = "has primary replication";
+    if (needs_raft && definition_replication(&t->is) == REPLICATION_PRIMARY) kind = "has primary replication";
     else if (t->is.by.kind == EVERYWHERE) kind = "is a multi-master table";
     else if (keys_have_parts(t->is.by)) kind = "spreads each key over its partitions";
     if (kind != NULL)
@@ -36,13 +36,15 @@ static enum status make_ref(const struct catalog_table *t, struct table_ref *out
 enum status table_ref_of(struct data *d, uint32_t table, struct table_ref *out, struct error *err)
 {
     const struct catalog_table *t = gate_table(d->gate, table);
-    return t != NULL ? make_ref(t, out, err) : table_unknown(d, table, err);
+    return t != NULL ? make_ref(t, true, out, err) : table_unknown(d, table, err);
 }
 
-enum status table_ref_for_backup(struct data *d, uint32_t table, struct table_ref *out, struct error *err)
+enum status table_ref_for_backup(struct data *d, uint32_t table, enum backup_reads reads, struct table_ref *out,
+                                 struct error *err)
 {
-    const struct catalog_table *dropped = catalog_dropped_table(gate_catalog(d->gate), table);
-    return dropped != NULL ? make_ref(dropped, out, err) : table_ref_of(d, table, out, err);
+    const struct catalog_table *t = catalog_dropped_table(gate_catalog(d->gate), table);
+    if (t == NULL) t = gate_table(d->gate, table);
+    return t != NULL ? make_ref(t, reads == BACKUP_READS_VERSIONS, out, err) : table_unknown(d, table, err);
 }
 
 struct partition_ref table_partition(struct data *d, const struct table_ref *table, const struct point *at)

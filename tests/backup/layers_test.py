@@ -117,6 +117,18 @@ def keys_of_every_type():
     assert values(restore("--table", "keys")) == values("keys")
 
 
+def primary_replication_has_layers_too():
+    keys_client(node).execute_command("TABLE", "CREATE", "quick", "PARTITIONS", 1, "REPLICATION", "primary:async")
+    client = keys_client(node, "quick")
+    client.mset({number: random.randbytes(ROW_BYTES) for number in range(2000)})
+    create()
+    client.mset({number: random.randbytes(ROW_BYTES) for number in random.sample(range(2000), CHANGES)})
+    client.delete(*range(10))
+    check_cost("an asynchronous table", CHANGES * ROW_BYTES)
+    copy = keys_client(node, restore("--table", "quick"))
+    assert [copy.get(number) for number in range(2000)] == [client.get(number) for number in range(2000)]
+
+
 def partitions(table):
     status = node.status()
     table_id, = (each["id"] for each in status["tables"] if each["name"] == table)
@@ -202,3 +214,4 @@ with Cluster(sys.argv[1], 0, aged=False) as cluster:
     scattered_rows_cost_the_same_at_two_sizes()
     the_archive_goes_on_from_layers()
     loads_and_range_deletions_are_listed_as_spans()
+    primary_replication_has_layers_too()

@@ -110,11 +110,8 @@ struct range_state {
     struct row_set changes;
 };
 
-/* Replicas of a multi-master table have no common state, and a table with primary replication shows writes before it has applied them. */
-static bool has_stamps(const struct table_definition *table)
-{
-    return table->by.kind != EVERYWHERE && definition_replication(table) != REPLICATION_PRIMARY;
-}
+/* Replicas of a multi-master table have no common state. */
+static bool has_stamps(const struct table_definition *table) { return table->by.kind != EVERYWHERE; }
 
 static enum status ask_partition(struct table_copy *c, const struct table_range *part, const struct range_copy *earlier,
                                  struct buf *out_answer, struct error *err)

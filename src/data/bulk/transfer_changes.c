@@ -18,8 +18,8 @@ static enum status lost_track(enum status st, struct error *err)
     return st == ST_NOT_FOUND || st == ST_UNSUPPORTED ? (err->status = ST_TOO_OLD) : st;
 }
 
-static enum status find_table(struct data_session *s, const struct data_change_request *request, struct table_ref *out,
-                              struct error *err)
+static enum status find_table(struct data_session *s, const struct data_change_request *request,
+                              enum backup_reads reads, struct table_ref *out, struct error *err)
 {
     const struct catalog *catalog = gate_catalog(s->data->gate);
     const struct catalog_table *known = catalog != NULL ? catalog_table(catalog, request->table) : NULL;
@@ -27,7 +27,7 @@ static enum status find_table(struct data_session *s, const struct data_change_r
     if (st != ST_OK) return st;
     if (request->since == 0 || request->since > request->until || request->bytes_max == 0)
         return error_set(err, ST_INVALID, "the request is malformed");
-    st = lost_track(table_ref_for_backup(s->data, request->table, out, err), err);
+    st = lost_track(table_ref_for_backup(s->data, request->table, reads, out, err), err);
     if (st == ST_OK && out->rows != request->rows) return error_set(err, ST_TOO_OLD, "the table was repartitioned");
     return st == ST_OK ? session_permit_backup(s, request->table, err) : st;
 }
@@ -69,14 +69,15 @@ enum status data_list_changes(struct data_session *s, const struct data_change_r
 {
     struct table_ref table;
     struct buf resume = {0}, listed = {0};
-    enum status st = find_table(s, request, &table, err);
+    enum status st = find_table(s, request, BACKUP_READS_VERSIONS, &table, err);
     if (st != ST_OK) return st;
     struct version_reader *reader = versions_open(s, &table.id, 1, (struct data_range){0}, request->since);
     versions_hurry(reader, request->until);
     if (!versions_for_archive(reader, request->resume)) st = error_set(err, ST_INVALID, "the request is malformed");
     if (st == ST_OK) st = lost_track(list_page(s, request, reader, &resume, &listed, err), err);
     versions_close(reader);
-    if (st == ST_OK) st = find_table(s, request, &table, err); /* the reader may have met a successor */
+    if (st == ST_OK)
+        st = find_table(s, request, BACKUP_READS_VERSIONS, &table, err); /* the reader may have met a successor */
     buf_put_lp(out, buf_view(&resume));
     buf_put_bytes(out, buf_view(&listed));
     buf_deinit(&resume);
@@ -132,7 +133,7 @@ enum status data_export_changes(struct data_session *s, const struct data_change
                                 struct buf *out, struct error *err)
 {
     struct change_page page = {.keys = reader_of(keys)};
-    enum status st = find_table(s, request, &page.table, err);
+    enum status st = find_table(s, request, BACKUP_READS_KEYS, &page.table, err);
     buf_put_bytes(&page.resume, request->resume);
     while (st == ST_OK && reader_left(&page.keys) != 0 && page.changes.n < request->bytes_max)
         st = export_some(s, request, &page, err);

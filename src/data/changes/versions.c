@@ -183,8 +183,9 @@ static enum status plan_sources(struct version_reader *r, struct version_mark fr
     for (size_t i = 0; st == ST_OK && i < BUF_COUNT(r->tables, uint32_t); i++) {
         struct source source = {.closed = from};
         struct point end;
-        st = (r->for_archive ? table_ref_for_backup : table_ref_of)(d, BUF_ITEMS(r->tables, uint32_t)[i], &source.table,
-                                                                    err);
+        uint32_t table = BUF_ITEMS(r->tables, uint32_t)[i];
+        st = r->for_archive ? table_ref_for_backup(d, table, BACKUP_READS_VERSIONS, &source.table, err)
+                            : table_ref_of(d, table, &source.table, err);
         if (st != ST_OK) break;
         for (place_all(source.table.by, &source.lo, &end); point_compare(&source.lo, &end) < 0; source.lo = source.hi) {
             source.hi = table_partition(d, &source.table, &source.lo).hi;

@@ -42,13 +42,15 @@ void write_stamp_answer(struct replica *r, const struct op *op, struct buf *resu
     struct txn_answer answer;
     struct export_position from;
     struct buf rest = {0};
-    if (!txn_header_get(&body, &header) || !(header.flags & TXN_EXPORT_STAMP) || ahead_active(r) ||
+    if (!txn_header_get(&body, &header) || !(header.flags & TXN_EXPORT_STAMP) ||
         !txn_answer_get(bytes_of(result->p + result_at, result->n - result_at), &answer) ||
         answer.verdict != VERDICT_OK || answer.rest.n != 1)
         return;
-    (void)reader_varint(&body); /* read_ts */
+    hlc_t moment = reader_varint(&body);
     (void)reader_varint(&body); /* bytes_max */
     if (!export_position_get(&body, &from)) return;
+    /* An asynchronous primary shows writes before it applies them. Those that the backup would have are not stamped or listed yet. */
+    if (ahead_active(r) && r->applied_ts < moment) return;
     buf_put_bytes(&rest, answer.rest);
     answer_question(r, from.element, &rest);
     result->n = result_at;
