@@ -8,6 +8,9 @@
  * would rewrite all the live rows between them. So a run of tombstones counts only if a scan of a sample of it meets mostly dead
  * rows. The space of scattered rows comes back by engine_shrink.
  *
+ * A flushed file reaches over all keys, so its compaction rewrites the whole base level. Range tombstones therefore count only if they
+ * hide a fair part of that much. Otherwise each small replica that left a node would cost it a hundred megabytes of writes.
+ *
  * A compaction ends its files so that each reaches over only a little of the next level. But it can end one only at a key, so a file with
  * two range tombstones may reach over a whole table between them. Compacting that would take the room of the table a second time. Such a
  * file is not marked, and the rows below its tombstones are left to engine_shrink. */
@@ -18,6 +21,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <numeric>
 #include <string>
 #include <utility>
 #include <vector>
@@ -29,6 +33,7 @@ namespace
 constexpr uint64_t RUN_MIN = 32768;         /* a steady sweep of history leaves shorter runs, between rows that stay */
 constexpr uint64_t SAMPLE = 1024;           /* tombstones at the end of a run */
 constexpr uint64_t STEPS_A_ROW_MAX = 5;     /* a dead row takes two, so two in three may be dead */
+constexpr uint64_t HIDDEN_SHARE = 8;        /* range tombstones must hide one byte for this many of the base level */
 constexpr uint64_t ENDS_BYTES = 128u << 20; /* of the two files that lie under the ends of any file */
 
 class MarksDeletions : public rocksdb::TablePropertiesCollector
@@ -42,17 +47,19 @@ class MarksDeletions : public rocksdb::TablePropertiesCollector
     {
         run_ = type == rocksdb::kEntryDelete ? run_ + 1 : 0;
         if (run_ == RUN_MIN - SAMPLE) sample_from_ = key.ToString();
-        marked_ = marked_ || type == rocksdb::kEntryRangeDeletion || (run_ == RUN_MIN && is_mostly_dead(key));
+        marked_ = marked_ || (run_ == RUN_MIN && is_mostly_dead(key));
         if (run_ == RUN_MIN) run_ = 0;
-        if (db_ == nullptr || level_ <= 0) return rocksdb::Status::OK();
         if (type == rocksdb::kEntryRangeDeletion) add_range(key.ToString(), value.ToString());
-        else last_.assign(key.data(), key.size());
+        else if (level_ > 0) last_.assign(key.data(), key.size());
         if (first_.empty()) first_ = key.ToString();
         return rocksdb::Status::OK();
     }
     rocksdb::Status Finish(rocksdb::UserCollectedProperties *) override
     {
-        if (!deleted_.empty() && reaches_too_far()) marked_ = false;
+        if (deleted_.empty()) return rocksdb::Status::OK();
+        if (db_ == nullptr) marked_ = true;
+        else if (level_ <= 0) marked_ = marked_ || hides_much();
+        else marked_ = !reaches_too_far();
         return rocksdb::Status::OK();
     }
     rocksdb::UserCollectedProperties GetReadableProperties() const override { return {}; }
@@ -85,6 +92,19 @@ class MarksDeletions : public rocksdb::TablePropertiesCollector
     {
         if (deleted_.empty() || deleted_.back().second < lo) deleted_.emplace_back(std::move(lo), std::move(hi));
         else deleted_.back().second = std::max(deleted_.back().second, hi);
+    }
+
+    bool hides_much() const
+    {
+        std::vector<rocksdb::Range> ranges;
+        std::vector<uint64_t> hidden_bytes(deleted_.size());
+        uint64_t engine_bytes = 0;
+        for (const auto &[lo, hi] : deleted_) ranges.emplace_back(lo, hi);
+        if (!db_->GetApproximateSizes(ranges.data(), static_cast<int>(ranges.size()), hidden_bytes.data()).ok() ||
+            !db_->GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &engine_bytes))
+            return true;
+        return HIDDEN_SHARE * std::reduce(hidden_bytes.begin(), hidden_bytes.end()) >=
+               std::min(engine_bytes, db_->GetOptions().max_bytes_for_level_base);
     }
 
     bool is_deleted(const rocksdb::SstFileMetaData &file) const

@@ -229,6 +229,20 @@ static void tombstones_are_compacted_once_scans_meet_mostly_dead_rows(void **unu
     end();
 }
 
+static void only_a_large_dropped_range_starts_a_compaction(void **unused)
+{
+    begin(32);
+    for (uint32_t i = 0; i < 3; i++) {
+        uint32_t first = i * 2 * ROWS_A_MIB;
+        assert_int_equal(engine_drop_range(engine, KEY(HEADS, first), KEY(HEADS, first + ROWS_A_MIB), NULL), ST_OK);
+        assert_int_equal(files_in_level0(), i + 1);
+    }
+    assert_int_equal(engine_drop_range(engine, KEY(HEADS, 0), KEY(HEADS, 12 * ROWS_A_MIB), NULL), ST_OK);
+    assert_int_equal(files_in_level0(), 0);
+    assert_in_range(file_bytes(), 0, 22 << 20);
+    end();
+}
+
 /* ---- the peak ---- */
 
 static atomic_bool is_watched;
@@ -282,6 +296,7 @@ int main(void)
         cmocka_unit_test(a_twentieth_comes_back_only_on_request),
         cmocka_unit_test(an_older_snapshot_keeps_its_rows),
         cmocka_unit_test(tombstones_are_compacted_once_scans_meet_mostly_dead_rows),
+        cmocka_unit_test(only_a_large_dropped_range_starts_a_compaction),
         cmocka_unit_test(a_compaction_takes_under_three_tenths),
     };
     env = env_real_new();
