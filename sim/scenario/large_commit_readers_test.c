@@ -1,4 +1,4 @@
-/* large_commit_readers_test.c - no reader waits for the size of a commit.
+/* large_commit_readers_test.c - no reader waits for the size of a commit, nor a writer of other keys.
  * SPDX-License-Identifier: Apache-2.0
  *
  * One client updates all rows of a table, and then deletes every other row. Readers on every node ask for a few rows at each isolation
@@ -115,9 +115,47 @@ static void test_a_read_waits_below_cluster_version_7(void **state)
     assert_true(run.longest_wait > WAIT_STEPS_MAX);
 }
 
+/* Its key lies outside of the large commit. */
+static void insert_on(struct session *s)
+{
+    assert_string_equal(s->sqlstate, "");
+    if (run.readers[0].has_asked) run.longest_wait = MAX(run.longest_wait, steps_so_far() - run.readers[0].steps);
+    run.readers[0].has_asked = !run.is_over;
+    run.readers[0].steps = steps_so_far();
+    if (!run.is_over) send_sql(s, "INSERT INTO t (k, v) VALUES (@, 0)", ++run.last_key);
+}
+
+static void test_ddl_that_waits_for_the_pieces_holds_up_no_writer(void **state)
+{
+    static const char *const statements[] = {"CREATE INDEX CONCURRENTLY ON t (v)", "ALTER TABLE t ADD w int",
+                                             "BEGIN; LOCK t; COMMIT"};
+    for (size_t i = 0; i < ARRAY_COUNT(statements); i++) {
+        run = (struct run){.last_key = 4 * MANY_ROWS};
+        stage_open(i + 1, (struct sim_cluster_options){.shards = 1, .large_transactions = true});
+        struct session *admin = session_on(0), *writer = session_on(1);
+        run_sql(admin, "CREATE TABLE t (k int PRIMARY KEY, v int NOT NULL)", 0);
+        run_sql(admin, "INSERT INTO t SELECT generate_series(0, @), 0", run.last_key);
+        await_last_piece();
+        run_sql(admin, "DELETE FROM t WHERE k % 2 = 1", 0);
+        uint64_t before = steps_so_far();
+        writer->next = insert_on;
+        assert_string_equal(try_sql(admin, "SET LOCAL lock_timeout = 1; ALTER TABLE t DROP v", 0), "55P03");
+        run_sql(admin, statements[i], 0);
+        run.steps = steps_so_far() - before;
+        run.is_over = true;
+        await_sql(writer);
+        printf("%s: it waited for %" PRIu64 " steps, and a writer for %" PRIu64 "\n", statements[i], run.steps,
+               run.longest_wait);
+        assert_true(run.steps > 2 * (uint64_t)WAIT_STEPS_MAX);
+        assert_in_range(run.longest_wait, 0, WAIT_STEPS_MAX);
+        stage_close();
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_a_read_waits_no_longer_beside_a_larger_commit),
-                                       cmocka_unit_test(test_a_read_waits_below_cluster_version_7)};
+                                       cmocka_unit_test(test_a_read_waits_below_cluster_version_7),
+                                       cmocka_unit_test(test_ddl_that_waits_for_the_pieces_holds_up_no_writer)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

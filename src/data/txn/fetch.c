@@ -23,6 +23,7 @@
 #include "data/txn/snapshot.h"
 #include "data/txn/waits.h"
 #include "data/txn/writers.h"
+#include "model/txn/txn_await.h"
 #include "model/txn/txn_reclaim.h"
 #include "model/txn/txn_tuples.h"
 #include "table/global.h"
@@ -759,7 +760,22 @@ struct range_part {
     const struct data_range *range;
     struct point lo, hi;
     bool is_locked;
+    hlc_t first_asked; /* by the partition's clock, for data_await_pieces */
 };
+enum { PARTS_AT_ONCE = 256 };
+
+static void cut_into_parts(struct data_session *s, const struct table_ref *table, const struct data_range *ranges,
+                           size_t count, struct buf *out)
+{
+    ASSERT(place_ordered(table->by));
+    for (const struct data_range *range = ranges; range < ranges + count; range++) {
+        struct range_part part = {range, table_point(table, range->lo)};
+        for (; range_goes_on_at(*range, &part.lo); part.lo = part.hi) {
+            part.hi = table_partition(s->data, table, &part.lo).hi;
+            buf_put(out, &part, sizeof part);
+        }
+    }
+}
 
 static enum status lock_free_parts(struct data_session *s, const struct table_ref *table, struct range_part *parts,
                                    size_t count, unsigned flags, struct error *err)
@@ -793,19 +809,11 @@ static enum status lock_free_parts(struct data_session *s, const struct table_re
 enum status data_lock_ranges(struct data_session *s, uint32_t table_id, const struct data_range *ranges, size_t count,
                              unsigned flags, struct error *err)
 {
-    enum { PARTS_AT_ONCE = 256 };
     struct table_ref table;
     struct buf list = {0};
     ASSERT(s->txn != NULL);
     enum status st = session_table(s, table_id, TABLE_WRITE, &table, err);
-    for (const struct data_range *range = ranges; st == ST_OK && range < ranges + count; range++) {
-        struct range_part part = {range, table_point(&table, range->lo)};
-        ASSERT(place_ordered(table.by));
-        for (; range_goes_on_at(*range, &part.lo); part.lo = part.hi) {
-            part.hi = table_partition(s->data, &table, &part.lo).hi;
-            buf_put(&list, &part, sizeof part);
-        }
-    }
+    if (st == ST_OK) cut_into_parts(s, &table, ranges, count, &list);
     struct range_part *parts = BUF_ITEMS(list, struct range_part);
     size_t total = BUF_COUNT(list, struct range_part);
     bool is_at_once = flags & DATA_LOCK_AT_ONCE && total > 1;
@@ -817,6 +825,60 @@ enum status data_lock_ranges(struct data_session *s, uint32_t table_id, const st
         if (parts[i].is_locked || parts[i].range == awaited) continue;
         awaited = parts[i].range;
         st = data_lock_range(s, table_id, *awaited, flags, err);
+    }
+    buf_deinit(&list);
+    return st;
+}
+
+static void build_await_pieces(const struct table_ref *table, const struct range_part *part, struct call *out)
+{
+    struct txn_address to = table_address(table, &part->lo);
+    call_init(out, &to, TXN_OP_AWAIT, (struct txn_header){.owner = 1});
+    buf_put_u8(&out->request.body, AWAIT_PIECES);
+    buf_put_varint(&out->request.body, part->first_asked);
+    buf_put_lp(&out->request.body, part->range->lo);
+    buf_put_lp(&out->request.body, part->range->hi);
+}
+
+/* Asks about the last parts of the list, and removes those that have nothing left to write. *out_waits: some have stayed. */
+static enum status drop_written_parts(struct data_session *s, const struct table_ref *table, struct buf *list,
+                                      bool *out_waits, struct error *err)
+{
+    size_t count = MIN(BUF_COUNT(*list, struct range_part), (size_t)PARTS_AT_ONCE), kept = 0;
+    struct range_part *parts = BUF_ITEMS(*list, struct range_part) + BUF_COUNT(*list, struct range_part) - count;
+    struct call *calls = mem_alloc(count * sizeof *calls);
+    enum status st = ST_OK;
+    for (size_t i = 0; i < count; i++) build_await_pieces(table, &parts[i], &calls[i]);
+    session_calls_run(s, calls, count);
+    for (size_t i = 0; i < count; i++) {
+        if (calls[i].status != ST_OK && st == ST_OK) st = call_error(&calls[i], err);
+        if (calls[i].status == ST_OK && calls[i].answer.verdict == VERDICT_BLOCKED) {
+            parts[i].first_asked = calls[i].answer.number;
+            parts[kept++] = parts[i];
+        }
+        call_deinit(&calls[i]);
+    }
+    mem_free(calls);
+    list->n -= (count - kept) * sizeof *parts;
+    *out_waits = kept != 0;
+    return st;
+}
+
+enum status data_await_pieces(struct data_session *s, uint32_t table_id, const struct data_range *ranges, size_t count,
+                              struct error *err)
+{
+    struct table_ref table;
+    struct buf list = {0};
+    struct lock_wait wait = {0};
+    if (!gate_has_feature(s->data->gate, FEATURE_PUSHED_COMMITS)) return ST_OK;
+    enum status st = session_table(s, table_id, TABLE_WRITE, &table, err);
+    if (st == ST_OK) cut_into_parts(s, &table, ranges, count, &list);
+    for (unsigned round = 0; st == ST_OK && list.n != 0; round++) {
+        uint64_t asked_ns = env_now_ns(s->data->env);
+        bool waits;
+        st = drop_written_parts(s, &table, &list, &waits, err);
+        if (st == ST_OK && waits) st = session_back_off(s, round, err);
+        if (st == ST_OK && waits) st = check_lock_timeout(s, &wait, asked_ns, err);
     }
     buf_deinit(&list);
     return st;

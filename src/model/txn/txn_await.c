@@ -149,6 +149,24 @@ static enum status await_versions(struct txn_run *run)
     return txn_verdict(run, verdict_of(has_rows || is_free), view->ts);
 }
 
+/* ---- the pieces of large commits ---- */
+
+static enum status await_pieces(struct txn_run *run)
+{
+    struct op_view *view = run->kv.view;
+    struct reader *body = &run->kv.body;
+    hlc_t began_by = reader_varint(body);
+    struct bytes lo = reader_lp(body), hi = reader_lp(body);
+    if (!reader_done(body) || !place_ordered(view->by)) return txn_malformed(run);
+    txn_add_range_lock_intent(run, lo, hi);
+    struct intent_query query = {.intents = buf_view(&run->intents.encoded),
+                                 .prepared_up_to = began_by != 0 ? began_by : view->ts,
+                                 .heeds_only_unwritten = true};
+    uint64_t priority;
+    enum status st = txn_directory_blocks(view, &query, &priority);
+    return st == ST_OK || st == ST_LOCKED ? txn_verdict(run, verdict_of(st == ST_OK), query.prepared_up_to) : st;
+}
+
 enum status txn_op_await(struct txn_run *run)
 {
     switch (reader_u8(&run->kv.body)) {
@@ -157,6 +175,7 @@ enum status txn_op_await(struct txn_run *run)
     case AWAIT_VERSIONS: return await_versions(run);
     case AWAIT_ROWS: return await_rows(run);
     case AWAIT_QUIET: return txn_verdict(run, VERDICT_OK, 0); /* the leader adds the rest */
+    case AWAIT_PIECES: return await_pieces(run);
     default: return txn_malformed(run);
     }
 }

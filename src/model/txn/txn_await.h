@@ -18,13 +18,15 @@
  *            the end of the body come spans: a partition's id, two points, and a time. The rest of the answer has a time for each span.
  *            Unless that is 0, the store leads that partition, which has all of the span, no transaction records, and no entry after
  *            the span's time and up to this one (replica/serve/quiet_partitions.c).
+ * Pieces:    from cluster version 7, the subject PIECES has a time (0: the present), lo lp and hi lp, and never waits. The answer is
+ *            VERDICT_BLOCKED while a large commit that began by then has yet to write a key of the range. Its number is that time.
  * Threading: pure. */
 #ifndef CAIRN_MODEL_TXN_AWAIT_H
 #define CAIRN_MODEL_TXN_AWAIT_H
 
 #include "model/txn/txn_op.h"
 
-enum await_subject { AWAIT_NOTHING, AWAIT_KEYS, AWAIT_FEED, AWAIT_VERSIONS, AWAIT_ROWS, AWAIT_QUIET };
+enum await_subject { AWAIT_NOTHING, AWAIT_KEYS, AWAIT_FEED, AWAIT_VERSIONS, AWAIT_ROWS, AWAIT_QUIET, AWAIT_PIECES };
 
 #define TXN_AWAIT_MS        4000u /* how long a reader of one partition waits */
 #define TXN_AWAIT_KEYS_MAX  256u  /* that an op names, or that an answer lists */

@@ -368,6 +368,11 @@ struct check {
     uint64_t priority; /* with ST_LOCKED */
 };
 
+static bool is_unwritten(const struct txn_record *record)
+{
+    return record->state == RECORD_COMMITTED && record->flags & TXN_FLAG_MAPPED;
+}
+
 /* It reads no list, as the caller will look at the pieces anyway. */
 static void note_committed(struct check *c, const struct txn_record *record)
 {
@@ -382,7 +387,8 @@ static void note_committed(struct check *c, const struct txn_record *record)
 static enum status check_record(struct check *c, const struct txn_record *record)
 {
     const struct intent_query *query = c->query;
-    if (query->committed != NULL && record->state == RECORD_COMMITTED && record->flags & TXN_FLAG_MAPPED) {
+    if (query->heeds_only_unwritten && !is_unwritten(record)) return ST_OK;
+    if (query->committed != NULL && is_unwritten(record)) {
         note_committed(c, record);
         return ST_OK;
     }
@@ -450,7 +456,8 @@ enum status txn_directory_blocks(struct op_view *view, const struct intent_query
     bool needs_all = query->any_of_flags & TXN_FLAG_CROSS_TABLE && summary.cross_table != 0;
     if (st == ST_OK) st = check_numbered(&c, &summary);
     if (st == ST_OK) st = (needs_all ? check_all_indexed : check_broad)(&c, &summary);
-    if (st == ST_OK) st = intent_tree_find_conflicts(view, &summary.tree, query->intents, check_holder, &c);
+    if (st == ST_OK && !query->heeds_only_unwritten)
+        st = intent_tree_find_conflicts(view, &summary.tree, query->intents, check_holder, &c);
     for (size_t i = 0; st == ST_OK && i < BUF_COUNT(c.suspects, struct suspect); i++) {
         const struct suspect *s = &BUF_ITEMS(c.suspects, struct suspect)[i];
         st = txn_exact_blocks(view, s->attempt, s->modes, c.ours.all + s->first, s->count);

@@ -73,6 +73,7 @@ struct intent_query {
         passes_staged; /* for a read that locks nothing: the intents of a record with TXN_FLAG_STAGED do not block it */
     /* Not NULL: a committed record with TXN_FLAG_MAPPED blocks nothing. It is appended here if it may have a conflicting intent. */
     struct buf *committed;
+    bool heeds_only_unwritten; /* only such a record blocks it */
 };
 /* ST_OK, ST_LOCKED with the priority of a record that blocks it, or the view's status. */
 enum status txn_directory_blocks(struct op_view *view, const struct intent_query *query, uint64_t *out_priority);

@@ -32,17 +32,47 @@ bool catalog_lock_definition(struct sql_txn *txn, const struct relation *object,
     return lock_was_taken(txn, object, (flags & DATA_NOWAIT) == 0, st, err);
 }
 
+/* The ranges of a table's rows, in the Cairn table that has them. */
+struct ranges_of_rows {
+    uint32_t table, count;
+    struct data_range *ranges;
+    struct rows_range_keys *spaces;
+};
+
+static bool ranges_of_rows_init(struct sql_txn *txn, const struct relation *table, struct ranges_of_rows *out,
+                                struct sql_error *err)
+{
+    if (!placement_table(txn, table, &out->table, err)) return false;
+    out->count = rows_range_count(table);
+    out->spaces = mem_alloc(out->count * sizeof *out->spaces);
+    out->ranges = mem_alloc(out->count * sizeof *out->ranges);
+    for (uint32_t i = 0; i < out->count; i++) out->ranges[i] = rows_range(&out->spaces[i], table, i);
+    return true;
+}
+
+static void ranges_of_rows_deinit(struct ranges_of_rows *rows)
+{
+    mem_free(rows->ranges);
+    mem_free(rows->spaces);
+}
+
 bool catalog_lock_rows(struct sql_txn *txn, const struct relation *table, unsigned flags, struct sql_error *err)
 {
-    uint32_t rows_table, count = rows_range_count(table);
-    if (!placement_table(txn, table, &rows_table, err)) return false;
-    struct rows_range_keys *spaces = mem_alloc(count * sizeof *spaces);
-    struct data_range *ranges = mem_alloc(count * sizeof *ranges);
-    for (uint32_t i = 0; i < count; i++) ranges[i] = rows_range(&spaces[i], table, i);
-    enum status st = data_lock_ranges(txn->data, rows_table, ranges, count, flags, &txn->data_error);
-    mem_free(ranges);
-    mem_free(spaces);
+    struct ranges_of_rows rows;
+    if (!ranges_of_rows_init(txn, table, &rows, err)) return false;
+    enum status st = data_lock_ranges(txn->data, rows.table, rows.ranges, rows.count, flags, &txn->data_error);
+    ranges_of_rows_deinit(&rows);
     return lock_was_taken(txn, table, (flags & DATA_NOWAIT) == 0, st, err);
+}
+
+bool await_large_commits(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
+{
+    struct ranges_of_rows rows;
+    if (table->kind != OBJECT_TABLE || placement_is_down(txn, table)) return true;
+    if (!ranges_of_rows_init(txn, table, &rows, err)) return false;
+    enum status st = data_await_pieces(txn->data, rows.table, rows.ranges, rows.count, &txn->data_error);
+    ranges_of_rows_deinit(&rows);
+    return sql_txn_ok(txn, st, err);
 }
 
 /* By default, plain readers take no lock, so ACCESS EXCLUSIVE only adds those who have asked for ACCESS SHARE. */
