@@ -37,7 +37,7 @@
 #define RUN_MIN_FEW      2u    /* with TXN_FLAG_FEW_INTENTS */
 
 /* All replicas must take the same steps, so these never change. */
-#define STEP_WORK        (2u << 20) /* in bytes of items and old values, and … */
+#define STEP_WORK        (1u << 20) /* in bytes of items and old values, and … */
 #define ITEM_WORK        192u       /* … so many for each item */
 #define FIRST_STEP_ITEMS 1024u
 #define STEP_ITEMS_FEW   2u /* with TXN_FLAG_FEW_INTENTS */

@@ -427,7 +427,7 @@ static size_t delete_wide_rows(unsigned rows)
         fetched += count_coming_items(&b, AHEAD);
         resolve(&b, TXN_FLAG_BULK, commit_ts);
         assert_int_equal(before - (size_t)b.view.counters.keys, announced);
-        assert_true(announced * ROW_BYTES <= 2u << 20);
+        assert_true(announced * ROW_BYTES <= 1u << 20);
     }
     assert_int_equal(b.view.counters.keys, 0);
     buf_deinit(&items);

@@ -8,8 +8,8 @@
  * piece that will be next after those before it. If that turns out wrong, apply fetches what it misses.
  *
  * The steps of large commits also take turns here. Each keeps a worker busy for milliseconds, and a read or a write may have to wait for
- * all entries that are in the log before it. So a partition has only two steps there, one being applied and one being replicated. While
- * reads wait, it lets the log run empty, because its time stands still until then (replica_lead.c).
+ * all entries that are in the log before it. So a partition has only two steps there, one being applied and one being replicated. Its
+ * time stands still until the log is empty (replica_lead.c). So once a read has waited, it has only one step there for a while.
  *
  * RESOLVEs write faster than an engine compacts. If they went on until it refuses writes, all replicas of the store would stop. So
  * each waits here while compactions are behind, though not for ever: clients alone may keep them so. */
@@ -26,7 +26,8 @@
 #define BYTES_MAX          (64u << 20) /* of their ops; likewise */
 #define OP_BYTES_MIN       1024u       /* a shorter op names few rows, unless it is a RESOLVE */
 #define STEPS_MAX          2u          /* of large commits, in the log of one partition */
-#define COMPACTION_WAIT_NS NS_PER_S    /* of each RESOLVE, at most */
+#define SINGLE_STEPS_NS    (5 * NS_PER_S)
+#define COMPACTION_WAIT_NS NS_PER_S /* of each RESOLVE, at most */
 
 /*   FETCHING ──► FETCHED ──► SUBMITTED ──► freed when the write is answered */
 enum write_state { WRITE_FETCHING, WRITE_FETCHED, WRITE_SUBMITTED };
@@ -90,6 +91,8 @@ static void on_answer(struct replica_request *q, enum status st, bool maybe_exec
     struct list *all = &q->replica->host->write_fetch.all;
     struct write_fetch *w = find(q->replica->host, q);
     ASSERT(w != NULL && w->state == WRITE_SUBMITTED);
+    if (w->is_step && !list_empty(&queues(w->replica)->reads))
+        w->replica->host->write_fetch.single_until_ns = host_now(w->replica->host) + SINGLE_STEPS_NS;
     struct link *k = w->is_step ? list_first(all) : NULL;
     while (k != NULL && !is_step_of(write_at(k), w->replica, WRITE_FETCHED)) k = list_next(all, k);
     if (k != NULL) {
@@ -105,7 +108,8 @@ static bool has_room_for_step(struct replica *r)
     unsigned steps = 0;
     for (struct link *k = list_first(all); k != NULL; k = list_next(all, k))
         steps += is_step_of(write_at(k), r, WRITE_SUBMITTED);
-    return steps == 0 || (steps < STEPS_MAX && list_empty(&queues(r)->reads));
+    bool has_readers = !list_empty(&queues(r)->reads) || host_now(r->host) < r->host->write_fetch.single_until_ns;
+    return steps < (has_readers ? 1 : STEPS_MAX);
 }
 
 static bool waits_for_compactions(struct write_fetch *w)

@@ -22,6 +22,7 @@ void write_fetch_for_evaluation(struct replica *r, struct replica_request *q, co
 struct write_fetches {
     struct list all; /* oldest first */
     size_t count, bytes;
+    uint64_t single_until_ns; /* until then, a partition has one step of a large commit in its log */
 };
 const char *write_fetches_check(const struct host *h);
 

@@ -235,11 +235,12 @@ class Life:
 
     def change_rows(self):
         loaded = self.counts["rows"]
-        with self.step("a third is deleted"):
+        # The index follows at once, and waits until the DELETE has been written. So they are one step.
+        with self.step("a third is deleted, and an index is built"):
             deleted = self.sql(f"DELETE FROM events WHERE id % 3 = 0 AND id < {loaded}")
             assert deleted == len(range(0, loaded, 3))
-        with self.step("an index is built"):
             self.sql("CREATE INDEX CONCURRENTLY ON events (account)")
+            self.settle()
         with self.step("a dump"):
             assert self.dump() > loaded - deleted
         return deleted
