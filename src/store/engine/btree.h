@@ -1,10 +1,11 @@
 /* btree.h - an insert-only B+ tree of pointers: the index of a RocksDB memtable (engine_rocks_memtable.cc).
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    orders items that lie elsewhere. Nodes hold the first 16 bytes of each key beside its pointer, so a search seldom reads an
- *             item and waits for memory about once, at the leaf (Comer, "The Ubiquitous B-Tree", 1979; docs/internals/storage.md).
+ * Purpose:    orders items that lie elsewhere. Beside each pointer, a node holds the first 16 bytes in which its keys can differ. So a
+ *             search seldom reads an item, and waits for memory about once, at the leaf (Bayer and Unterauer, "Prefix B-Trees", 1977;
+ *             docs/internals/storage.md).
  * Ownership:  items are the caller's and never move. Nodes come from the caller's arena and go with it: there is no deinit.
- * Memory:     25 to 54 bytes an item.
+ * Memory:     25 to 56 bytes an item.
  * Threading:  the caller locks. Readers get copies of pointers, so they hold nothing of the tree between calls. */
 #ifndef CAIRN_STORE_BTREE_H
 #define CAIRN_STORE_BTREE_H
@@ -16,14 +17,17 @@
 
 struct btree_node;
 
+/* An item, and the bytes by which it sorts before anything else. They last as long as the item. */
 struct btree_key {
-    uint64_t prefix[2]; /* keys with different prefixes are in the order of these */
     const void *item;
+    const uint8_t *bytes;
+    size_t size;
 };
 
 struct btree {
     /* The caller sets these, and zeroes the rest. */
-    int (*compare)(void *ctx, const void *a, const void *b); /* of items with equal prefixes; as memcmp */
+    struct btree_key (*key_of)(void *ctx, const void *item);
+    int (*compare)(void *ctx, const void *a, const void *b); /* of whole items; as memcmp */
     void *(*allocate)(void *ctx, size_t size);               /* at any alignment; never NULL */
     void *ctx;
 
@@ -36,9 +40,6 @@ struct btree {
     } fingers[2];
     unsigned last_finger;
 };
-
-/* The key of an item that sorts by these bytes before anything else. */
-struct btree_key btree_key_of(const void *item, const void *bytes, size_t n);
 
 /* No equal item may be there. */
 void btree_insert(struct btree *t, struct btree_key key);

@@ -13,7 +13,7 @@
 #include "base/status.h"
 #include "store/engine/btree.h"
 
-enum { ITEMS = 30000, KEY_MAX = 24 }; /* three levels of inner nodes when they come in order */
+enum { ITEMS = 30000, KEY_MAX = 64 }; /* three levels of inner nodes when they come in order */
 
 struct item {
     uint8_t key[KEY_MAX];
@@ -26,7 +26,7 @@ struct bed {
     struct item items[ITEMS]; /* sorted, without duplicates */
     size_t count;
     struct buf blocks; /* pointers, to be freed */
-    size_t bytes;
+    size_t bytes, comparisons;
 };
 
 static int order(const void *a, const void *b)
@@ -35,7 +35,11 @@ static int order(const void *a, const void *b)
     return bytes_compare(bytes_of(x->key, x->n), bytes_of(y->key, y->n));
 }
 
-static int compare(void *ctx, const void *a, const void *b) { return order(a, b); }
+static int compare(void *ctx, const void *a, const void *b)
+{
+    ((struct bed *)ctx)->comparisons++;
+    return order(a, b);
+}
 
 /* Misaligned, and without a spare byte behind it. */
 static void *allocate(void *ctx, size_t size)
@@ -48,17 +52,25 @@ static void *allocate(void *ctx, size_t size)
     return p + skew;
 }
 
-static struct btree_key key_of(const struct item *x) { return btree_key_of(x, x->key, x->n); }
+static struct btree_key key_of(const struct item *x) { return (struct btree_key){x, x->key, x->n}; }
+static struct btree_key key_of_item(void *ctx, const void *item) { return key_of(item); }
 
-/* Keys of few different bytes, zero among them: many are prefixes of others, or equal to them once padded. */
-static struct bed *bed_new(struct rng *rng, size_t shared)
+static struct bed *empty_bed(void)
+{
+    struct bed *b = mem_zalloc(sizeof *b);
+    b->tree = (struct btree){.key_of = key_of_item, .compare = compare, .allocate = allocate, .ctx = b};
+    return b;
+}
+
+/* Keys of few different bytes, zero among them: many are prefixes of others, or equal to them once padded. With `stride`, only
+ * one byte in so many varies, so that nodes skip long stretches and windows are often equal. */
+static struct bed *bed_new(struct rng *rng, size_t shared, size_t stride)
 {
     static const uint8_t alphabet[] = {0, 1, 0x80, 0xff};
-    struct bed *b = mem_zalloc(sizeof *b);
-    b->tree = (struct btree){.compare = compare, .allocate = allocate, .ctx = b};
+    struct bed *b = empty_bed();
     for (struct item *x = b->items; x < b->items + ITEMS; x++) {
         x->n = shared + rng_below(rng, KEY_MAX - shared + 1);
-        for (size_t i = shared; i < x->n; i++) x->key[i] = alphabet[rng_below(rng, sizeof alphabet)];
+        for (size_t i = shared; i < x->n; i += stride) x->key[i] = alphabet[rng_below(rng, sizeof alphabet)];
     }
     qsort(b->items, ITEMS, sizeof *b->items, order);
     for (size_t i = 0; i < ITEMS; i++)
@@ -101,11 +113,11 @@ static void check_all(const struct bed *b, size_t stride)
 
 enum arrival { RISING, FALLING, SHUFFLED };
 
-static void fill_and_check(enum arrival arrival, size_t shared)
+static void fill_and_check(enum arrival arrival, size_t shared, size_t stride)
 {
     struct rng rng;
     rng_init(&rng, arrival * 100 + shared);
-    struct bed *b = bed_new(&rng, shared);
+    struct bed *b = bed_new(&rng, shared, stride);
     size_t *turns = mem_alloc(b->count * sizeof *turns);
     for (size_t i = 0; i < b->count; i++) {
         size_t other = arrival == SHUFFLED ? rng_below(&rng, i + 1) : i;
@@ -120,24 +132,48 @@ static void fill_and_check(enum arrival arrival, size_t shared)
     }
     check_all(b, 1);
     assert_true(b->tree.height >= 2);
-    assert_in_range(b->bytes / b->count, 25, 54);
+    assert_in_range(b->bytes / b->count, 25, 56);
     mem_free(turns);
     bed_free(b);
 }
 
 static void test_any_order_of_arrival(void **state)
 {
-    for (enum arrival a = RISING; a <= SHUFFLED; a++) fill_and_check(a, 0);
+    for (enum arrival a = RISING; a <= SHUFFLED; a++) fill_and_check(a, 0, 1);
 }
 
-static void test_keys_that_differ_only_behind_the_prefix(void **state)
+static void test_keys_with_long_common_parts(void **state)
 {
-    for (enum arrival arrival = 0; arrival <= SHUFFLED; arrival++) fill_and_check(arrival, 16);
+    for (enum arrival a = RISING; a <= SHUFFLED; a++) {
+        fill_and_check(a, 16, 1);
+        fill_and_check(a, 3, 6);
+    }
+}
+
+/* Each row has a rising key, and entries in three indexes: at random places, and at the ends of few lists and of many. */
+static void test_a_put_of_sql_makes_under_two_full_comparisons(void **state)
+{
+    static const uint64_t values[] = {1, UINT32_MAX, 10, 500};
+    struct bed *b = empty_bed();
+    struct rng rng;
+    rng_init(&rng, 1);
+    for (size_t i = 0; i < ITEMS; i++) {
+        struct item *x = &b->items[i];
+        size_t storage = i % ARRAY_COUNT(values);
+        x->key[12] = (uint8_t)storage;
+        put_be64(x->key + 13, rng_below(&rng, values[storage]));
+        put_be64(x->key + 21, i / ARRAY_COUNT(values));
+        x->n = 31;
+        btree_insert(&b->tree, key_of(x));
+    }
+    assert_in_range(b->comparisons, 0, 2 * ITEMS);
+    bed_free(b);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_any_order_of_arrival),
-                                       cmocka_unit_test(test_keys_that_differ_only_behind_the_prefix)};
+                                       cmocka_unit_test(test_keys_with_long_common_parts),
+                                       cmocka_unit_test(test_a_put_of_sql_makes_under_two_full_comparisons)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

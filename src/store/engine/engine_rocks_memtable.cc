@@ -7,7 +7,7 @@
  * Two things that a memtable needs are not in RocksDB's public headers, Arena and LookupKey. The ways around them hold for the
  * versions that engine_rocks_version.h allows.
  *
- * The tree costs 25 to 54 bytes for each entry, and a mutex. Files on disk are the same as with the skip list. */
+ * The tree costs 25 to 56 bytes for each entry, and a mutex. Files on disk are the same as with the skip list. */
 #include <rocksdb/memtablerep.h>
 #include <rocksdb/utilities/object_registry.h>
 
@@ -48,6 +48,7 @@ class Table final : public MemTableRep
     Table(const KeyComparator &order, rocksdb::Allocator *allocator) : MemTableRep(allocator), order_(order)
     {
         tree_.ctx = this;
+        tree_.key_of = [](void *ctx, const void *entry) { return static_cast<Table *>(ctx)->KeyOf(entry); };
         tree_.compare = [](void *ctx, const void *a, const void *b) {
             return static_cast<Table *>(ctx)->order_(static_cast<const char *>(a), static_cast<const char *>(b));
         };
@@ -153,7 +154,7 @@ class Table final : public MemTableRep
     btree_key KeyOf(const void *entry) const
     {
         Slice key = order_.decode_key(static_cast<const char *>(entry));
-        return btree_key_of(entry, key.data(), key.size() - TRAILER_BYTES);
+        return {entry, reinterpret_cast<const uint8_t *>(key.data()), key.size() - TRAILER_BYTES};
     }
 
     size_t Read(const char *entry, btree_from from, const void *out[BTREE_FANOUT]) const
