@@ -9,7 +9,8 @@
  * cache at each of those would cost an iterator for every gap.
  *
  * A span that nobody has read for a few periods is *idle*. It costs nothing but memory, so it stays until that is needed, or until a
- * write would have to keep it up to date. */
+ * write would have to keep it up to date. A span also goes once the writes since its last read have cost about as much as reading it
+ * from the engine again. Of writes that follow each other in one span only the first counts, as only that one waits for memory. */
 #include "store/rows/range_cache.h"
 
 #include <stdatomic.h>
@@ -21,6 +22,7 @@
 #include "base/status.h"
 #include "env/latch.h"
 #include "store/engine/ordered.h"
+#include "store/rows/history.h"
 
 enum {
     ROW_HEAD_BYTES = 2,       /* the length of its key; then the key and the value */
@@ -35,6 +37,8 @@ enum {
     SECOND_CHANCES_MAX = 64,
     PASSED_SPANS_MAX = 2048, /* in search of a gap */
     AGED_SPANS_MAX = 1024,   /* in one call */
+    FINGERS = 16,
+    UNREAD_WRITES_MAX = 32,
 };
 
 /* Rows one after the other. */
@@ -50,9 +54,16 @@ struct span {
     struct packed rows;
     size_t cost; /* as it is counted in range_cache.bytes */
     uint32_t read_in;
+    uint8_t unread_writes;
     bool read_since_split, is_idle;
     _Atomic bool peeked; /* by another shard, since it last came to the end of by_use */
     uint64_t number;
+};
+
+/* Two neighbours among the spans' ends, between which a key lay. NULL: there is none on that side. */
+struct finger {
+    const struct ordered_row *below, *above;
+    uint64_t changes; /* of the ends, when it was set. All zero is right for an empty cache */
 };
 
 struct range_cache {
@@ -61,8 +72,9 @@ struct range_cache {
     struct list idle;    /* likewise; these are not in by_use */
     struct latch *latch; /* NULL: no other shard reads */
     struct map numbered; /* number → struct span, once there is a latch */
-    uint64_t last_number;
+    uint64_t last_number, last_written;
     uint64_t bytes, idle_bytes, bytes_max;
+    struct finger fingers[FINGERS]; /* by the space of a key, as rows and their history are written in turn */
     uint32_t period;
     unsigned turned_away; /* scans since the last one that was admitted while it was full */
     struct {
@@ -179,6 +191,21 @@ static struct span *span_with(const struct range_cache *c, struct bytes key)
     return s != NULL && bytes_compare(span_lo(s), key) <= 0 ? s : NULL;
 }
 
+/* As span_with, for the owner, whose keys often come in order. */
+static struct span *span_near_last(struct range_cache *c, struct bytes key)
+{
+    struct finger *f = &c->fingers[key.n > HISTORY_SPACE_AT ? key.p[HISTORY_SPACE_AT] % FINGERS : 0];
+    if (f->changes != c->ends.changes || (f->above != NULL && bytes_compare(key, ordered_key(f->above)) >= 0) ||
+        (f->below != NULL && bytes_compare(key, ordered_key(f->below)) < 0)) {
+        struct ordered_place place = seek_above(c, key);
+        f->above = ordered_at(&c->ends, place);
+        f->below = ordered_prev(&c->ends, &place) ? ordered_at(&c->ends, place) : NULL;
+        f->changes = c->ends.changes;
+    }
+    struct span *s = f->above != NULL ? f->above->value : NULL;
+    return s != NULL && bytes_compare(span_lo(s), key) <= 0 ? s : NULL;
+}
+
 static void count_again(struct range_cache *c, struct span *s)
 {
     ASSERT(!s->is_idle);
@@ -276,6 +303,7 @@ static void merge_at(struct range_cache *c, struct bytes key)
 
 static void note_read(struct range_cache *c, struct span *s)
 {
+    s->unread_writes = 0;
     s->read_since_split = true;
     wake(c, s);
     s->read_in = c->period;
@@ -311,12 +339,20 @@ static void make_room(struct range_cache *c)
 
 /* ---- changes ---- */
 
+static bool is_worth_a_write(struct range_cache *c, struct span *s)
+{
+    s->unread_writes += s->number != c->last_written;
+    c->last_written = s->number;
+    if (s->unread_writes > UNREAD_WRITES_MAX && is_peeked(s)) give_second_chance(c, s);
+    return !s->is_idle && s->unread_writes <= UNREAD_WRITES_MAX;
+}
+
 void range_cache_write(struct range_cache *c, struct bytes key, const struct bytes *value)
 {
-    struct span *s = c->ends.rows != 0 ? span_with(c, key) : NULL;
+    struct span *s = span_near_last(c, key);
     if (s == NULL) return;
     latch_close(c->latch);
-    if (s->is_idle || (value != NULL && !range_cache_takes_row(key, *value))) {
+    if (!is_worth_a_write(c, s) || (value != NULL && !range_cache_takes_row(key, *value))) {
         span_drop(c, s);
         return;
     }
@@ -336,7 +372,7 @@ void range_cache_write(struct range_cache *c, struct bytes key, const struct byt
 
 void range_cache_forget_row(struct range_cache *c, struct bytes key)
 {
-    struct span *s = span_with(c, key);
+    struct span *s = span_near_last(c, key);
     if (s != NULL) span_drop(c, s);
 }
 
@@ -523,9 +559,10 @@ static enum status find_row(const struct span *s, struct bytes key, struct bytes
 
 enum status range_cache_get(struct range_cache *c, struct bytes key, struct bytes *out)
 {
-    struct span *s = span_with(c, key);
+    struct span *s = span_near_last(c, key);
     if (s == NULL) return ST_NOT_READY;
     if (s->read_in != c->period) note_read(c, s);
+    s->unread_writes = 0;
     return find_row(s, key, out);
 }
 

@@ -209,6 +209,24 @@ static void what_nobody_reads_is_dropped(void **state)
     latch_free(latch);
 }
 
+static void a_span_that_is_only_written_is_dropped(void **state)
+{
+    struct table *t = table_new(4 << 20);
+    scan(t, 0, 10, false, KEYS);
+    scan(t, 100, 110, false, KEYS);
+    for (unsigned i = 0; i < 40; i++) {
+        put(t, 1, 10);
+        put(t, 101, 10);
+        if (i % 20 == 0) scan(t, 0, 10, false, KEYS);
+    }
+    for (unsigned i = 0; i < 100; i++) put(t, i % 10, 10);
+    scan(t, 0, 10, false, KEYS);
+    assert_int_equal(t->misses, 2);
+    scan(t, 100, 110, false, KEYS);
+    assert_int_equal(t->misses, 3);
+    table_free(t);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -216,6 +234,7 @@ int main(void)
         cmocka_unit_test(a_range_that_is_written_stays_cached),
         cmocka_unit_test(the_head_of_a_queue_seldom_needs_the_engine),
         cmocka_unit_test(what_nobody_reads_is_dropped),
+        cmocka_unit_test(a_span_that_is_only_written_is_dropped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
