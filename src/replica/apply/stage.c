@@ -7,12 +7,15 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "model/txn/txn_parts.h"
+#include "store/rows/rows_brief.h"
 #include "table/place.h"
 
 _Static_assert(ROWS_FRONT_BYTES >= OP_FRONT_BYTES && ROWS_WHOLE_BYTES >= OP_WHOLE_BYTES, "what ops are promised");
 
 #define STAGE_KEEP  (1u << 20) /* of text */
+#define INDEX_KEEP  1024u      /* slots */
 #define STAGE_LARGE 4096       /* a value that is worth leaving where it is */
+#define PURGE_ROWS  256        /* of an entry whose deleted keys are unlikely to be used again */
 #define ROW_COST    64         /* of one more row to write, in bytes */
 
 static enum status rows_base_get(void *ctx, struct bytes row, struct bytes *out) { return rows_get(ctx, row, out); }
@@ -51,7 +54,14 @@ void stage_deinit(struct stage *o)
 
 void stage_clear(struct stage *o)
 {
-    if (o->count != 0) memset(o->index, 0, o->index_cap * sizeof *o->index);
+    /* After a large entry, each small one would have to clear all its index. */
+    if (o->count != 0 && o->index_cap > MAX(16 * o->count, INDEX_KEEP)) {
+        mem_free(o->index);
+        o->index = NULL;
+        o->index_cap = 0;
+    } else if (o->count != 0) {
+        memset(o->index, 0, o->index_cap * sizeof *o->index);
+    }
     o->count = o->ranges.n = 0;
     o->fresh = UINT64_MAX;
     o->stable = (struct bytes){0};
@@ -111,7 +121,8 @@ static struct stage_row *find_or_add(struct stage *o, struct bytes key)
     return r;
 }
 
-#define SPACE_AT 6 /* table, slot */
+#define SLOT_AT  4 /* after the table */
+#define SPACE_AT 6
 
 /* Is it an element of an incarnation that the entry makes? */
 static bool is_fresh(const struct stage *o, struct bytes row)
@@ -307,11 +318,16 @@ static void commit_past(struct stage *o)
     }
 }
 
-/* Such rows are only ever scanned, and would make the row cache grow with the writes instead of the data. */
-static bool is_history(struct bytes row)
+/* Rows that are only ever scanned would make the row cache grow with the writes instead of the data. History is of that kind, and so
+ * are the entries of an index that is never read by keys. */
+static bool is_brief(const struct stage *o, const struct stage_row *r)
 {
+    struct bytes row = key_of(o, r);
     uint8_t space = row.n > SPACE_AT && get_be32(row.p) < TABLE_SYSTEM ? row.p[SPACE_AT] : 0;
-    return space == SPACE_HISTORY || space == SPACE_ELEMENT_HISTORY || space == SPACE_CHANGE;
+    if (space == SPACE_HISTORY || space == SPACE_ELEMENT_HISTORY || space == SPACE_CHANGE) return true;
+    if (o->brief) return !r->deleted;
+    if (space != SPACE_HEAD || get_be16(row.p + SLOT_AT) != SLOT_ORDERED) return false;
+    return r->deleted ? o->count >= PURGE_ROWS : !rows_may_keep_group_of(o->rows, row);
 }
 
 void stage_commit(struct stage *o)
@@ -324,8 +340,9 @@ void stage_commit(struct stage *o)
     for (size_t i = 0; !o->past && i < o->count; i++) {
         const struct stage_row *r = &o->list[i];
         if (r->early) continue;
-        if (r->deleted) rows_delete(o->rows, key_of(o, r));
-        else if (o->brief || is_history(key_of(o, r))) rows_put_brief(o->rows, key_of(o, r), value_of(o, r));
+        bool brief = is_brief(o, r);
+        if (r->deleted) (brief ? rows_delete_brief : rows_delete)(o->rows, key_of(o, r));
+        else if (brief) rows_put_brief(o->rows, key_of(o, r), value_of(o, r));
         else if (o->cold) rows_put_cold(o->rows, key_of(o, r), value_of(o, r));
         else rows_put(o->rows, key_of(o, r), value_of(o, r));
     }

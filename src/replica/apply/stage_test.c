@@ -9,6 +9,8 @@
 
 #include "model/view/row_tree.h"
 #include "replica/apply/stage.h"
+#include "store/read_pool.h"
+#include "store/test_env.h"
 #include "table/place.h"
 
 static enum status base_get(void *ctx, struct bytes row, struct bytes *out)
@@ -103,9 +105,65 @@ static void test_a_row_written_often(void **state)
     bench_deinit(&b);
 }
 
+/* ---- what stays in the row cache ---- */
+
+enum { TABLE_ID = 16384, INDEX_ID };
+
+static struct bytes head(struct bench *b, uint32_t storage_id, uint32_t number)
+{
+    uint8_t key[8];
+    put_be32(key, storage_id);
+    put_be32(key + 4, number);
+    buf_clear(&b->row);
+    row_head(&b->row, 2, (struct partitioner){ORDERED}, bytes_of(key, sizeof key));
+    return buf_view(&b->row);
+}
+
+static uint64_t commit_and_count_rows(struct bench *b)
+{
+    struct rows_stats stats;
+    stage_commit(&b->stage);
+    assert_int_equal(rows_flush(b->stage.rows, NULL), ST_OK);
+    rows_stats(b->stage.rows, &stats);
+    return stats.count;
+}
+
+static void test_only_rows_that_are_read_by_key_stay_cached(void **state)
+{
+    enum { ROWS = 300 };
+    struct test_env *t = test_env_new(1);
+    struct read_pool *pool = read_pool_new(&t->env, 1);
+    struct engine_options options = {.cache_bytes = 1 << 20, .write_buffer_bytes = 1 << 20};
+    struct engine *engine;
+    struct bench b = {0};
+    struct bytes value;
+    assert_int_equal(engine_open(&t->env, "/data/engine", &options, &engine, NULL), ST_OK);
+    struct rows *rows = rows_new(&t->loop, engine, pool, 1 << 20, 1 << 20);
+    stage_init(&b.stage, rows);
+    stage_view(&b.stage, true, &b.view);
+    for (uint32_t i = 0; i < ROWS; i++) {
+        test_turn(t);
+        assert_int_equal(b.view.get(b.view.ctx, head(&b, TABLE_ID, i), &value), ST_NOT_FOUND);
+        b.view.put(b.view.ctx, head(&b, TABLE_ID, i), BYTES_LIT("row"));
+        b.view.put(b.view.ctx, head(&b, INDEX_ID, i), BYTES_LIT("entry"));
+    }
+    assert_int_equal(commit_and_count_rows(&b), ROWS);
+    b.view.del(b.view.ctx, head(&b, TABLE_ID, 0));
+    assert_int_equal(commit_and_count_rows(&b), ROWS);
+    for (uint32_t i = 1; i < ROWS; i++) b.view.del(b.view.ctx, head(&b, TABLE_ID, i));
+    assert_int_equal(commit_and_count_rows(&b), 1);
+    bench_deinit(&b);
+    rows_free(rows);
+    test_run_all(t);
+    engine_close(engine);
+    read_pool_free(pool);
+    test_env_free(t);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_left_from_the_first_time),
-                                       cmocka_unit_test(test_a_row_written_often)};
+                                       cmocka_unit_test(test_a_row_written_often),
+                                       cmocka_unit_test(test_only_rows_that_are_read_by_key_stay_cached)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,13 +11,17 @@
  * A cold row that is cut already would grow with each write, only to be cut again. It stays as it is, with the new front, and its
  * value waits for the flush in `spill`: that is what a row means that is both cut and dirty.
  *
+ * *Brief* rows, such as history, leave with the next flush. They have an index of their own, which is small enough for the processor's
+ * caches. Other shards, the hand of CLOCK and sweeps do not look there.
+ *
  * Range deletions not yet flushed are a list. Putting one drops the rows of its range from the table, dirty ones, too;
  * so every dirty row in a range came after it, and a batch is: the ranges, then the dirty rows.
  *
  * There may be a million rows, and no order among the clean ones. So a range that is dropped is a *sweep*: it begins an era, and a row
  * of an earlier era that lies in the range counts as not there. Whoever meets one takes it out, and a hand goes over the index, a segment
  * at a time, until all of them have been seen. It rests between segments unless sweeps pile up: a pass waits for memory at every row,
- * and a loop that is kept busy for that long has used up its share of the processor when requests come.
+ * and a loop that is kept busy for that long has used up its share of the processor when requests come. Ranges of history and
+ * of new indexes need no sweep, as the table is known to have none of their rows (prefix_counts.h).
  *
  * Other shards may be reading (rows_shared.c). So each function that itself writes to a row, the index or the sweeps closes the latch.
  *
@@ -38,6 +42,7 @@
 #include "store/rows/rows.h"
 
 #include "base/mutation.h"
+#include "store/rows/rows_brief.h"
 #include "store/rows/rows_internal.h"
 #include "store/rows/rows_shared.h"
 
@@ -52,6 +57,7 @@ enum {
     BRIEF_VALUE_MIN = 64 << 10, /* a cold row so large is a piece of a long value, whose front is of no use */
     SPILL_KEEP = 2 << 20,
     SWEEPS_UNHURRIED = 16,
+    BRIEF_DEPTH_KEPT = 5, /* of that index, when it is empty */
 };
 
 /* ---- the table ---- */
@@ -74,16 +80,30 @@ static void overtake(const struct row *w)
 
 static struct row_slot *slot_of(const struct rows *r, const struct row *w)
 {
-    struct row_slot *slot = row_index_find(r->index, w->hash, NULL);
-    while (slot->row != w) slot = row_index_find(r->index, w->hash, slot);
+    const struct row_index *index = w->brief ? &r->brief : r->index;
+    struct row_slot *slot = row_index_find(index, w->hash, NULL);
+    while (slot->row != w) slot = row_index_find(index, w->hash, slot);
     return slot;
+}
+
+static void add_to_index(struct rows *r, struct row *w)
+{
+    w->era = r->era;
+    row_index_add(w->brief ? &r->brief : index_to_change(r), w->hash, w);
+    if (!w->brief) prefix_counts_add(&r->prefixes, key_of(w), 1);
+}
+
+static void remove_from_index(struct rows *r, const struct row *w)
+{
+    row_index_remove(w->brief ? &r->brief : index_to_change(r), slot_of(r, w));
+    if (!w->brief) prefix_counts_add(&r->prefixes, key_of(w), -1);
 }
 
 /* Takes a row that is not dirty out of the table and frees it. */
 static void drop(struct rows *r, struct row *w)
 {
     ASSERT(!w->dirty);
-    row_index_remove(index_to_change(r), slot_of(r, w));
+    remove_from_index(r, w);
     overtake(w);
     if (w->kind != ROW_ABSENT) tails_forget_row(&r->tails, key_of(w));
     r->stats.bytes -= cost(w);
@@ -92,16 +112,26 @@ static void drop(struct rows *r, struct row *w)
     mem_free(w);
 }
 
+static struct row *find_in(const struct row_index *index, struct bytes key, uint32_t hash)
+{
+    for (struct row_slot *slot = NULL; (slot = row_index_find(index, hash, slot)) != NULL;) {
+        prefetch_row(slot->row);
+        if (bytes_equal(key_of(slot->row), key)) return slot->row;
+    }
+    return NULL;
+}
+
+bool rows_may_keep_group_of(const struct rows *r, struct bytes key)
+{
+    return prefix_counts_may_have(&r->prefixes, key);
+}
+
 struct row *rows_find(struct rows *r, struct bytes key, uint32_t hash)
 {
-    for (struct row_slot *slot = NULL; (slot = row_index_find(r->index, hash, slot)) != NULL;) {
-        struct row *w = slot->row;
-        prefetch_row(w);
-        if (!bytes_equal(key_of(w), key)) continue;
-        if (!rows_is_swept(r, w)) return w;
-        drop(r, w);
-        break;
-    }
+    struct row *w = rows_may_keep_group_of(r, key) ? find_in(r->index, key, hash) : NULL;
+    if (w == NULL) return r->dirty_n != 0 ? find_in(&r->brief, key, hash) : NULL;
+    if (!rows_is_swept(r, w)) return w;
+    drop(r, w);
     return NULL;
 }
 
@@ -331,21 +361,38 @@ static struct row *set(struct rows *r, struct row *w, enum row_kind kind, struct
 }
 
 /* A new, clean row. It is not referenced: a row used once goes before those used again. */
-static struct row *insert(struct rows *r, struct bytes key, uint32_t hash, enum row_kind kind, struct bytes value)
+static struct row *insert_as(struct rows *r, struct bytes key, uint32_t hash, enum row_kind kind, struct bytes value,
+                             bool brief)
 {
     ASSERT(key.n <= UINT32_MAX && value.n <= UINT32_MAX);
     struct row *w = mem_alloc(sizeof *w + key.n + value.n);
-    *w = (struct row){.hash = hash, .key_n = (uint32_t)key.n, .value_cap = (uint32_t)value.n, .era = r->era};
+    *w = (struct row){.hash = hash, .key_n = (uint32_t)key.n, .value_cap = (uint32_t)value.n, .brief = brief};
     memcpy(w->bytes, key.p, key.n);
     if (!r->in_flush) rows_make_room(r, cost(w));
-    row_index_add(index_to_change(r), hash, w);
+    add_to_index(r, w);
     r->stats.bytes += cost(w);
     r->stats.count++;
     return set(r, w, kind, value);
 }
 
-static struct row *write_row(struct rows *r, struct bytes key, enum row_kind kind, struct bytes value, bool cold)
+static struct row *insert(struct rows *r, struct bytes key, uint32_t hash, enum row_kind kind, struct bytes value)
 {
+    return insert_as(r, key, hash, kind, value, false);
+}
+
+static void set_brief(struct rows *r, struct row *w, bool brief)
+{
+    if (w->brief == brief) return;
+    remove_from_index(r, w);
+    w->brief = brief;
+    add_to_index(r, w);
+}
+
+enum keeping { KEEP_WARM, KEEP_COLD, KEEP_BRIEFLY };
+
+static void write_row(struct rows *r, struct bytes key, enum row_kind kind, struct bytes value, enum keeping keeping)
+{
+    bool cold = keeping == KEEP_COLD, brief = keeping == KEEP_BRIEFLY || (cold && value.n >= BRIEF_VALUE_MIN);
     if (r->written != NULL && in_range(key, bytes_of(r->watched[0], 4), bytes_of(r->watched[1], 4)))
         r->written(r->written_ctx, key, kind == ROW_VALUE ? value : (struct bytes){0});
     range_cache_write(r->scanned, key, kind == ROW_VALUE ? &value : NULL);
@@ -357,14 +404,13 @@ static struct row *write_row(struct rows *r, struct bytes key, enum row_kind kin
         latch_close(r->latch);
         w->is_new = w->kind == ROW_ABSENT; /* store invariant 3 */
     }
-    if (!again) w = insert(r, key, hash, kind, value);
+    if (!again) w = insert_as(r, key, hash, kind, value, brief);
     else if (cold && can_spill(r, w, value)) spill(r, w, value);
     else w = set(r, w, kind, value);
     set_referenced(w, again && !cold);
     w->cold = cold;
-    w->brief = cold && value.n >= BRIEF_VALUE_MIN;
+    set_brief(r, w, brief);
     if (!w->dirty) mark_dirty(r, w);
-    return w;
 }
 
 /* ---- rows that go past the table ---- */
@@ -374,7 +420,8 @@ void rows_write_past(struct rows *r, struct bytes key, const struct bytes *value
     struct row *w = rows_find(r, key, hash_of(r, key));
     bool watched = r->written != NULL && in_range(key, bytes_of(r->watched[0], 4), bytes_of(r->watched[1], 4));
     if (watched || (w != NULL && w->dirty)) {
-        write_row(r, key, value != NULL ? ROW_VALUE : ROW_ABSENT, value != NULL ? *value : (struct bytes){0}, true);
+        write_row(r, key, value != NULL ? ROW_VALUE : ROW_ABSENT, value != NULL ? *value : (struct bytes){0},
+                  KEEP_COLD);
         return;
     }
     if (w != NULL) drop(r, w);
@@ -394,7 +441,7 @@ void rows_take_in_past(struct rows *r)
         enum row_kind kind = reader_u8(&in) != 0 ? ROW_ABSENT : ROW_VALUE;
         struct bytes value = reader_lp(&in);
         const struct row *newer = rows_find(r, key, hash_of(r, key));
-        if (newer == NULL || !newer->dirty) write_row(r, key, kind, value, true);
+        if (newer == NULL || !newer->dirty) write_row(r, key, kind, value, KEEP_COLD);
     }
     buf_clear_keep(&r->past, SPILL_KEEP);
 }
@@ -568,13 +615,24 @@ void rows_expect_absent(struct rows *r, const struct bytes *keys, size_t count)
         if (rows_find(r, keys[i], hashes[i]) == NULL) insert(r, keys[i], hashes[i], ROW_ABSENT, (struct bytes){0});
 }
 
-void rows_put(struct rows *r, struct bytes key, struct bytes value) { write_row(r, key, ROW_VALUE, value, false); }
-void rows_put_cold(struct rows *r, struct bytes key, struct bytes value) { write_row(r, key, ROW_VALUE, value, true); }
+void rows_put(struct rows *r, struct bytes key, struct bytes value) { write_row(r, key, ROW_VALUE, value, KEEP_WARM); }
+
+void rows_put_cold(struct rows *r, struct bytes key, struct bytes value)
+{
+    write_row(r, key, ROW_VALUE, value, KEEP_COLD);
+}
+
 void rows_put_brief(struct rows *r, struct bytes key, struct bytes value)
 {
-    write_row(r, key, ROW_VALUE, value, false)->brief = true;
+    write_row(r, key, ROW_VALUE, value, KEEP_BRIEFLY);
 }
-void rows_delete(struct rows *r, struct bytes key) { write_row(r, key, ROW_ABSENT, (struct bytes){0}, false); }
+
+void rows_delete(struct rows *r, struct bytes key) { write_row(r, key, ROW_ABSENT, (struct bytes){0}, KEEP_WARM); }
+
+void rows_delete_brief(struct rows *r, struct bytes key)
+{
+    write_row(r, key, ROW_ABSENT, (struct bytes){0}, KEEP_BRIEFLY);
+}
 
 void rows_through_begin(struct rows *r) { engine_batch_clear(r->batch); }
 
@@ -648,6 +706,7 @@ static void drop_range(struct rows *r, struct bytes lo, struct bytes hi, bool di
     size_t dirty = r->dirty_n;
     drop_dirty(r, lo, hi); /* the next batch must not have them */
     ASSERT(dirty_too || r->dirty_n == dirty);
+    if (!prefix_counts_may_have_range(&r->prefixes, lo, hi)) return;
     while (r->sweeps_n == SWEEPS_MAX) sweep_segment(r);
     struct sweep *s = &r->sweeps[r->sweeps_n++];
     *s = (struct sweep){.era = ++r->era, .passes = r->hand == 0 ? 1 : 2};
@@ -697,7 +756,7 @@ void rows_mark_flushed(struct rows *r)
     for (size_t i = 0; i < r->dirty_n; i++) r->stats.bytes -= cost(r->dirty[i].row);
     for (size_t i = 0; i < r->dirty_n; i++) {
         struct row *w = r->dirty[i].row;
-        if (w->kind == ROW_ABSENT) forget_some_absent(r);
+        if (w->kind == ROW_ABSENT && !w->brief) forget_some_absent(r);
         rows_make_room(r, w->brief ? 0 : cost(w));
         r->stats.bytes += cost(w);
         mark_clean(r, w);
@@ -705,6 +764,10 @@ void rows_mark_flushed(struct rows *r)
         else if (w->cold && can_cut(w)) push_cold(r, w);
     }
     r->dirty_n = r->dirty_sorted = 0;
+    if (r->brief.depth > BRIEF_DEPTH_KEPT) {
+        row_index_deinit(&r->brief);
+        row_index_init(&r->brief);
+    }
     buf_clear_keep(&r->past, SPILL_KEEP);
     drop_ranges(r);
 }
@@ -791,6 +854,7 @@ struct rows *rows_new(struct env_loop *loop, struct engine *e, struct read_pool 
     r->dirty_bytes_max = dirty_bytes_max;
     r->index = &r->index_memory;
     row_index_init(index_to_change(r));
+    row_index_init(&r->brief);
     r->scanned = range_cache_new(bytes_max / SCANNED_SHARE);
     env_timer_init(loop, &r->ageing, rows_on_ageing);
     r->task.run = on_task;
@@ -799,6 +863,16 @@ struct rows *rows_new(struct env_loop *loop, struct engine *e, struct read_pool 
     env_timer_init(loop, &r->ahead.timer, read_ahead_on_timer);
     r->batch = engine_batch_new();
     return r;
+}
+
+static void free_rows_of(struct row_index *index)
+{
+    uint32_t hash = 0;
+    do {
+        struct row_slot *slots = row_index_segment(index, hash, &hash);
+        for (size_t i = 0; i < ROW_INDEX_SLOTS; i++) mem_free(slots[i].row);
+    } while (hash != 0);
+    row_index_deinit(index);
 }
 
 void rows_free(struct rows *r)
@@ -813,12 +887,8 @@ void rows_free(struct rows *r)
     rows_end_preloads(r, (struct bytes){0}, (struct bytes){0});
     read_ahead_end_runs(r, (struct bytes){0}, (struct bytes){0});
     fetcher_close(&r->fetcher);
-    uint32_t hash = 0;
-    do {
-        struct row_slot *slots = row_index_segment(r->index, hash, &hash);
-        for (size_t i = 0; i < ROW_INDEX_SLOTS; i++) mem_free(slots[i].row);
-    } while (hash != 0);
-    row_index_deinit(index_to_change(r));
+    free_rows_of(index_to_change(r));
+    free_rows_of(&r->brief);
     range_cache_free(r->scanned);
     mem_free(r->readers);
     buf_deinit(&r->uncached);

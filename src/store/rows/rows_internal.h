@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "env/latch.h"
 #include "store/read_pool.h"
+#include "store/rows/prefix_counts.h"
 #include "store/rows/range_cache.h"
 #include "store/rows/row_index.h"
 #include "store/rows/rows.h"
@@ -47,7 +48,7 @@ struct row {
     bool dirty : 1;
     bool cut : 1;     /* the value is the front of a longer one */
     bool cold : 1;    /* cut before others */
-    bool brief : 1;   /* it leaves once the engine has it */
+    bool brief : 1;   /* it is dirty, lies in rows.brief, and leaves once the engine has it */
     bool stacked : 1; /* its hash is in rows.cold */
     bool is_new : 1;  /* while it is dirty: the engine is known to have no such row */
     uint8_t bytes[];  /* the key, then the value */
@@ -123,6 +124,8 @@ struct rows {
     struct rows_reader *readers;
     const struct row_index *index;
     struct row_index index_memory;
+    struct prefix_counts prefixes; /* of its rows */
+    struct row_index brief;
 
     struct range_cache *scanned;
     _Atomic bool has_read_ahead;            /* until then it is not worth looking there for a single row */
