@@ -51,6 +51,19 @@ void row_index_deinit(struct row_index *x)
     mem_free(x->directory);
 }
 
+void row_index_clear(struct row_index *x)
+{
+    size_t rows = 0, entries = (size_t)1 << x->depth;
+    for (size_t i = 0; i < entries; i += span_of(x, x->directory[i])) {
+        struct row_segment *s = x->directory[i];
+        rows += s->count;
+        if (s->count != 0) *s = (struct row_segment){.depth = s->depth};
+    }
+    if (x->depth == 0 || rows >= entries * (ROWS_MAX / 16)) return;
+    row_index_deinit(x);
+    row_index_init(x);
+}
+
 struct row_slot *row_index_find(const struct row_index *x, uint32_t hash, const struct row_slot *after)
 {
     struct row_slot *slots = segment_of(x, hash)->slots;

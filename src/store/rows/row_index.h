@@ -33,6 +33,9 @@ struct row_index {
 void row_index_init(struct row_index *x);
 void row_index_deinit(struct row_index *x);
 
+/* Removes all rows at once. It keeps its segments only if it was well filled. */
+void row_index_clear(struct row_index *x);
+
 /* The first slot with this hash if `after` is NULL, else the next one; NULL: there is no more. */
 struct row_slot *row_index_find(const struct row_index *x, uint32_t hash, const struct row_slot *after);
 /* Has the processor start to load what row_index_find will read. */

@@ -57,7 +57,6 @@ enum {
     BRIEF_VALUE_MIN = 64 << 10, /* a cold row so large is a piece of a long value, whose front is of no use */
     SPILL_KEEP = 2 << 20,
     SWEEPS_UNHURRIED = 16,
-    BRIEF_DEPTH_KEPT = 5, /* of that index, when it is empty */
 };
 
 /* ---- the table ---- */
@@ -99,17 +98,22 @@ static void remove_from_index(struct rows *r, const struct row *w)
     if (!w->brief) prefix_counts_add(&r->prefixes, key_of(w), -1);
 }
 
-/* Takes a row that is not dirty out of the table and frees it. */
-static void drop(struct rows *r, struct row *w)
+static void free_row(struct rows *r, struct row *w)
 {
     ASSERT(!w->dirty);
-    remove_from_index(r, w);
     overtake(w);
     if (w->kind != ROW_ABSENT) tails_forget_row(&r->tails, key_of(w));
     r->stats.bytes -= cost(w);
     r->stats.count--;
     r->absent -= w->kind == ROW_ABSENT;
     mem_free(w);
+}
+
+/* Takes a row that is not dirty out of the table and frees it. */
+static void drop(struct rows *r, struct row *w)
+{
+    remove_from_index(r, w);
+    free_row(r, w);
 }
 
 static struct row *find_in(const struct row_index *index, struct bytes key, uint32_t hash)
@@ -747,7 +751,7 @@ static void drop_ranges(struct rows *r)
     r->ranges_n = 0;
 }
 
-/* Rows that grew by being written make room now, each for itself. */
+/* Rows that grew by being written make room now, each for itself. That looks at no brief row, so those leave their index together. */
 void rows_mark_flushed(struct rows *r)
 {
     r->stats.bytes -= r->spill.n;
@@ -760,14 +764,11 @@ void rows_mark_flushed(struct rows *r)
         rows_make_room(r, w->brief ? 0 : cost(w));
         r->stats.bytes += cost(w);
         mark_clean(r, w);
-        if (w->brief) drop(r, w);
+        if (w->brief) free_row(r, w);
         else if (w->cold && can_cut(w)) push_cold(r, w);
     }
     r->dirty_n = r->dirty_sorted = 0;
-    if (r->brief.depth > BRIEF_DEPTH_KEPT) {
-        row_index_deinit(&r->brief);
-        row_index_init(&r->brief);
-    }
+    row_index_clear(&r->brief);
     buf_clear_keep(&r->past, SPILL_KEEP);
     drop_ranges(r);
 }
