@@ -120,19 +120,23 @@ static unsigned leader(void)
     return 0;
 }
 
-static void disconnect_first(void *address)
+static void disconnect(void *client)
 {
-    now.clients[0].address = address;
-    if (now.clients[0].stream != NULL) pg_client_disconnect(&now.clients[0]);
+    if (((struct pg_client *)client)->stream != NULL) pg_client_disconnect(client);
 }
 
 static struct sim_node *clients_machine;
 
-static void connect_to(unsigned node)
+static void connect_some_to(unsigned clients, unsigned node)
 {
-    world_call(world_loop(clients_machine, 0), disconnect_first, (void *)sim_cluster_addresses(now.cluster)[node]);
+    for (unsigned i = 0; i < clients; i++) {
+        now.clients[i].address = sim_cluster_addresses(now.cluster)[node];
+        world_call(world_loop(clients_machine, 0), disconnect, &now.clients[i]);
+    }
     world_run(now.world, 10 * NS_PER_MS);
 }
+
+static void connect_to(unsigned node) { connect_some_to(1, node); }
 
 static int set_up(void **state)
 {
@@ -257,6 +261,29 @@ static void test_a_read_at_the_leader_stays_there(void **state)
     for (size_t i = 0; i < ARRAY_COUNT(reads); i++) assert_each(cost_of(reads[i], leader()).remote, 0);
 }
 
+static uint64_t frames_so_far(void)
+{
+    uint64_t frames = 0;
+    struct mesh_peer_stats peer;
+    for (unsigned node = 0; node < NODES; node++)
+        for (size_t at = 0; mesh_each_peer(shard_of(node)->mesh, &at, &peer);) frames += peer.sent_frames;
+    return frames;
+}
+
+static void test_a_transaction_at_the_leader_sends_under_three_frames(void **state)
+{
+    enum { CLIENTS = 16, TRANSACTIONS = 800 };
+    static const char own_rows[] =
+        "BEGIN; UPDATE accounts SET balance = balance + 5 WHERE id = 1 + pg_backend_pid() % 499;"
+        "UPDATE branches SET balance = balance + 5 WHERE id = pg_backend_pid() % 97;"
+        "INSERT INTO history VALUES (7, 5); COMMIT";
+    connect_some_to(CLIENTS, leader());
+    uint64_t before = frames_so_far();
+    run(own_rows, CLIENTS, TRANSACTIONS);
+    printf("%d frames for %d transactions\n", (int)(frames_so_far() - before), TRANSACTIONS);
+    assert_in_range(frames_so_far() - before, 1, 3 * TRANSACTIONS - 1);
+}
+
 static void test_a_row_is_locked_once(void **state)
 {
     const char *text =
@@ -350,6 +377,7 @@ int main(void)
         cmocka_unit_test(test_a_row_is_locked_once),
         cmocka_unit_test(test_foreign_keys_are_checked_in_one_request),
         cmocka_unit_test(test_taking_a_job_costs_at_most_two_lock_requests),
+        cmocka_unit_test(test_a_transaction_at_the_leader_sends_under_three_frames),
         cmocka_unit_test(test_a_join_that_does_not_ask_for_the_schema_notices_a_change),
         cmocka_unit_test(test_an_uncontended_strong_lock_costs_one_recall_and_no_commit),
         cmocka_unit_test(test_a_dead_node_delays_ddl_once),

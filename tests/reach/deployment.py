@@ -1,5 +1,7 @@
 """A cluster as docs/guides/connect.md sets it up: TLS, users, a project, and perhaps the HAProxy file of deploy/."""
 # SPDX-License-Identifier: Apache-2.0
+import base64
+import re
 import socket
 import subprocess
 from contextlib import ExitStack, contextmanager
@@ -20,6 +22,7 @@ class Deployment:
     authority: str
     ports: list[int]  # that clients are given
     node_ports: list[int]  # at which they reach each node
+    leader_port: int = 0  # of the balancer, for the project's database
 
     @property
     def is_balanced(self) -> bool:
@@ -43,8 +46,15 @@ def listens(port: int) -> bool:
 
 @contextmanager
 def haproxy(deployment: Deployment, listeners: Sequence[int]) -> Iterator[None]:
-    """Only the file's addresses, its path and its need for descriptors are changed."""
+    """The file gets only what its comments ask for: addresses, a path, a login, and lines for further nodes."""
     text = HAPROXY_FILE.read_text().replace("/etc/haproxy/cairn-ca.crt", deployment.authority)
+    login = base64.b64encode(f"{deployment.login.user}:{deployment.login.password}".encode()).decode()
+    text = text.replace("# http-check send", "http-check send").replace("LOGIN", login)
+    text = text.replace("bind :7432", f"bind 127.0.0.1:{deployment.leader_port}")
+    third = text[text.index("listen db3"):]
+    for number in range(4, len(listeners) + 1):
+        text = re.sub("    server db3 .*\n", f"\\g<0>    server db{number} db{number}:7100\n", text)
+        text += third.replace("db3", f"db{number}").replace("7003", str(7000 + number))
     for index, port in enumerate(deployment.ports + deployment.node_ports):
         text = text.replace(f"bind :{7000 + index}", f"bind 127.0.0.1:{port}")
     for index, port in enumerate(listeners):
@@ -82,6 +92,6 @@ def deploy(binary: str | Path, is_balanced: bool, nodes: int = 3, options: Seque
         deployment = Deployment(cluster, create_project(node, "shop"), str(certificates / "ca.crt"), own, own)
         if is_balanced:
             wait_published(cluster, 1)
-            deployment.ports, deployment.node_ports = [free_port()], mapped
+            deployment.ports, deployment.node_ports, deployment.leader_port = [free_port()], mapped, free_port()
             stack.enter_context(haproxy(deployment, listeners))
         yield deployment

@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * GET  /health              200, or 503 with the reason; JSON. With ?leaving=fail also 503 on a drained or removed node.
- *                           ?leaving=drain is for a load balancer that cuts connections
+ *                           ?leaving=drain is for a load balancer that cuts connections. With ?leads=DATABASE it fails
+ *                           where another node leads that database
  * GET  /metrics             Prometheus
  * GET  /status.json          with ?replicas=all of all copies here, however many there are
  * GET  /hot.json            the keys and partitions that this node is asked for most
@@ -48,6 +49,8 @@
 #include "node/project/use_http.h"
 #include "node/project/visit_http.h"
 #include "node/recover/checkpoint.h"
+#include "sql/catalog/databases/database_leader.h"
+#include "sql/catalog/databases/database_registry.h"
 #include "table/place.h"
 #include "wire/http/http_guard.h"
 
@@ -142,12 +145,16 @@ static void answer_health(struct http_exchange *x, const struct shard *s, int st
     buf_deinit(&body);
 }
 
-static void health_reported(void *ctx, struct shard *s, const struct node_report *r)
-{
-    answer_health(ctx, s, r->unhealthy[0] == 0 ? 200 : 503, r->unhealthy);
-}
-
 #define LEAVING_TEXT "the node is drained or removed"
+#define FOLLOWS_TEXT "another node leads the database"
+
+enum on_leaving { LEAVING_IGNORED, LEAVING_FAILS, LEAVING_DRAINS };
+
+struct health_check {
+    struct http_exchange *exchange;
+    enum on_leaving on_leaving;
+    bool is_led_elsewhere;
+};
 
 /* A removed node ends as soon as it is empty, so a load balancer has to give it up before. */
 static bool is_leaving(const struct shard *s)
@@ -156,35 +163,69 @@ static bool is_leaving(const struct shard *s)
     return self != NULL && self->state != NODE_UP;
 }
 
-static void health_unless_leaving_reported(void *ctx, struct shard *s, const struct node_report *r)
-{
-    if (r->unhealthy[0] == 0 && is_leaving(s)) answer_health(ctx, s, 503, LEAVING_TEXT);
-    else health_reported(ctx, s, r);
-}
-
 /* An election or full disks make all nodes unhealthy at once, and the balancer would then cut every connection. So this fails only
  * where another node may do better. HAProxy takes 404 to mean that open connections may stay. */
-static void health_for_balancer_reported(void *ctx, struct shard *s, const struct node_report *r)
+static void answer_balancer(struct health_check check, struct shard *s, const struct node_report *r)
 {
-    if (r->routing == ROUTING_STOPS) answer_health(ctx, s, 404, "the node is stopping");
-    else if (r->routing == ROUTING_FAILS && r->unhealthy[0] != 0) answer_health(ctx, s, 503, r->unhealthy);
-    else if (node_memory_stays_exhausted(s->node->memory)) answer_health(ctx, s, 404, MEMORY_EXHAUSTED_TEXT);
-    else answer_health(ctx, s, is_leaving(s) ? 404 : 200, LEAVING_TEXT);
+    struct http_exchange *x = check.exchange;
+    if (r->routing == ROUTING_STOPS) answer_health(x, s, 404, "the node is stopping");
+    else if (r->routing == ROUTING_FAILS && r->unhealthy[0] != 0) answer_health(x, s, 503, r->unhealthy);
+    else if (node_memory_stays_exhausted(s->node->memory)) answer_health(x, s, 404, MEMORY_EXHAUSTED_TEXT);
+    else if (is_leaving(s)) answer_health(x, s, 404, LEAVING_TEXT);
+    else answer_health(x, s, check.is_led_elsewhere ? 404 : 200, FOLLOWS_TEXT);
+}
+
+static void health_reported(void *ctx, struct shard *s, const struct node_report *r)
+{
+    struct health_check check = *(struct health_check *)ctx;
+    mem_free(ctx);
+    if (check.on_leaving == LEAVING_DRAINS) answer_balancer(check, s, r);
+    else if (r->unhealthy[0] != 0) answer_health(check.exchange, s, 503, r->unhealthy);
+    else if (check.on_leaving == LEAVING_FAILS && is_leaving(s)) answer_health(check.exchange, s, 503, LEAVING_TEXT);
+    else answer_health(check.exchange, s, check.is_led_elsewhere ? 503 : 200, FOLLOWS_TEXT);
+}
+
+static void check_health(struct shard *s, struct http_exchange *x, const struct http_request *r, uint64_t leader)
+{
+    char leaving[PARAMETER_BYTES];
+    struct health_check check = {x, LEAVING_IGNORED, leader != 0 && leader != s->node_id};
+    if (http_query(r->query, "leaving", leaving, sizeof leaving)) {
+        check.on_leaving = strcmp(leaving, "fail") == 0 ? LEAVING_FAILS : LEAVING_DRAINS;
+        if (check.on_leaving == LEAVING_DRAINS && strcmp(leaving, "drain") != 0) {
+            answer_error(x, 400, "the values of leaving are fail and drain");
+            return;
+        }
+    }
+    node_report(s, REPORT_HEALTH, health_reported, mem_copy(&check, sizeof check));
+}
+
+/* On a fiber. The answer shows that a database exists, so only those that always do are open to everybody. A project that can't be
+ * entered, for example at its limit of connections, names no leader: an error would make the balancer cut its sessions. */
+static void check_leader(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    char database[PARAMETER_BYTES] = "";
+    struct error ignored = {0};
+    uint64_t leader = 0;
+    http_query(r->query, "leads", database, sizeof database);
+    if (http_enter_project(x, r->principal.project, &ignored) == ST_OK) {
+        bool is_public = database_built_in_oid(database) != 0;
+        if (!is_public && !node_http_allows(x, r, (struct access_object){ON_CLUSTER}, 0)) return;
+        leader = database_leader_node(http_data(x), database);
+    }
+    check_health(s, x, r, leader);
 }
 
 static void get_health(struct shard *s, struct http_exchange *x, const struct http_request *r)
 {
-    char leaving[PARAMETER_BYTES], role[PARAMETER_BYTES];
+    char role[PARAMETER_BYTES], database[PARAMETER_BYTES];
     bool has_role = http_query(r->query, "role", role, sizeof role);
     if (has_role && strcmp(role, "primary") != 0 && strcmp(role, "standby") != 0)
         answer_error(x, 400, "the values of role are primary and standby");
     else if (has_role && strcmp(role, cluster_role_name(catalog_role(s->catalog))) != 0)
         answer_health(x, s, 503, "the cluster has another role");
-    else if (!http_query(r->query, "leaving", leaving, sizeof leaving))
-        node_report(s, REPORT_HEALTH, health_reported, x);
-    else if (strcmp(leaving, "fail") == 0) node_report(s, REPORT_HEALTH, health_unless_leaving_reported, x);
-    else if (strcmp(leaving, "drain") == 0) node_report(s, REPORT_HEALTH, health_for_balancer_reported, x);
-    else answer_error(x, 400, "the values of leaving are fail and drain");
+    else if (http_query(r->query, "leads", database, sizeof database) && s->catalog != NULL && !data_stopping(s->data))
+        node_http_login(s, x, r, true, check_leader);
+    else check_health(s, x, r, 0);
 }
 
 /* ---- a change of the catalog ---- */

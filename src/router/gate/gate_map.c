@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "mesh/mesh_silence.h"
 #include "model/catalog/catalog_loss.h"
 #include "model/catalog/catalog_networks.h"
 #include "router/gate/gate_internal.h"
@@ -88,6 +89,11 @@ static void build_nodes(struct gate *g)
 bool gate_node_is_down(const struct gate *g, uint64_t node_id)
 {
     return node_id <= CATALOG_NODES_MAX && g->node_down[node_id];
+}
+
+bool gate_node_answers(const struct gate *g, uint64_t node_id)
+{
+    return node_id == g->node_id || (!gate_node_is_down(g, node_id) && !mesh_is_silent(g->options.mesh, node_id));
 }
 
 void gate_node_down(struct gate *g, uint64_t node_id, bool down)

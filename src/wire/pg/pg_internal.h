@@ -45,6 +45,7 @@ void pg_close(struct pg_connection *connection, const struct sql_error *cause);
 
 /* pg_login.c. Blocks. The message that the caller was handling is not valid afterwards. */
 bool pg_log_in(struct pg_connection *connection, const char *user, bool offers_token, struct sql_error *err);
+void pg_confirm_login(struct pg_connection *connection); /* AuthenticationOk */
 /* The session is made before the login, so the connection enters the project of the user that it claims to be, as nobody. */
 bool pg_enter_project(struct pg_connection *connection, const char *user, struct sql_error *err);
 /* Turns a string of the message being handled from the client's encoding into UTF-8. It may yield. */

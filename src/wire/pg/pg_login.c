@@ -154,6 +154,10 @@ bool pg_log_in(struct pg_connection *connection, const char *user, bool offers_t
     if (connection_take_place(&connection->base, principal, &refusal) != ST_OK)
         return sql_fail(err, "53300", "%s", refusal.text);
     sql_session_set_principal(connection->session, principal);
-    put_authentication(connection, AUTHENTICATION_OK, BYTES_LIT(""));
     return true;
+}
+
+void pg_confirm_login(struct pg_connection *connection)
+{
+    put_authentication(connection, AUTHENTICATION_OK, BYTES_LIT(""));
 }

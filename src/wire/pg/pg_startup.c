@@ -3,11 +3,13 @@
 #include "env/tls.h"
 #include "sql/catalog/txn/txn.h"
 #include "sql/session/activity/cancel_request.h"
+#include "wire/pg/pg_leader.h"
 #include "wire/pg/pg_replication.h"
 
 struct startup {
     bool offers_token;
     const char *user, *database;
+    const char *hosts;          /* of PG_LEADER_OPTION; NULL: any node will do */
     struct buf unknown_options; /* the names of protocol extensions, each with its zero */
     uint32_t unknown_count;
 };
@@ -28,6 +30,10 @@ static char *next_word(char **text)
 static bool configure(struct pg_connection *connection, struct startup *startup, const char *name, const char *value,
                       struct sql_error *err)
 {
+    if (strcmp(name, PG_LEADER_OPTION) == 0) {
+        startup->hosts = arena_strdup(&connection->scratch, value);
+        return true;
+    }
     if (strcmp(name, "cairn.login") != 0) return sql_session_configure(connection->session, name, value, err);
     startup->offers_token = true;
     return strcmp(value, "token") == 0 || sql_fail(err, "22023", "the only value of cairn.login is \"token\"");
@@ -121,6 +127,8 @@ static bool start_session(struct pg_connection *connection, uint32_t version, st
     if (!ok || !pg_log_in(connection, startup.user, startup.offers_token, err)) return false;
     if (data_project(connection->base.data) != PROJECT_DEFAULT) *strchr(startup.user, PROJECT_MARK) = 0;
     const char *database = startup.database != NULL && *startup.database != 0 ? startup.database : startup.user;
+    if (startup.hosts != NULL && !pg_check_leader(connection, database, startup.hosts, err)) return false;
+    pg_confirm_login(connection);
     if (!sql_session_start(connection->session, startup.user, database, err)) {
         if (strcmp(err->sqlstate, "3D000") == 0)
             sql_error_hint(err, "The database \"" SQL_DEFAULT_DATABASE "\" always exists.");
