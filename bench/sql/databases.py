@@ -9,6 +9,7 @@ import re
 import resource
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
+from dataclasses import replace
 from typing import Iterator, Sequence
 
 from cluster import wait_until
@@ -16,7 +17,7 @@ from figures import Sample
 from network import Host
 from postgres import BIN, Postgres
 from rounds import Failed, Stopwatch, System, arguments
-from servers import cairn, output
+from servers import Cairn, cairn, output
 from slow_disk import SlowDisks, slow_disks
 
 POSTGRES_SETTINGS = ("max_connections=400", "shared_buffers=512MB", "max_wal_size=4GB", "wal_keep_size=2GB")
@@ -37,6 +38,20 @@ def add_slow_disk(parser: argparse.ArgumentParser) -> None:
                         help="1 ms for each uncached read and each sync, with data ten times the caches")
 
 
+def add_led(parser: argparse.ArgumentParser) -> None:
+    """For a benchmark that calls `placed` before each turn."""
+    parser.add_argument("--led", action="store_true", help="Cairn's clients connect to the database's leader")
+
+
+def placed(system: System, options: argparse.Namespace) -> System:
+    """With --led, it has only the ports to which a load balancer would send new sessions."""
+    if not options.led or not isinstance(system, Cairn):
+        return system
+    return replace(system, ports=wait_until(
+        lambda: [node.port for node in system.cluster.nodes if node.http("GET", "/health?leads=cairn")[0] == 200],
+        "a node takes the clients"))
+
+
 def slow_down(systems: Sequence[System]) -> None:
     for system in systems:
         if system.disks:
@@ -45,6 +60,7 @@ def slow_down(systems: Sequence[System]) -> None:
 
 def variant(options: argparse.Namespace) -> str:
     return ", ".join(["one node"] * (options.nodes == 1) + ["alone"] * options.alone
+                     + ["led"] * getattr(options, "led", False)
                      + ["slow disk"] * getattr(options, "slow_disk", False))
 
 

@@ -1,6 +1,7 @@
 """pgbench's tpcb-like and select-only, beside PostgreSQL.
 
-The clients are spread over Cairn's nodes, and start as soon as a plain `pgbench -i` has ended on both systems.
+The clients are spread over Cairn's nodes, or with --led connect to the leader. They start as soon as a plain
+`pgbench -i` has ended on both systems.
 --seconds is the length of a turn. It begins --warm-up seconds after the clients have connected, because PostgreSQL
 starts a process for each client, whose first transactions are slow.
 """
@@ -11,8 +12,8 @@ from contextlib import ExitStack, contextmanager
 from itertools import islice
 from typing import Iterable, Iterator, NamedTuple
 
-from databases import (add_slow_disk, counted, database_arguments, databases, progress_of, shares, slow_down, tool,
-                       variant)
+from databases import (add_led, add_slow_disk, counted, database_arguments, databases, placed, progress_of, shares,
+                       slow_down, tool, variant)
 from figures import Sample, Work
 from postgres import BIN
 from rounds import Failed, Run, Stopwatch, System, geometric_mean, positive
@@ -73,6 +74,7 @@ def main() -> None:
     parser.add_argument("--clients", type=int, nargs="+", default=[1, 16, 256])
     parser.add_argument("--only", nargs="+", choices=SCRIPTS, default=SCRIPTS)
     add_slow_disk(parser)
+    add_led(parser)
     options = parser.parse_args()
     with Run(options, variant(options)) as run, databases(options, data_mib=MIB_PER_SCALE * options.scale) as systems:
         for system in reversed(systems):  # Cairn's clients start just after its load
@@ -81,8 +83,8 @@ def main() -> None:
         for clients in options.clients:
             for script in options.only:
                 work = Work(f"{script} at scale {options.scale}, {counted(clients, 'client')}", target=0.7)
-                run.compare(work, systems,
-                            lambda system: turn(system, clients, script, options.warm_up, options.seconds))
+                run.compare(work, systems, lambda system: turn(placed(system, options), clients, script,
+                                                               options.warm_up, options.seconds))
         run.combine(Work("Geometric mean", target=1), list(run.samples), geometric_mean)
 
 
