@@ -5,9 +5,12 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "env/stream_move.h"
 #include "mesh/mesh_internal.h"
 
 #define RIVAL_NS (2 * NS_PER_S) /* a connection that was silent for as long holds no place: pings come more often */
+
+enum { MOVE_LEAD = 256 }; /* a connection moves once one shard has got so many messages more than all others */
 
 struct mesh_conn {
     struct mesh *mesh;
@@ -23,19 +26,27 @@ struct mesh_conn {
     struct mesh_hello hello;
     uint64_t frames, bytes; /* since they were last added to the peer's figures */
     uint64_t heard_ns;
+    uint16_t favourite;             /* the shard that gets most messages, by Boyer and Moore's majority vote */
+    unsigned lead;                  /* its lead, up to MOVE_LEAD */
+    struct detached_stream *moving; /* in place of `stream`, between two shards */
 };
 
-static void conn_end(struct mesh_conn *c)
+static void conn_leave(struct mesh_conn *c)
 {
     struct mesh *m = c->mesh;
     env_timer_stop(&c->timer);
-    env_stream_close(c->stream);
     if (c->id != 0) map_remove(&m->conns_by_id, c->id);
     link_remove(&c->link);
-    mesh_cutter_deinit(&c->in);
-    mem_free(c);
     m->stats.conns--;
     if (m->o.left != NULL) m->o.left(m->o.ctx);
+}
+
+static void conn_end(struct mesh_conn *c)
+{
+    if (c->stream != NULL) env_stream_close(c->stream);
+    conn_leave(c);
+    mesh_cutter_deinit(&c->in);
+    mem_free(c);
 }
 
 void mesh_conns_free(struct mesh *m)
@@ -87,6 +98,14 @@ void mesh_conns_fence(struct mesh *m, uint64_t node_id, struct incarnation known
     }
 }
 
+/* Returns false if the connection is gone. */
+static bool conn_check_version(struct mesh_conn *c)
+{
+    if (!c->greeted || c->hello.lane == MESH_LANE_CALL || c->hello.semantics_newest >= c->mesh->cluster_version)
+        return true;
+    return conn_refuse(c, MESH_REFUSED_MISMATCH, "the cluster was upgraded, and the peer's binary is too old for it");
+}
+
 void mesh_set_cluster_version(struct mesh *m, uint16_t version)
 {
     if (version <= m->cluster_version) return;
@@ -94,8 +113,7 @@ void mesh_set_cluster_version(struct mesh *m, uint16_t version)
     for (struct link *k = list_first(&m->conns), *next; k != NULL; k = next) {
         struct mesh_conn *c = CONTAINER_OF(k, struct mesh_conn, link);
         next = list_next(&m->conns, k);
-        if (c->greeted && c->hello.lane != MESH_LANE_CALL && c->hello.semantics_newest < version)
-            conn_refuse(c, MESH_REFUSED_MISMATCH, "the cluster was upgraded, and the peer's binary is too old for it");
+        conn_check_version(c);
     }
 }
 
@@ -226,6 +244,12 @@ static void on_ping(struct mesh_conn *c, struct mesh_frame *f)
     conn_write(c, &b);
 }
 
+static void conn_vote(struct mesh_conn *c, uint16_t shard)
+{
+    if (c->lead == 0) c->favourite = shard;
+    c->lead = shard == c->favourite ? MIN(c->lead + 1, (unsigned)MOVE_LEAD) : c->lead - 1;
+}
+
 /* Returns false if the connection is gone. */
 static bool on_bundle(struct mesh_conn *c, struct bytes body)
 {
@@ -236,8 +260,12 @@ static bool on_bundle(struct mesh_conn *c, struct bytes body)
         if (!mesh_bundle_next(&in, &f)) return conn_refuse(c, MESH_REFUSED_FAULT, "a bundle that makes no sense");
         f.from_node = c->hello.from_node;
         f.from_shard = c->hello.shard;
-        if (mesh_shard_of(c->mesh, f.endpoint, &shard)) mesh_arrived(c->mesh, &f, c->hello.lane);
-        else c->mesh->stats.unknown++;
+        if (!mesh_shard_of(c->mesh, f.endpoint, &shard)) {
+            c->mesh->stats.unknown++;
+            continue;
+        }
+        conn_vote(c, shard);
+        mesh_arrived(c->mesh, &f, c->hello.lane);
     }
     return true;
 }
@@ -266,6 +294,7 @@ static bool on_frame(void *ctx, struct mesh_frame *f)
         return !call || conn_refuse(c, MESH_REFUSED_FAULT, "a kind or a shard that is not known here");
     }
     struct mesh_handle handle = {.shard = m->o.shard, .conn_id = c->id};
+    conn_vote(c, shard);
     c->asked = call;
     c->frames++;
     f->from_node = c->hello.from_node;
@@ -283,6 +312,24 @@ static void conn_count(struct mesh *m, uint64_t node_id, uint64_t frames, uint64
     if (p == NULL) return;
     p->received_frames += frames;
     p->received_bytes += bytes;
+}
+
+/* Only short messages gain from it. For large ones it helps that another thread reads and checks them. */
+static void conn_consider_move(struct mesh_conn *c)
+{
+    struct mesh *m = c->mesh;
+    if (c->lead < MOVE_LEAD || c->favourite == m->o.shard || c->hello.lane != MESH_URGENT || m->mover == NULL) return;
+    c->lead = 0;
+    if (!m->mover->begin(m->o.ctx)) return;
+    c->moving = stream_detach(c->stream);
+    if (c->moving == NULL) {
+        m->mover->cancel(m->o.ctx);
+        return;
+    }
+    c->stream = NULL;
+    conn_leave(c);
+    mesh_local_flush(m, MESH_URGENT);
+    m->mover->post(m->o.ctx, c->favourite, c);
 }
 
 static void on_data(struct env_stream *s, void *ctx, struct bytes data)
@@ -303,7 +350,10 @@ static void on_data(struct env_stream *s, void *ctx, struct bytes data)
     enum status st = mesh_cutter_feed(&c->in, data, on_frame, c, &err);
     if (st == ST_CLOSED) return; /* c is gone */
     conn_count(m, c->hello.from_node, c->frames, n);
-    if (st == ST_OK) return;
+    if (st == ST_OK) {
+        conn_consider_move(c);
+        return;
+    }
     m->stats.corrupt++;
     if (st == ST_TOO_LARGE) {
         conn_refuse(c, MESH_REFUSED_FAULT,
@@ -334,6 +384,23 @@ static void on_timer(struct env_timer *timer)
     conn_end(c);
 }
 
+static void conn_enter(struct mesh *m, struct mesh_conn *c)
+{
+    c->mesh = m;
+    c->heard_ns = env_now_ns(env_loop_env(m->o.loop));
+    env_timer_init(m->o.loop, &c->timer, on_timer);
+    env_timer_start(&c->timer, MESH_CONNECT_NS);
+    list_push_back(&m->conns, &c->link);
+    m->stats.conns++;
+}
+
+static void conn_take_stream(void *ctx, struct env_stream *s)
+{
+    struct mesh_conn *c = ctx;
+    c->stream = s;
+    env_stream_set_events(s, &conn_events, c);
+}
+
 void mesh_accept(struct mesh *m, struct env_stream *s, struct bytes first)
 {
     if (m->stats.conns >= MESH_CONNS_MAX) {
@@ -343,16 +410,29 @@ void mesh_accept(struct mesh *m, struct env_stream *s, struct bytes first)
         return;
     }
     struct mesh_conn *c = mem_zalloc(sizeof *c);
-    c->mesh = m;
-    c->stream = s;
     c->in.body_max = MESH_GREETING_BODY_MAX;
-    c->heard_ns = env_now_ns(env_loop_env(m->o.loop));
-    env_timer_init(m->o.loop, &c->timer, on_timer);
-    env_timer_start(&c->timer, MESH_CONNECT_NS);
-    list_push_back(&m->conns, &c->link);
-    m->stats.conns++;
-    env_stream_set_events(s, &conn_events, c);
+    conn_enter(m, c);
+    conn_take_stream(c, s);
     if (first.n > 0) on_data(s, c, first);
+}
+
+void mesh_set_mover(struct mesh *m, const struct mesh_mover *mover) { m->mover = mover; }
+
+/* This shard may have fenced the peer, or raised the cluster version, before the old one heard of it. */
+void mesh_adopt(struct mesh *m, struct mesh_conn *moved)
+{
+    char why[700];
+    conn_enter(m, moved);
+    stream_attach(m->o.loop, moved->moving, conn_take_stream, moved);
+    moved->moving = NULL;
+    if (moved->stream == NULL) {
+        conn_end(moved);
+        return;
+    }
+    enum mesh_refusal refusal = mesh_admit(m, moved->hello.from_node, &moved->hello.lineage,
+                                           env_stream_peer(moved->stream), why, sizeof why);
+    if (refusal != MESH_REFUSED_NOT) conn_refuse(moved, refusal, why);
+    else conn_check_version(moved);
 }
 
 void mesh_conn_answer(struct mesh *m, uint64_t conn_id, uint8_t kind, struct bytes body)

@@ -4,7 +4,7 @@
  * mesh.c        the mesh of a shard: sending, routing to a shard, peers, figures
  * mesh_frame.c  frames as bytes (pure)
  * mesh_peer.c   outgoing connections
- * mesh_conn.c   incoming connections, answers to calls
+ * mesh_conn.c   incoming connections and their moves, answers to calls
  * mesh_fate.c   frames that have arrived: delivered, or disturbed by a test
  * mesh_call.c   calls: one frame there, one answer back
  * mesh_local.c  mailboxes between the shards of the process */
@@ -17,6 +17,7 @@
 #include "env/env.h"
 #include "mesh/mesh.h"
 #include "mesh/mesh_frame.h"
+#include "mesh/mesh_move.h"
 
 enum {
     MESH_ADDRESS_MAX = 256,
@@ -111,6 +112,7 @@ struct mesh_peer {
     struct mesh_link links[MESH_LANES];
     uint64_t starts_until_ns;
     uint64_t rtt_ns, pings, pongs;
+    uint64_t shortest_rtt_ns;     /* see mesh_distance.h; 0: not known */
     uint64_t broke_ns, mended_ns; /* see mesh_silence.h */
     uint64_t sent_frames, sent_bytes, dropped_frames, received_frames, received_bytes, reconnects;
 };
@@ -138,6 +140,7 @@ struct mesh {
     struct list conns;
     struct map conns_by_id; /* those of calls */
     uint64_t conn_id;
+    const struct mesh_mover *mover; /* NULL: connections stay */
     struct list calls;
     size_t calls_count;
     struct list holds;

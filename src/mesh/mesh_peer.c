@@ -7,6 +7,7 @@
 #include "base/diag.h"
 #include "base/large.h"
 #include "base/mem.h"
+#include "mesh/mesh_distance.h"
 #include "mesh/mesh_internal.h"
 #include "mesh/mesh_silence.h"
 
@@ -266,7 +267,10 @@ static void on_pong(struct mesh_link *l, struct bytes body)
     p->pongs++;
     l->pings_out--;
     l->alive_ns = now;
-    if (l->lane == MESH_URGENT) p->rtt_ns = p->rtt_ns == 0 ? rtt : p->rtt_ns - p->rtt_ns / 8 + rtt / 8; /* RFC 6298 */
+    if (l->lane != MESH_URGENT) return;
+    p->rtt_ns = p->rtt_ns == 0 ? rtt : p->rtt_ns - p->rtt_ns / 8 + rtt / 8; /* RFC 6298 */
+    uint64_t aged = p->shortest_rtt_ns + p->shortest_rtt_ns / 64 + 1;       /* doubles in 45 pings */
+    p->shortest_rtt_ns = p->shortest_rtt_ns == 0 ? rtt : MIN(rtt, aged);
 }
 
 /* Returns false if the connection is gone. */
@@ -395,6 +399,13 @@ static void link_tick(struct mesh_link *l)
         if (l->pings_out++ == 0) l->ping_ns = now;
     }
     env_timer_start(&l->timer, m->o.ping_ns);
+}
+
+uint64_t mesh_shortest_rtt_ns(const struct mesh *m, uint64_t node_id)
+{
+    if (node_id == m->o.node_id) return 0;
+    const struct mesh_peer *p = map_get(&m->peers, node_id);
+    return p != NULL && p->shortest_rtt_ns != 0 ? p->shortest_rtt_ns : UINT64_MAX;
 }
 
 uint64_t mesh_broke_ns(const struct mesh *m, uint64_t node_id)

@@ -14,7 +14,7 @@
 
 #include "base/mem.h"
 #include "env/real.h"
-#include "mesh/mesh.h"
+#include "mesh/mesh_move.h"
 
 enum { NODES = 2, SHARDS = 2, URGENT = 1000, BULK = 8, BULK_BYTES = 300 * 1000, PER_TURN = 50 };
 
@@ -48,7 +48,14 @@ struct world {
 
 static const uint64_t count_of_lane[MESH_LANES] = {URGENT, BULK, BULK};
 
-static void deliver(void *ctx, const struct mesh_frame *f)
+static void stop_all(struct world *w)
+{
+    atomic_store(&w->stop, true);
+    for (unsigned n = 0; n < NODES; n++)
+        for (unsigned i = 0; i < SHARDS; i++) env_real_loop_stop(w->shards[n][i].loop);
+}
+
+static void count_number(void *ctx, const struct mesh_frame *f)
 {
     struct shard *s = ctx;
     ASSERT(f->body.n >= 9 && f->from_node >= 1 && f->from_node <= NODES && f->from_shard < SHARDS);
@@ -62,10 +69,7 @@ static void deliver(void *ctx, const struct mesh_frame *f)
     *next = number + 1;
     if (lane != MESH_URGENT) ASSERT(f->body.n == BULK_BYTES && f->body.p[BULK_BYTES - 1] == 0x5a);
     if (++*got != count_of_lane[lane] || --s->sources_left > 0) return;
-    if (atomic_fetch_add(&s->world->satisfied, 1) + 1 < NODES * SHARDS) return;
-    atomic_store(&s->world->stop, true);
-    for (unsigned n = 0; n < NODES; n++)
-        for (unsigned i = 0; i < SHARDS; i++) env_real_loop_stop(s->world->shards[n][i].loop);
+    if (atomic_fetch_add(&s->world->satisfied, 1) + 1 == NODES * SHARDS) stop_all(s->world);
 }
 
 static void pump(struct env_task *task)
@@ -98,7 +102,8 @@ static void on_accept(void *ctx, struct env_stream *stream)
     mesh_accept(((struct shard *)ctx)->mesh, stream, (struct bytes){0});
 }
 
-static void shard_start(struct world *w, unsigned node, uint16_t i)
+static void shard_start(struct world *w, unsigned node, uint16_t i,
+                        void (*deliver)(void *ctx, const struct mesh_frame *f))
 {
     struct shard *s = &w->shards[node][i];
     struct mesh_options o = {
@@ -133,12 +138,12 @@ static void run_shard(void *arg)
     env_real_loop_run(s->loop);
 }
 
-static void test_everything_arrives_in_order(void **state)
+static struct world *world_new(void (*deliver)(void *ctx, const struct mesh_frame *f))
 {
     struct world *w = mem_zalloc(sizeof *w);
     w->env = env_real_new();
     for (unsigned n = 0; n < NODES; n++)
-        for (uint16_t i = 0; i < SHARDS; i++) shard_start(w, n, i);
+        for (uint16_t i = 0; i < SHARDS; i++) shard_start(w, n, i, deliver);
     for (unsigned n = 0; n < NODES; n++) {
         struct mesh *all[SHARDS] = {w->shards[n][0].mesh, w->shards[n][1].mesh};
         for (uint16_t i = 0; i < SHARDS; i++) {
@@ -146,11 +151,35 @@ static void test_everything_arrives_in_order(void **state)
             mesh_set_peer(all[i], 2 - n, w->address[1 - n]);
         }
     }
+    return w;
+}
+
+static void world_run(struct world *w)
+{
     for (unsigned n = 0; n < NODES; n++)
         for (uint16_t i = 0; i < SHARDS; i++)
             w->shards[n][i].thread = env_real_thread_new("shard", run_shard, &w->shards[n][i]);
     for (unsigned n = 0; n < NODES; n++)
         for (uint16_t i = 0; i < SHARDS; i++) env_real_thread_join(w->shards[n][i].thread);
+}
+
+static void world_free(struct world *w)
+{
+    for (unsigned n = 0; n < NODES; n++)
+        for (uint16_t i = 0; i < SHARDS; i++) {
+            env_listener_close(w->shards[n][i].listener);
+            mesh_free(w->shards[n][i].mesh);
+        }
+    for (unsigned n = 0; n < NODES; n++)
+        for (uint16_t i = 0; i < SHARDS; i++) env_real_loop_free(w->shards[n][i].loop);
+    env_real_free(w->env);
+    mem_free(w);
+}
+
+static void test_everything_arrives_in_order(void **state)
+{
+    struct world *w = world_new(count_number);
+    world_run(w);
     bool lost = false;
     uint64_t missed = 0;
     assert_int_equal(atomic_load(&w->satisfied), NODES * SHARDS);
@@ -167,19 +196,96 @@ static void test_everything_arrives_in_order(void **state)
         }
     }
     if (!lost) assert_int_equal(missed, 0); /* nothing is lost but with a connection or a full mailbox */
-    for (unsigned n = 0; n < NODES; n++)
+    world_free(w);
+}
+
+/* ---- a connection follows its messages ---- */
+
+enum { WINDOW = 64, PHASE = 64 * WINDOW, PHASES = 4 };
+
+struct move {
+    struct env_task task;
+    struct mesh *to;
+    struct mesh_conn *conn;
+};
+
+static bool begin_move(void *ctx) { return true; }
+
+static void cancel_move(void *ctx) {}
+
+static void adopt(struct env_task *task)
+{
+    struct move *move = CONTAINER_OF(task, struct move, task);
+    mesh_adopt(move->to, move->conn);
+    mem_free(move);
+}
+
+static void post_move(void *ctx, uint16_t shard, struct mesh_conn *conn)
+{
+    struct shard *from = ctx, *to = &from->world->shards[from->node][shard];
+    struct move *move = mem_copy(&(struct move){{.run = adopt}, to->mesh, conn}, sizeof *move);
+    env_post(to->loop, &move->task);
+}
+
+/* Each phase has another receiver. Its odd size makes reads end inside frames. */
+static void send_next(struct shard *s)
+{
+    uint64_t number = s->sent[1][0][MESH_URGENT]++;
+    if (number >= (uint64_t)PHASE * PHASES) return;
+    put_u64(s->bulk, number);
+    ASSERT(mesh_send(s->mesh, 2, (uint16_t)(MESH_SHARD + number / PHASE % SHARDS), MESH_URGENT, MESH_RAFT,
+                     bytes_of(s->bulk, 3001)) == ST_OK);
+}
+
+static void send_window(struct env_task *task)
+{
+    struct shard *s = CONTAINER_OF(task, struct shard, pump);
+    for (unsigned i = 0; s == &s->world->shards[0][0] && i < WINDOW; i++) send_next(s);
+}
+
+/* Node 2 answers each number, and node 1 then sends another. */
+static void echo(void *ctx, const struct mesh_frame *f)
+{
+    struct shard *s = ctx;
+    uint64_t count = s->got[0][0][MESH_URGENT]++;
+    if (s->node == 1) {
+        ASSERT(get_u64(f->body.p) == (count / PHASE * SHARDS + s->index) * PHASE + count % PHASE);
+        ASSERT(mesh_send(s->mesh, 1, MESH_SHARD, MESH_URGENT, MESH_REPLY, (struct bytes){0}) == ST_OK);
+    } else if (count + 1 == (uint64_t)PHASE * PHASES) {
+        stop_all(s->world);
+    } else {
+        send_next(s);
+    }
+}
+
+static void test_a_connection_moves_to_its_receiver_and_keeps_the_order(void **state)
+{
+    static const struct mesh_mover mover = {begin_move, cancel_move, post_move};
+    struct world *w = world_new(echo);
+    for (unsigned n = 0; n < NODES; n++) {
         for (uint16_t i = 0; i < SHARDS; i++) {
-            env_listener_close(w->shards[n][i].listener);
-            mesh_free(w->shards[n][i].mesh);
+            mesh_set_mover(w->shards[n][i].mesh, &mover);
+            w->shards[n][i].pump.run = send_window;
         }
-    for (unsigned n = 0; n < NODES; n++)
-        for (uint16_t i = 0; i < SHARDS; i++) env_real_loop_free(w->shards[n][i].loop);
-    env_real_free(w->env);
-    mem_free(w);
+    }
+    world_run(w);
+    uint64_t passed_on = 0;
+    for (unsigned n = 0; n < NODES; n++) {
+        for (uint16_t i = 0; i < SHARDS; i++) {
+            struct mesh_stats stats;
+            mesh_stats(w->shards[n][i].mesh, &stats);
+            passed_on += stats.local_sent;
+        }
+    }
+    assert_in_range(passed_on, 1, PHASE * PHASES / 5); /* without moves, at least half */
+    world_free(w);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_everything_arrives_in_order)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_everything_arrives_in_order),
+        cmocka_unit_test(test_a_connection_moves_to_its_receiver_and_keeps_the_order),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

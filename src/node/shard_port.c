@@ -5,6 +5,7 @@
 #include "base/diag.h"
 #include "data/account.h"
 #include "env/descriptors.h"
+#include "mesh/mesh_move.h"
 #include "node/project/account_host.h"
 #include "node/shard_internal.h"
 #include "wire/networks.h"
@@ -82,6 +83,24 @@ static void on_mesh(void *ctx, struct env_stream *stream, struct bytes first)
     mesh_accept(s->mesh, stream, first);
 }
 
+static bool begin_peer_move(void *ctx) { return node_enter(((struct shard *)ctx)->node); }
+
+static void end_peer_move(void *ctx) { node_leave(((struct shard *)ctx)->node); }
+
+static void adopt_peer(struct shard *s, void *moved)
+{
+    if (s->port != NULL) port_entered(s->port, PORT_MESH);
+    mesh_adopt(s->mesh, moved);
+    end_peer_move(s);
+}
+
+static void post_peer(void *ctx, uint16_t shard, struct mesh_conn *moved)
+{
+    node_on_shard(((struct shard *)ctx)->node, shard, adopt_peer, moved);
+}
+
+static const struct mesh_mover peer_mover = {begin_peer_move, end_peer_move, post_peer};
+
 /* Without TLS, users would protect nothing if any process could speak as a node. */
 static bool admits_peer(void *ctx, struct bytes key)
 {
@@ -121,6 +140,7 @@ enum status shard_open_port(struct shard *s, struct error *err)
                                 .ctx = s};
     enum status st = port_open(&port, &s->port, err);
     if (st != ST_OK) return st;
+    mesh_set_mover(s->mesh, &peer_mover);
     if (n->port == 0) n->port = port_number(s->port);
     shard_follow_places(s);
     return ST_OK;
