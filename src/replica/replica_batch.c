@@ -1,6 +1,7 @@
 /* replica_batch.c - gathers a leader's writes into log entries, stamps them, and proposes them.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
+#include "mesh/mesh_distance.h"
 #include "model/kv/kv_build.h"
 #include "model/op_table.h"
 #include "model/txn/txn_erase.h"
@@ -9,6 +10,13 @@
 #include "replica/shared/permits.h"
 #include "replica/txn/node_time.h"
 #include "replica/txn/txn_leader.h"
+
+#define NEAR_RTT_NS (500 * NS_PER_US)
+
+enum {
+    CROWD_WRITES_MIN = 2,       /* in flight; one may be what a lone client's last commit has left to do */
+    CROWD_BYTES_MAX = 32 * 1024 /* in flight and waiting; beyond, an entry's own cost no longer matters */
+};
 
 static void hold_back(struct replica *r, bool held)
 {
@@ -122,13 +130,46 @@ static bool pending_can_wait(const struct queues *qs)
     return true;
 }
 
+static bool has_near_majority(const struct replica *r, const struct raft_config *config)
+{
+    unsigned voters = 0, near = 0;
+    for (const struct raft_member *m = config->members; m < config->members + config->count; m++) {
+        if ((m->roles & RAFT_VOTER) == 0) continue;
+        voters++;
+        near += mesh_shortest_rtt_ns(r->host->mesh, store_addr_node(m->store)) <= NEAR_RTT_NS;
+    }
+    return 2 * near > voters;
+}
+
+/* Among several writers, new writes wait until the entries in flight are committed, and then share one entry and its messages. They
+ * could not commit earlier, and a follower would sync them only after those entries. So the wait costs one round trip of the
+ * network at most, and is only for near followers. The commit gives the replica its next turn. */
+static bool pending_joins_next_entry(const struct replica *r)
+{
+    const struct queues *qs = r->queues;
+    struct raft_view view;
+    size_t in_flight = 0;
+    if (list_empty(&qs->flights) || qs->pending_bytes > CROWD_BYTES_MAX) return false;
+    raft_view(r->raft, &view);
+    for (const struct link *k = list_first(&qs->flights); k != NULL; k = list_next(&qs->flights, k)) {
+        const struct flight *f = CONTAINER_OF(k, const struct flight, link);
+        if (f->index > view.commit) in_flight += f->count;
+    }
+    if (in_flight < CROWD_WRITES_MIN || view.config->acks != RAFT_ACKS_MAJORITY) return false;
+    for (const struct link *k = list_first(&qs->pending); k != NULL; k = list_next(&qs->pending, k)) {
+        const struct replica_request *q = CONTAINER_OF(k, const struct replica_request, link);
+        if (q->own || q->consistency.level.kind == LEVEL_WEAK) return false; /* it is answered by its proposal */
+    }
+    return has_near_majority(r, view.config);
+}
+
 void replica_close_batch(struct replica *r)
 {
     struct queues *qs = r->queues;
     if (qs == NULL) return;
     struct host *h = r->host;
     if (qs->batch_count != 0 && !propose_batch(r)) return; /* held back in an earlier turn, and still */
-    if (list_empty(&qs->pending) || !replica_leads(r) || pending_can_wait(qs)) return;
+    if (list_empty(&qs->pending) || !replica_leads(r) || pending_can_wait(qs) || pending_joins_next_entry(r)) return;
     refuse_pending(r);
     struct list waiting;
     list_init(&waiting);
