@@ -92,7 +92,7 @@ struct real_loop {
     uint64_t period_ns, worked_ns; /* since when the time of turns is added up, and their sum */
     uint64_t cpu_ns, user_ns;      /* the thread's CPU time, and the part of it in user mode */
     uint64_t cpu_read_ns;          /* when those were read */
-    bool busy;                     /* in the period before */
+    bool busy;                     /* in the period before; cleared once cores are seen to be short */
     struct {
         uint64_t since_ns, worked_ns, cpu_ns; /* of the time being measured; cpu_ns: at its beginning */
         uint64_t process_ns;                  /* the process's CPU time, likewise; read only under a quota */

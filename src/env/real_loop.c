@@ -28,7 +28,8 @@
 #define STALL_CPU_NS           (100 * NS_PER_MS)  /* an iteration that computes for this long is logged, */
 #define STALL_WALL_NS          (1000 * NS_PER_MS) /* and one that takes this long for any reason */
 #define USE_PERIOD_NS          (500 * NS_PER_MS)
-#define QUOTA_READ_NS          (5 * NS_PER_S) /* a container's quota may change while it runs */
+#define QUOTA_READ_NS          (5 * NS_PER_S)    /* a container's quota may change while it runs */
+#define CROWDED_YIELD_NS       (200 * NS_PER_US) /* longer than a peer or a client takes to answer on the same core */
 #define QUOTA_WORK_MIN         5u /* permille: a loop that works less is far from any quota, and does not read it */
 #define CPU_READ_NS            (10 * NS_PER_MS)
 
@@ -213,12 +214,18 @@ static void count_turn(struct real_loop *l, uint64_t now)
 }
 
 /* Waits for something to do without sleeping, but lets any other thread have the core. False: nothing came. Sockets that libuv has
- * not yet told the kernel of are not seen; they wait until it ends. */
+ * not yet told the kernel of are not seen; they wait until it ends.
+ *
+ * If other threads keep the core for long, it would not have halted, and a loop that sleeps gets it back sooner than one that has
+ * yielded. So the loop then stops polling for the rest of the period. */
 static bool loop_poll(struct real_loop *l, uint64_t until_ns)
 {
     struct pollfd sockets = {.fd = uv_backend_fd(&l->uv), .events = POLLIN};
-    while (real_now_ns(l->base.env) < until_ns) {
+    for (uint64_t now = real_now_ns(l->base.env); l->busy && now < until_ns;) {
+        uint64_t before = now;
         sched_yield();
+        now = real_now_ns(l->base.env);
+        l->busy = now - before < CROWDED_YIELD_NS;
         if (loop_has_tasks(l) || atomic_load(&l->stop) || poll(&sockets, 1, 0) > 0) return true;
     }
     return false;

@@ -1,11 +1,13 @@
 /* real_test.c - the real environment's clocks, tasks, timers, workers and signals.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <pthread.h>
+#include <sched.h>
 #include <semaphore.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "env/real_internal.h"
 #include "env/real_test_util.h"
 
 /* ---- clocks, randomness ---- */
@@ -236,6 +238,7 @@ struct drudge {
     struct env_timer timer;
     struct env_loop *loop;
     unsigned turns;
+    atomic_bool has_worked;
 };
 
 static void drudge_fire(struct env_timer *timer)
@@ -257,6 +260,42 @@ static void test_a_polling_loop_sees_its_descriptors(void **state)
     env_real_loop_run(w.loop);
     assert_int_equal(d.turns, 3);
     world_free(&w);
+}
+
+static void *stop_once_asleep(void *arg)
+{
+    struct drudge *d = arg;
+    while (!atomic_load(&d->has_worked) || !atomic_load(&real_loop_of(d->loop)->asleep)) {
+    }
+    env_real_loop_stop(d->loop);
+    return NULL;
+}
+
+static void work_once(struct env_timer *timer)
+{
+    usleep(100000);
+    atomic_store(&CONTAINER_OF(timer, struct drudge, timer)->has_worked, true);
+}
+
+/* It would poll for an hour, but a thread that never sleeps shares its core. */
+static void test_a_loop_stops_polling_when_cores_are_short(void **state)
+{
+    cpu_set_t all, one;
+    assert_int_equal(sched_getaffinity(0, sizeof all, &all), 0);
+    CPU_ZERO(&one);
+    CPU_SET((size_t)sched_getcpu(), &one);
+    assert_int_equal(sched_setaffinity(0, sizeof one, &one), 0);
+    struct world w = world_new();
+    struct drudge d = {.loop = w.loop};
+    env_real_loop_poll(w.loop, 3600 * NS_PER_S);
+    env_timer_init(w.loop, &d.timer, work_once);
+    env_timer_start(&d.timer, NS_PER_MS);
+    pthread_t rival; /* env's own threads have short turns */
+    assert_int_equal(pthread_create(&rival, NULL, stop_once_asleep, &d), 0);
+    env_real_loop_run(w.loop);
+    assert_int_equal(pthread_join(rival, NULL), 0);
+    world_free(&w);
+    assert_int_equal(sched_setaffinity(0, sizeof all, &all), 0);
 }
 
 /* ---- timers ---- */
@@ -619,6 +658,7 @@ int main(void)
         cmocka_unit_test(test_posts_of_threads_keep_their_order),
         cmocka_unit_test(test_no_wake_up_is_lost),
         cmocka_unit_test(test_a_polling_loop_sees_its_descriptors),
+        cmocka_unit_test(test_a_loop_stops_polling_when_cores_are_short),
         cmocka_unit_test(test_timers_fire_in_order),
         cmocka_unit_test(test_timers_stop_and_restart_inside_fire),
         cmocka_unit_test(test_timers_may_be_freed_inside_fire),
