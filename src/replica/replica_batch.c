@@ -143,7 +143,8 @@ static bool has_near_majority(const struct replica *r, const struct raft_config 
 
 /* Among several writers, new writes wait until the entries in flight are committed, and then share one entry and its messages. They
  * could not commit earlier, and a follower would sync them only after those entries. So the wait costs one round trip of the
- * network at most, and is only for near followers. The commit gives the replica its next turn. */
+ * network at most, and is only for near followers. The commit gives the replica its next turn. A weak write never waits, as its
+ * proposal answers it, and neither does an op of the leader itself. */
 static bool pending_joins_next_entry(const struct replica *r)
 {
     const struct queues *qs = r->queues;
@@ -158,7 +159,7 @@ static bool pending_joins_next_entry(const struct replica *r)
     if (in_flight < CROWD_WRITES_MIN || view.config->acks != RAFT_ACKS_MAJORITY) return false;
     for (const struct link *k = list_first(&qs->pending); k != NULL; k = list_next(&qs->pending, k)) {
         const struct replica_request *q = CONTAINER_OF(k, const struct replica_request, link);
-        if (q->own || q->consistency.level.kind == LEVEL_WEAK) return false; /* it is answered by its proposal */
+        if (q->own || q->consistency.level.kind == LEVEL_WEAK) return false;
     }
     return has_near_majority(r, view.config);
 }
