@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/buf_array.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "model/txn/txn_parts.h"
@@ -42,6 +43,7 @@ void stage_deinit(struct stage *o)
 {
     buf_deinit(&o->text);
     buf_deinit(&o->ranges);
+    buf_deinit(&o->sorted);
     buf_deinit(&o->missing);
     buf_deinit(&o->missing_hi);
     mem_free(o->list);
@@ -52,7 +54,7 @@ void stage_deinit(struct stage *o)
 void stage_clear(struct stage *o)
 {
     if (o->count != 0) memset(o->index, 0, o->index_cap * sizeof *o->index);
-    o->count = o->ranges.n = 0;
+    o->count = o->ranges.n = o->sorted.n = 0;
     o->fresh = UINT64_MAX;
     o->stable = (struct bytes){0};
     buf_clear_keep(&o->text, STAGE_KEEP);
@@ -217,17 +219,55 @@ static int compare_rows(const void *a, const void *b)
                          key_of(sorting, *(const struct stage_row *const *)b));
 }
 
+/* How many of the sorted rows are below the key. */
+static size_t sorted_below(const struct stage *o, struct bytes key)
+{
+    size_t lo = 0, hi = BUF_COUNT(o->sorted, uint32_t);
+    while (lo < hi) {
+        size_t middle = lo + (hi - lo) / 2;
+        if (bytes_compare(stage_key(o, BUF_ITEMS(o->sorted, uint32_t)[middle]), key) < 0) lo = middle + 1;
+        else hi = middle;
+    }
+    return lo;
+}
+
+/* Each scan sorts a few more rows. So a lone scan sorts next to nothing, and many scans don't each look at all rows. */
+static void sort_some(struct stage *o)
+{
+    enum { AT_ONCE = 8 };
+    size_t first = BUF_COUNT(o->sorted, uint32_t);
+    for (size_t i = first; i < MIN(o->count, first + AT_ONCE); i++) {
+        size_t at = sorted_below(o, stage_key(o, i));
+        buf_extend(&o->sorted, sizeof(uint32_t));
+        uint32_t *places = BUF_ITEMS(o->sorted, uint32_t);
+        memmove(places + at + 1, places + at, (i - at) * sizeof *places);
+        places[at] = (uint32_t)i;
+    }
+}
+
+/* Leaves m->own in any order. */
+static void find_own_rows(struct merge *m, struct bytes lo, struct bytes hi)
+{
+    struct stage *o = m->o;
+    sort_some(o);
+    const uint32_t *places = BUF_ITEMS(o->sorted, uint32_t);
+    size_t sorted = BUF_COUNT(o->sorted, uint32_t), first = sorted_below(o, lo), end = first;
+    while (end < sorted && bytes_compare(stage_key(o, places[end]), hi) < 0) end++;
+    if (end == first && sorted == o->count) return;
+    m->own = mem_alloc((end - first + o->count - sorted) * sizeof *m->own);
+    for (size_t i = first; i < end; i++) m->own[m->own_count++] = &o->list[places[i]];
+    for (size_t i = sorted; i < o->count; i++) {
+        struct bytes key = stage_key(o, i);
+        if (bytes_compare(key, lo) >= 0 && bytes_compare(key, hi) < 0) m->own[m->own_count++] = &o->list[i];
+    }
+}
+
 static enum status view_scan(void *ctx, struct bytes lo, struct bytes hi, bool reverse,
                              bool (*each)(void *each_ctx, struct bytes row, struct bytes value), void *each_ctx)
 {
     struct stage *o = ctx;
     struct merge m = {.o = o, .reverse = reverse, .each = each, .each_ctx = each_ctx};
-    for (size_t i = 0; i < o->count; i++) {
-        struct bytes key = key_of(o, &o->list[i]);
-        if (bytes_compare(key, lo) < 0 || bytes_compare(key, hi) >= 0) continue;
-        if (m.own == NULL) m.own = mem_alloc(o->count * sizeof *m.own);
-        m.own[m.own_count++] = &o->list[i];
-    }
+    find_own_rows(&m, lo, hi);
     if (m.own_count > 1) {
         sorting = o;
         qsort(m.own, m.own_count, sizeof *m.own, compare_rows);

@@ -34,6 +34,7 @@ struct stage {
     uint64_t fresh;  /* incarnations from here on are the entry's own; UINT64_MAX: there is no entry */
     uint32_t *index; /* open addressing over list, +1; 0 is free */
     size_t index_cap;
+    struct buf sorted; /* uint32_t: the first places of list, in the order of their keys. Scans add to it */
     struct buf missing, missing_hi;
     struct buf ranges; /* to be deleted: lo lp, hi lp */
     bool unseen;       /* nobody looks at any of its rows before the entry has been applied: all may be put early */

@@ -7,6 +7,9 @@
 
 #include <cmocka.h>
 
+#include <stdio.h>
+
+#include "base/hash.h"
 #include "model/view/row_tree.h"
 #include "replica/apply/stage.h"
 #include "table/place.h"
@@ -103,9 +106,52 @@ static void test_a_row_written_often(void **state)
     bench_deinit(&b);
 }
 
+static struct bytes numbered(struct bench *b, unsigned number)
+{
+    char rest[16];
+    snprintf(rest, sizeof rest, "%04u", number);
+    return element(b, 1, rest);
+}
+
+/* Scans sort the stage's rows by and by, and so meet any mix of sorted and unsorted ones. */
+static void test_scans_between_writes(void **state)
+{
+    enum { ROWS = 1000 };
+    struct bench b;
+    struct rng rng;
+    struct buf lo = {0};
+    bench_init(&b);
+    rng_init(&rng, 1);
+    for (unsigned entry = 0; entry < 3; entry++) {
+        bool exists[ROWS] = {0};
+        for (unsigned step = 0; step < 300; step++) {
+            for (uint64_t left = rng_below(&rng, step % 50 == 0 ? 100 : 3); left != 0; left--) {
+                unsigned row = (unsigned)rng_below(&rng, ROWS);
+                exists[row] = rng_chance(&rng, 70);
+                if (exists[row]) b.view.put(b.view.ctx, numbered(&b, row), BYTES_LIT("v"));
+                else b.view.del(b.view.ctx, numbered(&b, row));
+            }
+            unsigned first = (unsigned)rng_below(&rng, ROWS), end = first + (unsigned)rng_below(&rng, ROWS - first + 1);
+            size_t expected = 0, found = 0;
+            for (unsigned row = first; row < end; row++) expected += exists[row];
+            buf_clear(&lo);
+            buf_put_bytes(&lo, numbered(&b, first));
+            assert_int_equal(b.view.scan(b.view.ctx, buf_view(&lo), numbered(&b, end), step % 2, count_each, &found),
+                             ST_OK);
+            assert_int_equal(found, expected);
+        }
+        assert_int_equal(b.stage.sorted.n / sizeof(uint32_t),
+                         b.stage.count); /* a scan passes no row outside its range */
+        stage_clear(&b.stage);
+    }
+    buf_deinit(&lo);
+    bench_deinit(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_left_from_the_first_time),
-                                       cmocka_unit_test(test_a_row_written_often)};
+                                       cmocka_unit_test(test_a_row_written_often),
+                                       cmocka_unit_test(test_scans_between_writes)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
