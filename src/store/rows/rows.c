@@ -52,6 +52,7 @@ enum {
     BRIEF_VALUE_MIN = 64 << 10, /* a cold row so large is a piece of a long value, whose front is of no use */
     SPILL_KEEP = 2 << 20,
     SWEEPS_UNHURRIED = 16,
+    TAIL_GROWTH_ROWS = 256, /* at a time. That costs less than the misses that have led to it */
 };
 
 /* ---- the table ---- */
@@ -493,6 +494,32 @@ static void look_for_tail(struct rows *r, struct bytes key)
     engine_iter_free(it);
 }
 
+/* Moves the start of the group's tail down, over some of the engine's rows, as long as the table has them too. */
+static void grow_tail(struct rows *r, struct bytes key)
+{
+    uint8_t space[TAIL_KEY_BYTES_MAX + 1] = {0};
+    struct bytes group = bytes_of(key.p, TAIL_GROUP_BYTES), start = tails_start(&r->tails, key);
+    if (start.n != 0) memcpy(space, start.p, start.n);
+    struct bytes end = start.n != 0 ? bytes_of(space, start.n + 1) : tails_group_end(key, space);
+    struct engine_iter *it = engine_iter_new(r->e, NULL, group, end, ENGINE_MEMORY);
+    unsigned passed = 0;
+    for (engine_iter_last(it); engine_iter_valid(it); engine_iter_prev(it)) {
+        struct bytes row = engine_iter_key(it);
+        if (row.n > TAIL_KEY_BYTES_MAX || rows_find(r, row, hash_of(r, row)) == NULL) break;
+        tails_begin(&r->tails, row);
+        if (++passed == TAIL_GROWTH_ROWS) break;
+    }
+    if (!engine_iter_valid(it) && engine_iter_status(it, NULL) == ST_OK) tails_begin(&r->tails, group);
+    engine_iter_free(it);
+}
+
+static void note_absent(struct rows *r, struct bytes key)
+{
+    enum tail_hint hint = tails_note_absent(&r->tails, key);
+    if (hint == TAIL_MAY_BEGIN) look_for_tail(r, key);
+    else if (hint == TAIL_MAY_GROW) grow_tail(r, key);
+}
+
 static enum status get(struct rows *r, struct bytes key, bool whole, struct bytes *out)
 {
     rows_take_in_past(r);
@@ -528,7 +555,7 @@ static enum status get(struct rows *r, struct bytes key, bool whole, struct byte
     st = ask_engine(r, key, hash, &v);
     if (st != ST_OK && st != ST_NOT_FOUND) return st;
     if (st == ST_OK) read_ahead_note_miss(r, key, false);
-    else if (tails_note_absent(&r->tails, key)) look_for_tail(r, key);
+    else note_absent(r, key);
     struct bytes kept = keep(r, key, hash, w, st == ST_OK ? ROW_VALUE : ROW_ABSENT, v.bytes);
     if (st != ST_OK) return st;
     engine_value_release(&v);

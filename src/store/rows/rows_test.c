@@ -1326,6 +1326,20 @@ static void rising_keys_are_absent_without_a_read(void **state)
     assert_int_equal(memory_gets, 0);
 }
 
+static void scattered_keys_of_a_cached_group_are_absent_without_a_read(void **state)
+{
+    struct fixture *f = *state;
+    char key[32];
+    for (unsigned n = 0; n < 4000; n++) {
+        unsigned id = n * 7919 % 100003;
+        if (n == 2000) memory_gets = 0;
+        if (n >= 1000) assert_false(has_event(f, id));
+        rows_put(f->r, event_key(id, key), s("new"));
+        if (n % 50 == 0) (void)!rows_flush(f->r, NULL);
+    }
+    assert_in_range(memory_gets, 0, 64); /* of 2,000: the tail's last step takes so many misses */
+}
+
 static void write_event(struct fixture *f, struct rng *rng, struct bytes key)
 {
     struct bytes value = s("new");
@@ -1370,6 +1384,28 @@ static void a_row_among_rising_keys_is_found_however_it_was_written(void **state
         exists[written] = true;
     }
     assert_true(stats(f).evictions > EVENTS / 4);
+}
+
+static void a_row_among_scattered_keys_is_found_however_it_was_written(void **state)
+{
+    enum { IDS = 4000 };
+    struct fixture *f = *state;
+    struct rng rng;
+    char key[32];
+    rng_init(&rng, 1);
+    for (uint64_t bytes_max = 20000; bytes_max < 1000000; bytes_max *= 4) {
+        bool exists[IDS] = {0};
+        reopen(f, bytes_max, bytes_max, bytes_max / 2);
+        rows_delete_range(f->r, s("some events/"), s("some events0"));
+        while (rows_flush(f->r, NULL) != ST_OK) continue;
+        for (unsigned step = 0; step < 3 * IDS; step++) {
+            unsigned id = (unsigned)rng_below(&rng, IDS);
+            assert_int_equal(has_event(f, id), exists[id]);
+            if (!rng_chance(&rng, 5)) continue;
+            write_event(f, &rng, event_key(id, key));
+            exists[id] = true;
+        }
+    }
 }
 
 static void page_cache_reads_are_bounded_in_each_loop_iteration(void **state)
@@ -1502,6 +1538,8 @@ int main(void)
         TEST(a_row_that_comes_and_goes_between_batches_leaves_no_tombstone),
         TEST(a_range_without_rows_is_found_absent_at_once),
         TEST(rising_keys_are_absent_without_a_read),
+        TEST(scattered_keys_of_a_cached_group_are_absent_without_a_read),
+        TEST(a_row_among_scattered_keys_is_found_however_it_was_written),
         TEST(a_row_among_rising_keys_is_found_however_it_was_written),
         TEST(values_grow_and_shrink_in_place),
         TEST(many_rows_are_found),

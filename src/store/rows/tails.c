@@ -6,7 +6,7 @@
 #include "base/status.h"
 
 /* Keys from many nodes arrive somewhat out of order, so one in five may be a new highest. Random keys soon are none. */
-enum { SCORE_OF_RISE = 4, SCORE_NEEDED = 128 };
+enum { SCORE_OF_RISE = 4, SCORE_NEEDED = 128, MISSES_NEEDED = 64 };
 
 static size_t place_of(struct bytes key) { return hash64(bytes_of(key.p, TAIL_GROUP_BYTES), 0) % TAILS_MAX; }
 static struct bytes key_of(const struct tail *tail) { return bytes_of(tail->key, tail->key_n); }
@@ -31,20 +31,31 @@ bool tails_cover(const struct tails *t, struct bytes key)
     return has_group_of(tail, key) && bytes_compare(key, key_of(tail)) > 0;
 }
 
-bool tails_note_absent(struct tails *t, struct bytes key)
+enum tail_hint tails_note_absent(struct tails *t, struct bytes key)
 {
-    if (key.n < TAIL_GROUP_BYTES) return false;
+    if (key.n < TAIL_GROUP_BYTES) return TAIL_NO_HINT;
     struct tail *candidate = &t->candidates[place_of(key)];
-    bool rises = has_group_of(candidate, key) && bytes_compare(key, key_of(candidate)) > 0;
+    bool is_same = has_group_of(candidate, key), rises = is_same && bytes_compare(key, key_of(candidate)) > 0;
+    if (is_same && ++candidate->misses == MISSES_NEEDED) {
+        candidate->misses = 0;
+        return TAIL_MAY_GROW;
+    }
     if (!rises && candidate->score != 0) {
         candidate->score--;
-        return false;
+        return TAIL_NO_HINT;
     }
+    if (!is_same) candidate->misses = 0;
     set_key(candidate, key);
     candidate->score += SCORE_OF_RISE;
-    if (candidate->score < SCORE_NEEDED) return false;
-    candidate->score = 0;
-    return candidate->key_n != 0;
+    if (candidate->score < SCORE_NEEDED) return TAIL_NO_HINT;
+    candidate->score = candidate->misses = 0;
+    return candidate->key_n != 0 ? TAIL_MAY_BEGIN : TAIL_NO_HINT;
+}
+
+struct bytes tails_start(const struct tails *t, struct bytes key)
+{
+    const struct tail *tail = &t->known[place_of(key)];
+    return has_group_of(tail, key) ? key_of(tail) : (struct bytes){0};
 }
 
 void tails_begin(struct tails *t, struct bytes key)

@@ -4,6 +4,7 @@
  * Purpose:   an insert must find its key absent, on every replica, and the engine needs a filter of each level for that. Serial ids
  *            and keys that begin with a time always lie above all others of their *group*, the keys with the same first bytes. A *tail*
  *            is the end of a group in which every row is in the row cache's table, so what the table lacks there does not exist.
+ *            A tail also grows downwards where keys in any order are missed, so it may come to hold all of a set or a hash.
  * Contract:  the owner reports each row that leaves its table, or reaches the engine without passing through it.
  * Bound:     TAILS_MAX groups, and no allocation. All zero is empty.
  * Threading: one thread. */
@@ -22,6 +23,7 @@ struct tail {
     uint8_t key[TAIL_KEY_BYTES_MAX]; /* the tail lies above it; of a candidate, the highest absent key */
     uint8_t key_n;                   /* 0: the place is free */
     uint8_t score;                   /* of a candidate: rising keys raise it, and others lower it */
+    uint8_t misses;                  /* of a candidate: absent keys of its group */
 };
 
 struct tails {
@@ -31,8 +33,14 @@ struct tails {
 
 bool tails_cover(const struct tails *t, struct bytes key);
 
-/* The engine lacks this key. True: keys have been rising to it. If the engine has no higher one in its group, call tails_begin. */
-bool tails_note_absent(struct tails *t, struct bytes key);
+enum tail_hint {
+    TAIL_NO_HINT,
+    TAIL_MAY_BEGIN, /* keys have been rising to this one. If the engine has no higher one in its group, call tails_begin */
+    TAIL_MAY_GROW, /* many keys of the group were absent. If the table has the rows below tails_start too, call tails_begin */
+};
+enum tail_hint tails_note_absent(struct tails *t, struct bytes key); /* the engine lacks this key */
+struct bytes tails_start(const struct tails *t,
+                         struct bytes key); /* of the tail of the key's group; empty: it has none */
 void tails_begin(struct tails *t, struct bytes key);
 struct bytes tails_group_end(struct bytes key, uint8_t space[TAIL_GROUP_BYTES]); /* empty: it has none */
 
