@@ -194,7 +194,8 @@
     X(KV_HINCR_FLOAT_ORDERED, NULL,             GROWS,   FIRST,   ONE,     HEADS,    YES,     0) \
     X(KV_HSETEX_ORDERED, kv_op_hsetex,          GROWS,   FIRST,   ONE,     HEADS,    YES,     OP_SETS_DEADLINES) \
     X(KV_JSON_READ,      kv_op_json_read,       READS,   BODY,    ONE,     HEADS,    YES,     0) \
-    X(KV_JSON_WRITE,     kv_op_json_write,      GROWS,   FIRST,   ONE,     HEADS,    YES,     0)
+    X(KV_JSON_WRITE,     kv_op_json_write,      GROWS,   FIRST,   ONE,     HEADS,    YES,     0) \
+    X(KV_SPOP_BUCKETS,   kv_op_spop,            SHRINKS, FIRST,   ONE,     HEADS,    YES,     OP_MANY_VALUES)
 
 /* opcode, function (NULL: the leader answers from its memory), effect, timestamps, handover, traits */
 #define TXN_OPS(X) \

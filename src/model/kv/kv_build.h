@@ -63,6 +63,7 @@
  *   SMEMBERS        key…                                        set
  *   SRANDMEMBER     as HRANDFIELD                               bulk, nil, array
  *   SPOP            as HRANDFIELD                               bulk, nil, set
+ *   SPOP_BUCKETS    as SPOP. It draws from buckets of hashes, and its whole result is kept for retries
  *   SSCAN           as HSCAN                                    array: bulk cursor, array of members
  *   SMOVE           from lp, to lp, member…                     1, 0
  *   SCOMBINE        list of keys, op u8 (enum kv_combine), only_count u8, count_max u64 (0: all)    set, number
@@ -334,6 +335,7 @@ enum kv_opcode {
     /* types/kv_json.h */
     KV_JSON_READ = OPCODE_KV + 199,
     KV_JSON_WRITE = OPCODE_KV + 200,
+    KV_SPOP_BUCKETS = OPCODE_KV + 201,
 };
 
 /* The namesake of an op that creates ordered hashes; any other opcode as it is. */

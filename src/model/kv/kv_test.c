@@ -802,29 +802,76 @@ static void test_hrandfield_cost_is_constant(void **state)
     bench_deinit(&b);
 }
 
-/* Just above the size at which SPOP numbers the members, it looks at a few rows and takes each member about equally often. */
-static void test_spop_draws_any_member(void **state)
+static void check_even_pops(uint16_t opcode, unsigned members)
 {
-    enum { MEMBERS = 200, POPS = 20000 };
-    unsigned popped[MEMBERS] = {0};
+    enum { MEMBERS_MAX = 200, POPS_OF_EACH = 100 };
+    unsigned popped[MEMBERS_MAX] = {0};
     struct kv_bench b;
     char member[16];
     bench_init(&b, 0, SLOTS);
-    for (unsigned i = 0, next = 0; i < MEMBERS + POPS; i++) {
+    for (unsigned i = 0, next = 0; i < members + members * POPS_OF_EACH; i++) {
         snprintf(member, sizeof member, "%u", next);
         kv_build_fields(&b.body, BYTES_LIT("s"), (struct bytes[]){bytes_str(member)}, 1);
         assert_string_equal(bench_run(&b, KV_SADD, 0), "1");
-        if (++next < MEMBERS && i < MEMBERS) continue;
+        if (++next < members && i < members) continue;
         uint64_t budget = 100 * OP_ROW_COST;
         b.m.base.budget = &budget;
         kv_build_hrandfield(&b.body, BYTES_LIT("s"), i, KV_RAND_DRAW, 0);
-        const char *text = bench_run(&b, KV_SPOP, 0);
+        const char *text = bench_run(&b, opcode, 0);
         b.m.base.budget = NULL;
         assert_int_equal(b.status, ST_OK);
-        next = (unsigned)strtoul(text + 1, NULL, 10) % MEMBERS;
+        next = (unsigned)strtoul(text + 1, NULL, 10) % members;
         popped[next]++;
     }
-    for (int i = 0; i < MEMBERS; i++) assert_in_range(popped[i], POPS / MEMBERS / 2, POPS / MEMBERS * 3 / 2);
+    for (unsigned i = 0; i < members; i++) assert_in_range(popped[i], POPS_OF_EACH / 2, POPS_OF_EACH * 3 / 2);
+    bench_deinit(&b);
+}
+
+/* SPOP looks at a few rows, and takes each member about equally often. KV_SPOP numbers the members of smaller sets. */
+static void test_spop_draws_any_member(void **state)
+{
+    check_even_pops(KV_SPOP, 200);
+    for (unsigned members = 1; members <= 200; members += 11 + members / 2) check_even_pops(KV_SPOP_BUCKETS, members);
+}
+
+static typeof(((struct op_view *)0)->scan) plain_scan;
+static struct row_tree scanned_ranges;
+
+static enum status noting_scan(void *ctx, struct bytes lo, struct bytes hi, bool reverse,
+                               bool (*each)(void *each_ctx, struct bytes row, struct bytes value), void *each_ctx)
+{
+    row_tree_put(&scanned_ranges, lo, hi);
+    return plain_scan(ctx, lo, hi, reverse, each, each_ctx);
+}
+
+/* A store needs its engine only for a range that it has not scanned before. The order of the members is in users' logs. */
+static void test_spop_drains_a_set_in_few_ranges(void **state)
+{
+    enum { MEMBERS = 3000 };
+    struct kv_bench b;
+    bool popped[MEMBERS] = {0};
+    char member[16];
+    uint64_t order = 0;
+    bench_init(&b, 0, SLOTS);
+    for (unsigned i = 0; i < MEMBERS; i++) {
+        snprintf(member, sizeof member, "%u", i);
+        kv_build_fields(&b.body, BYTES_LIT("s"), (struct bytes[]){bytes_str(member)}, 1);
+        assert_string_equal(bench_run(&b, KV_SADD, 0), "1");
+    }
+    plain_scan = b.m.base.scan;
+    b.m.base.scan = noting_scan;
+    for (unsigned i = 0; i < MEMBERS; i++) {
+        kv_build_hrandfield(&b.body, BYTES_LIT("s"), i, KV_RAND_DRAW, 0);
+        unsigned long number = strtoul(bench_run(&b, KV_SPOP_BUCKETS, 0) + 1, NULL, 10);
+        assert_in_range(number, 0, MEMBERS - 1);
+        assert_false(popped[number]);
+        popped[number] = true;
+        order = order * 31 + number;
+    }
+    assert_in_range(scanned_ranges.count, 1, MEMBERS / 16);
+    assert_string_equal(bench_key_op(&b, KV_SCARD, OP_READ, "s"), "0");
+    assert_int_equal(order, 0xb5bfabd7e9ec6fb6);
+    row_tree_deinit(&scanned_ranges);
     bench_deinit(&b);
 }
 
@@ -1085,6 +1132,7 @@ int main(void)
         cmocka_unit_test(test_glob),
         cmocka_unit_test(test_limits),
         cmocka_unit_test(test_spop_draws_any_member),
+        cmocka_unit_test(test_spop_drains_a_set_in_few_ranges),
         cmocka_unit_test(test_randomkey_and_hrandfield_reach_all),
         cmocka_unit_test(test_hrandfield_cost_is_constant),
         cmocka_unit_test(test_scenarios),

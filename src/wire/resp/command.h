@@ -149,6 +149,7 @@ struct command_op {
     uint16_t slot;               /* … and in a round-robin table the slot that it is for */
     bool cluster;                /* … and whether it answers as Redis Cluster does */
     bool orders_hashes;          /* … and whether new hashes keep the order of their fields */
+    bool pops_from_buckets;      /* … and whether SPOP may be KV_SPOP_BUCKETS */
     bool has_transactions;       /* … and, for COMMAND_BLOCKING, whether a program is as good as an op here */
     bool queued;                 /* … and whether it is in a MULTI */
     bool multi_master;           /* … and whether Paxos replicates the table, which has no COMMAND_WHOLE_KEYS */

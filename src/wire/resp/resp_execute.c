@@ -142,13 +142,15 @@ bool resp_conn_moved(struct resp_conn *c, const struct point *at, bool read, str
 struct command_op resp_conn_op(const struct resp_conn *c, struct buf *body, struct buf *error)
 {
     const struct resp_door_config *cfg = &c->door->config;
+    bool is_plain = c->by.kind != EVERYWHERE && !is_dealt(c->by) && c->session.replication != REPLICATION_PAXOS;
     return (struct command_op){
         .body = body,
         .error = error,
         .value_max = c->value_max != 0 ? MIN(c->value_max, cfg->limits.bulk_max) : cfg->limits.bulk_max,
         .by = c->by,
         .database = c->database,
-        .orders_hashes = c->by.kind != EVERYWHERE && !is_dealt(c->by) && c->session.replication != REPLICATION_PAXOS,
+        .orders_hashes = is_plain,
+        .pops_from_buckets = is_plain && gate_cluster_version(c->door->gate) >= CLUSTER_VERSION_7,
         .multi_master = c->session.replication == REPLICATION_PAXOS,
         .cluster = cfg->redirects};
 }

@@ -3,6 +3,8 @@
  *
  * Element row: incarnation | hash48 of the field | field; its value is the field's (but see kv_hash.h). The members of a set are fields without values.
  * HSCAN and SSCAN go by hash48. */
+#include "model/kv/types/kv_element.h"
+
 #include "model/kv/types/kv_hash.h"
 #include "model/view/row_tree.h"
 
@@ -15,6 +17,12 @@ static size_t field_at(struct bytes row) { return kv_element_at(row) + 6; }
 static enum kv_type type_of(const struct kv_run *run)
 {
     return run->op->opcode >= KV_SADD && run->op->opcode <= KV_SMOVE ? KV_TYPE_SET : KV_HASH;
+}
+
+uint64_t kv_element_count(struct bytes head)
+{
+    struct kv_head h;
+    return kv_head_decode(head, &h) && (h.type == KV_HASH || h.type == KV_TYPE_SET) ? h.count : 0;
 }
 
 void kv_element_row(struct kv_run *run, const struct kv_key *k, uint64_t incarnation, struct bytes field)
@@ -310,6 +318,54 @@ static enum status draw_member(struct kv_run *run, const struct kv_key *k, struc
     return st == ST_OK && !f->found ? random_element(run, k, rng, f) : st;
 }
 
+/* KV_SPOP_BUCKETS also samples by rejection, but from fixed buckets of hashes, each of which it scans whole. So the store reads a
+ * bucket from its engine once, and has it among its cached ranges for the next pops. Nearly every window at a random place needs
+ * the engine. These numbers decide what the op pops, so they never change. */
+#define BUCKET_MEMBERS 16u /* on average at least so many, and under twice as many */
+
+struct bucket {
+    struct first_row *f;
+    struct rng *rng;
+    uint64_t places, chosen, seen;
+};
+
+/* In a bucket with more members than places, those beyond compete as in reservoir sampling. */
+static bool bucket_each(void *ctx, struct bytes row, struct bytes value)
+{
+    struct bucket *b = ctx;
+    struct bytes field;
+    if (!kv_element_field(row, &field)) return false;
+    if (row_tree_find(b->f->but, field) != NULL) return true;
+    bool takes = b->seen < b->places ? b->seen == b->chosen : rng_below(b->rng, b->seen + 1) == 0;
+    if (takes) first_each(b->f, row, value);
+    return ++b->seen < SMALL_FIELDS; /* which bounds the work if hashes collide */
+}
+
+static enum status draw_from_bucket(struct kv_run *run, const struct kv_key *k, struct rng *rng, struct first_row *f)
+{
+    struct op_view *v = run->view;
+    struct bytes first, end;
+    elements_range(run, k, &first, &end);
+    struct buf *lo = kv_temp(run), *hi = kv_temp(run);
+    uint64_t buckets = 1;
+    while (k->head.count / buckets >= 2 * BUCKET_MEMBERS) buckets *= 2;
+    uint64_t width = HASHES / buckets, places = buckets == 1 ? k->head.count : k->head.count / buckets * 3 / 2 + 2;
+    enum status st = ST_OK;
+    f->found = false;
+    for (unsigned tries = 0; tries < WINDOW_TRIES && st == ST_OK && !f->found; tries++) {
+        uint64_t next = rng_below(rng, buckets) + 1;
+        buf_clear(lo);
+        buf_put_bytes(lo, first);
+        buf_put_be48(lo, (next - 1) * width);
+        buf_clear(hi);
+        buf_put_bytes(hi, next < buckets ? first : end);
+        if (next < buckets) buf_put_be48(hi, next * width);
+        struct bucket b = {f, rng, places, rng_below(rng, places)};
+        st = v->scan(v->ctx, buf_view(lo), buf_view(hi), false, bucket_each, &b);
+    }
+    return st == ST_OK && !f->found ? random_element(run, k, rng, f) : st;
+}
+
 /* n elements, as if each was gone before the next is chosen. */
 static enum status random_elements(struct kv_run *run, const struct kv_key *k, struct rng *rng, uint64_t n, bool draws,
                                    struct buf *out)
@@ -318,7 +374,8 @@ static enum status random_elements(struct kv_run *run, const struct kv_key *k, s
     struct first_row f = {.field = kv_temp(run), .value = kv_temp(run), .but = &chosen};
     enum status st = ST_OK;
     for (uint64_t i = 0; i < n && st == ST_OK; i++) {
-        st = draws ? draw_member(run, k, rng, &f) : random_element(run, k, rng, &f);
+        if (run->op->opcode == KV_SPOP_BUCKETS) st = draw_from_bucket(run, k, rng, &f);
+        else st = draws ? draw_member(run, k, rng, &f) : random_element(run, k, rng, &f);
         if (st == ST_OK) st = put_parts(run, out, KV_HASH_FIELDS, buf_view(f.field), (struct bytes){0});
         if (st == ST_OK) row_tree_put(&chosen, buf_view(f.field), (struct bytes){0});
     }
@@ -330,7 +387,8 @@ enum status kv_elements_pop(struct kv_run *run, const struct kv_key *k, struct r
                             struct buf *out)
 {
     bool draws = flags & KV_RAND_DRAW;
-    bool numbered = k->head.count <= (draws ? SMALL_FIELDS : NUMBERED_POP_MAX) || n > k->head.count / 8;
+    bool is_small = run->op->opcode != KV_SPOP_BUCKETS && k->head.count <= (draws ? SMALL_FIELDS : NUMBERED_POP_MAX);
+    bool numbered = is_small || (n > 1 && n > k->head.count / 8);
     enum status st = numbered ? sample_some(run, k, rng, n, KV_HASH_FIELDS, out)
                               : random_elements(run, k, rng, n, draws, out);
     if (st != ST_OK) return st;

@@ -56,7 +56,7 @@ BUILD(build_spop)
         return command_fail(out, "ERR value is out of range, must be positive");
     uint8_t flags = (uint8_t)((argc == 3 ? KV_RAND_COUNT : 0) | KV_RAND_DRAW);
     kv_build_hrandfield(out->body, argv[1], out->random, flags, count);
-    return command_is(out, KV_SPOP, 0);
+    return command_is(out, out->pops_from_buckets ? KV_SPOP_BUCKETS : KV_SPOP, 0);
 }
 
 BUILD(build_sscan)
