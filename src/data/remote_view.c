@@ -14,11 +14,13 @@
 #include "data/data_internal.h"
 #include "data/guess.h"
 #include "model/kv/kv.h"
+#include "model/kv/types/kv_element.h"
 #include "model/op_version.h"
 #include "model/view/op_overlay.h"
 
 #define FIRST_PAGE_ROWS 16u
 #define PAGE_ROWS_MAX   1024u
+#define MISSES_PER_PAGE 16u         /* requests for single elements that cost as much as a large page */
 #define CACHED_BYTES    (16u << 20) /* of elements that were fetched one by one, and of kept pages */
 #define LOADED_BYTES    (1u << 30)  /* of all the heads and new elements that a transaction holds */
 #define YIELD_BYTES     (32u << 10) /* of elements that are collected between two turns of the loop */
@@ -40,6 +42,8 @@ struct remote_key {
     uint64_t version;       /* if it is absent: no deletion of it was later */
     bool has_all_elements;  /* they are in `elements` */
     struct kept_page *page; /* the first of its last forward scan; NULL: none */
+    size_t misses;          /* of single elements */
+    struct buf loaded_to;   /* all elements with lower names are in `elements` */
     bool guessed;           /* it was taken for absent, and is not locked */
 };
 
@@ -207,14 +211,49 @@ static enum status fetch_elements(struct remote_view *v, const struct remote_key
     return ST_OK;
 }
 
+/* A script or a SINTER may look up many elements of one set or hash. Once that has cost as much as loading them all, they are loaded. */
+static bool is_worth_loading(const struct remote_view *v, const struct remote_key *key)
+{
+    uint64_t count = key->misses >= MISSES_PER_PAGE ? kv_element_count(buf_view(&key->head)) : 0;
+    return count != 0 && count / PAGE_ROWS_MAX <= key->misses / MISSES_PER_PAGE && v->cached_bytes < CACHED_BYTES;
+}
+
+static enum status load_next_page(struct remote_view *v, uint64_t incarnation)
+{
+    struct remote_key *key = owner_of(v, incarnation);
+    struct call c;
+    struct txn_elements page = {0};
+    struct txn_element element;
+    struct buf row = {0};
+    enum status st = fetch_elements(
+        v, key, (struct element_request){buf_view(&key->loaded_to), .rows_max = PAGE_ROWS_MAX}, &c, &page);
+    for (struct reader in = reader_of(page.rows); txn_element_get(&in, &element);) {
+        element_row(v, incarnation, element.name, &row);
+        row_tree_put(&v->elements, buf_view(&row), element.value);
+        v->cached_bytes += row.n + element.value.n;
+        buf_clear(&key->loaded_to);
+        buf_put_bytes(&key->loaded_to, element.name);
+        buf_put_u8(&key->loaded_to, 0);
+    }
+    key->has_all_elements = page.complete;
+    buf_deinit(&row);
+    call_deinit(&c);
+    return st;
+}
+
 static enum status get_element(struct remote_view *v, struct bytes row, const struct row_parts *parts,
                                struct bytes *out)
 {
-    const struct remote_key *key = owner_of(v, parts->incarnation);
+    struct remote_key *key = owner_of(v, parts->incarnation);
+    while (key != NULL && !key->has_all_elements && is_worth_loading(v, key)) {
+        enum status st = load_next_page(v, parts->incarnation);
+        if (st != ST_OK) return st;
+    }
     const struct row_node *known = row_tree_find(&v->elements, row);
     if (known != NULL) *out = known->value;
     if (known != NULL) return known->deleted ? ST_NOT_FOUND : ST_OK;
     if (key == NULL || key->has_all_elements) return ST_NOT_FOUND;
+    key->misses++;
     struct call c;
     struct txn_elements page = {0};
     struct txn_element element = {0};
@@ -252,7 +291,7 @@ static void scan_cached(const struct remote_view *v, const struct element_scan *
     const struct row_node *n = scan->reverse ? row_tree_below(&v->elements, scan->hi)
                                              : row_tree_from(&v->elements, scan->lo);
     while (n != NULL && bytes_compare(n->key, scan->lo) >= 0 && bytes_compare(n->key, scan->hi) < 0 &&
-           scan->each(scan->ctx, n->key, n->value))
+           (n->deleted || scan->each(scan->ctx, n->key, n->value)))
         n = scan->reverse ? row_tree_below(&v->elements, n->key) : row_tree_next(n);
 }
 
@@ -580,6 +619,7 @@ void remote_views_free(struct remote_views *views)
         for (size_t k = 0; k < BUF_COUNT(v->keys, struct remote_key); k++) {
             buf_deinit(&key_at(v, k)->key);
             buf_deinit(&key_at(v, k)->head);
+            buf_deinit(&key_at(v, k)->loaded_to);
             kept_page_free(key_at(v, k)->page);
         }
         free_later(v->session->data, &v->written.writes);
