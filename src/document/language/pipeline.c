@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "document/language/early_match.h"
 #include "document/language/group.h"
+#include "document/language/join.h"
 #include "document/language/oplog_diff.h"
 #include "document/language/stages.h"
 #include "document/value/lacking.h"
@@ -191,22 +192,6 @@ static struct bson array_of_spool(struct doc_context *context, struct spool *spo
     return doc_end(&array);
 }
 
-/* The array of values by which a document is joined. One that has none is joined by null. */
-static struct bson local_values(struct doc_context *context, struct bson document, const char *path)
-{
-    struct doc_list values = doc_path_values(context, document, path);
-    struct doc_builder array = doc_begin(context, BSON_ARRAY);
-    for (size_t i = 0; i < values.count; i++) {
-        struct bson value = values.entries[i].value;
-        if (value.type != BSON_ARRAY) doc_put(&array, "", value);
-        else
-            for (struct bson_field element = bson_fields(value); bson_next(&element);)
-                doc_put(&array, "", element.value);
-    }
-    if (array.count == 0) doc_put(&array, "", BSON_NULL_VALUE);
-    return doc_end(&array);
-}
-
 struct joining {
     struct stage *stage;
     struct bson document;
@@ -239,6 +224,21 @@ static void emit_matches(struct stage *stage, struct bson document, const char *
     pass_on(stage);
 }
 
+static bool look_up_together(struct stage *stage, const char *from, const char *local, const char *foreign,
+                             const char *as)
+{
+    struct spool *all = join_all(stage->context, stage->source, from, local, foreign, stage->input);
+    if (all == NULL) return false;
+    mark_output(stage);
+    for (size_t i = 0; has_input(stage, i); i++) {
+        struct spool *matches = spool_new(stage->context, 0);
+        join_take(stage->context, all, i, matches);
+        emit_matches(stage, stage->input.entries[i].value, as, matches);
+    }
+    spool_free(all);
+    return true;
+}
+
 static void run_lookup(struct stage *stage)
 {
     struct doc_context *context = stage->context;
@@ -256,6 +256,10 @@ static void run_lookup(struct stage *stage)
     if (*local == '$' || *foreign == '$')
         doc_fail(context, DOC_BAD_VALUE, "the fields of $lookup are written without '$'");
     if (stages.type != BSON_MISSING) pipeline_check(context, stages);
+    bool only_joins = stages.type == BSON_MISSING && definitions.type == BSON_MISSING;
+    if (only_joins && stage->source != NULL && stage->input.count > 1 && doc_ok(context) &&
+        look_up_together(stage, from, local, foreign, as))
+        return;
     stages = pipeline_match_early(context, stages);
     mark_output(stage);
     for (size_t i = 0; stage->source != NULL && has_input(stage, i); i++) {
@@ -264,7 +268,7 @@ static void run_lookup(struct stage *stage)
         context->variables = expression_bind(context, definitions, document, outer);
         /* A leading $match is applied while the other collection is read. */
         struct filter *filter = filter_parse(context, bson_get(bson_first(stages).value, "$match"));
-        if (*local != 0) filter_add_among(context, filter, foreign, local_values(context, document, local));
+        if (*local != 0) filter_add_among(context, filter, foreign, join_values(context, document, local));
         struct spool *matches = spool_new(context, 0);
         struct pipeline_stream *inner = pipeline_stream_new(context, stages, stage->source, matches);
         stage->source->each(stage->source->ctx, from, filter, pipeline_stream_add, inner);
