@@ -1,10 +1,13 @@
 /* aggregate_output.c - the stages $out and $merge. They write in the transaction that has read, so all is written or nothing.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "document/aggregate.h"
+#include "document/keys_ahead.h"
 #include "document/lost_collections.h"
 #include "document/replacements.h"
 #include "document/value/collation.h"
 #include "document/value/spool.h"
+
+enum { MERGED_PAGE_BYTES = 1 << 20 };
 
 static const char *mode_of(struct bson merge, const char *name, const char *usual)
 {
@@ -143,6 +146,26 @@ static bool write_document(void *ctx, struct bson document)
     return doc_ok(context);
 }
 
+static void merge_next_page(struct output *output, struct spool *results)
+{
+    struct doc_context *context = output->target->context, memory = {0}; /* only its arena is used */
+    struct doc_list page = {0};
+    struct keys_ahead ahead = {0};
+    for (struct spool_entry entry; page.count < KEYS_AHEAD_DOCUMENTS && memory.arena.bytes < MERGED_PAGE_BYTES &&
+                                   spool_peek(context, results, &entry);
+         spool_pass(results)) {
+        struct bson document = doc_copy(&memory, (struct bson){BSON_DOCUMENT, entry.value});
+        doc_list_add(&memory, &page, document);
+        keys_ahead_want_id(&ahead, output->target, bson_get(document, "_id"));
+    }
+    keys_ahead_read(&ahead, output->target);
+    output->target->ahead = &ahead;
+    for (size_t i = 0; i < page.count && doc_poll(context); i++) write_document(output, page.entries[i].value);
+    output->target->ahead = NULL;
+    keys_ahead_deinit(&ahead);
+    arena_deinit(&memory.arena);
+}
+
 void output_write(struct collection *target, struct bson stage, struct spool *results, struct doc_list *garbage)
 {
     struct doc_context *context = target->context;
@@ -158,5 +181,8 @@ void output_write(struct collection *target, struct bson stage, struct spool *re
     collection_create(target);
     if (output.merge.type != BSON_MISSING) output.on = merge_fields(target, bson_get(output.merge, "on"));
     if (change.type == BSON_ARRAY) output.update = update_parse(context, change, BSON_NONE);
+    bool merges_by_id = output.on.count == 1 && strcmp(bson_text(output.on.entries[0].value), "_id") == 0;
+    for (struct spool_entry next; merges_by_id && doc_ok(context) && spool_peek(context, results, &next);)
+        merge_next_page(&output, results);
     spool_drain(context, results, write_document, &output);
 }

@@ -113,7 +113,7 @@ static bool cache_find(struct collection *collection, struct bytes key, struct d
 
 bool collection_reads_newest(const struct collection *collection)
 {
-    return collection->is_cached && txn_snapshot_time(collection->context->session) == 0;
+    return collection->is_cached && !collection->is_optimistic && txn_snapshot_time(collection->context->session) == 0;
 }
 
 void collection_check_unchanged(struct collection *collection, const struct data_value *locked, size_t count,

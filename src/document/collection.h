@@ -61,6 +61,10 @@ struct collection {
     size_t index_count;
     uint64_t feed_id; /* not 0: its writers put their changes into the change feed, and have since it got this number */
     uint64_t keys_examined, documents_examined; /* by its scans so far */
+    struct keys_ahead *ahead;                   /* may be NULL */
+    /* Its writers take no locks, as their transaction is SERIALIZABLE, and leave duplicates for the commit to find. A write fails
+     * if the transaction has written one of its keys since txn_mark. */
+    bool is_optimistic;
 };
 
 /* A shard's copies of descriptors; zero is empty. A transaction that used an outdated one fails with ST_STALE. Clear the

@@ -33,6 +33,9 @@ struct entry_list collection_entries(struct doc_context *context, const struct c
 void collection_build_index(struct collection *collection, const struct collection_index *index);
 /* Locks documents that were read, before they are changed. */
 void collection_lock(struct collection *collection, struct doc_list documents);
+/* Reads keys that may be written next, and locks them unless the collection is optimistic. */
+void collection_claim_keys(struct collection *collection, const struct bytes *keys, size_t count,
+                           struct data_value *out);
 /* Whether the statement has no snapshot so far, and so may read and lock the newest version of a key. */
 bool collection_reads_newest(const struct collection *collection);
 /* For keys that were just locked: ST_CONFLICT if one is newer than the snapshot. Above READ COMMITTED, the lock has said so. */

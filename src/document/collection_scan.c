@@ -6,6 +6,7 @@
 
 #include "document/aggregate.h"
 #include "document/index/plan_trial.h"
+#include "document/keys_ahead.h"
 #include "document/language/geo_query.h"
 #include "document/value/spool.h"
 
@@ -88,6 +89,12 @@ static void read_by_id(struct scan *scan, struct bytes key)
     bool newest = collection_reads_newest(scan->collection);
     struct data_value found;
     struct error err;
+    const struct data_value *known = keys_ahead_find(scan->collection->ahead, key);
+    if (known != NULL) {
+        scan->has_locked = true;
+        if (known->found) offer_document(scan, &(struct data_row){key, known->value});
+        return;
+    }
     scan->has_locked = newest && scan->wants_locks;
     enum status st = data_get(context->session, scan->collection->table, &key, 1,
                               scan->has_locked ? DATA_EXCLUSIVE : DATA_NO_LOCK, newest ? DATA_LATEST : 0, &found, &err);
@@ -520,6 +527,11 @@ static bool visit_selected(struct collection *collection, struct selection selec
     if (!sorts && filter_near(selection.filter) != NULL) {
         visit_nearest(collection, selection.filter, wanted, &window);
         return false;
+    }
+    struct bytes id;
+    if (!sorts && keys_ahead_find_match(collection, selection.filter->operand, &id)) {
+        if (id.n != 0) read_by_id(&scan, stored_key(context, collection->indexes, INDEX_ENTRIES, id));
+        return scan.has_locked;
     }
     struct trial trial = {collection, selection};
     trial_run(&trial);

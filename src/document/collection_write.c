@@ -5,6 +5,7 @@
 #include "data/changes/journal.h"
 #include "document/collection_internal.h"
 #include "document/index/index_marks.h"
+#include "document/keys_ahead.h"
 #include "document/user_dumps.h"
 
 enum { ENTRIES_PER_DOCUMENT_MAX = 100000, LOCK_BATCH = 256, BULK_DOCUMENTS_MIN = 5000 };
@@ -188,31 +189,56 @@ static void fail_duplicate(struct collection *collection, const struct key_write
     buf_deinit(&shown);
 }
 
+void collection_claim_keys(struct collection *collection, const struct bytes *keys, size_t count,
+                           struct data_value *out)
+{
+    struct doc_context *context = collection->context;
+    struct error err;
+    enum status st = data_get(context->session, collection->table, keys, count,
+                              collection->is_optimistic ? DATA_NO_LOCK : DATA_EXCLUSIVE,
+                              collection_reads_newest(collection) ? DATA_LATEST : 0, out, &err);
+    if (doc_check_status(context, st, &err)) collection_check_unchanged(collection, out, count, false);
+}
+
 static void check_unique(struct collection *collection, struct key_writes writes)
 {
     struct doc_context *context = collection->context;
     struct bytes *keys = ARENA_ARRAY(&context->arena, struct bytes, writes.count);
     struct data_value *found = ARENA_ARRAY(&context->arena, struct data_value, writes.count);
     size_t count = 0;
-    struct error err;
     for (size_t i = 0; i < writes.count; i++)
-        if (writes.items[i].unique_in != NULL) keys[count++] = writes.items[i].key;
-    if (count == 0) return;
-    enum status st = data_get(context->session, collection->table, keys, count, DATA_EXCLUSIVE,
-                              collection_reads_newest(collection) ? DATA_LATEST : 0, found, &err);
-    if (doc_check_status(context, st, &err)) collection_check_unchanged(collection, found, count, false);
-    for (size_t i = 0; i < writes.count && doc_ok(context); i++)
-        if (writes.items[i].unique_in != NULL && found++->found) fail_duplicate(collection, &writes.items[i]);
+        if (writes.items[i].unique_in != NULL && keys_ahead_find(collection->ahead, writes.items[i].key) == NULL)
+            keys[count++] = writes.items[i].key;
+    if (count != 0) collection_claim_keys(collection, keys, count, found);
+    for (size_t i = 0; i < writes.count && doc_ok(context); i++) {
+        if (writes.items[i].unique_in == NULL) continue;
+        const struct data_value *known = keys_ahead_find(collection->ahead, writes.items[i].key);
+        if ((known != NULL ? known : found++)->found) fail_duplicate(collection, &writes.items[i]);
+    }
+}
+
+static void refuse_second_writes(struct collection *collection, struct key_writes writes)
+{
+    struct doc_context *context = collection->context;
+    struct error err;
+    for (size_t i = 0; i < writes.count && doc_ok(context); i++) {
+        bool wrote;
+        enum status st = txn_wrote_since_mark(context->session, collection->table, writes.items[i].key, &wrote, &err);
+        if (doc_check_status(context, st, &err) && wrote)
+            doc_fail(context, DOC_OPERATION_FAILED, "the transaction has already written this key");
+    }
 }
 
 static void perform(struct collection *collection, struct key_writes writes, bool deferred)
 {
     struct doc_context *context = collection->context;
     struct error err;
+    if (collection->is_optimistic) refuse_second_writes(collection, writes);
     if (!deferred && doc_ok(context)) check_unique(collection, writes);
     for (size_t i = 0; i < writes.count && doc_ok(context); i++) {
         const struct key_write *write = &writes.items[i];
         enum status st;
+        keys_ahead_forget(collection->ahead, write->key);
         if (write->value.p == NULL) st = data_delete(context->session, collection->table, write->key, &err);
         else if (deferred && write->unique_in != NULL)
             st = data_insert(context->session, collection->table, write->key, write->value, &err);
@@ -265,7 +291,7 @@ void collection_write(struct collection *collection, struct bson before, struct 
     }
     collection_confirm_failure(collection);
     /* An eviction could delete a duplicate before the commit finds it. */
-    perform(collection, writes, deferred && !collection->is_capped);
+    perform(collection, writes, (deferred || collection->is_optimistic) && !collection->is_capped);
     tell_streams(collection, key, before, after);
     if (doc_ok(context) && collection->is_capped) capped_note_write(collection, before, after, id_key);
     if (doc_ok(context) && after.type != BSON_MISSING) rekey_note_write(collection, after);
@@ -277,7 +303,7 @@ void collection_lock(struct collection *collection, struct doc_list documents)
     struct bytes keys[LOCK_BATCH];
     struct data_value found[LOCK_BATCH];
     struct error err;
-    for (size_t done = 0; done < documents.count && doc_ok(context);) {
+    for (size_t done = 0; done < documents.count && !collection->is_optimistic && doc_ok(context);) {
         size_t count = 0;
         for (; count < LOCK_BATCH && done < documents.count; count++, done++)
             keys[count] = stored_key(

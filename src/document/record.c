@@ -30,6 +30,20 @@ struct session_record record_read(struct doc_context *context, uint32_t table, s
     return record;
 }
 
+bool records_are_older(struct doc_context *context, uint32_t table, const struct bytes *keys, size_t count,
+                       int64_t number)
+{
+    struct data_value *stored = ARENA_ARRAY(&context->arena, struct data_value, count);
+    struct error err;
+    enum status st = data_get(context->session, table, keys, count, DATA_NO_LOCK, DATA_LATEST | DATA_VALIDATE, stored,
+                              &err);
+    bool are_older = doc_check_status(context, st, &err);
+    for (size_t i = 0; i < count && are_older; i++)
+        are_older = !stored[i].found ||
+                    bson_number(bson_get((struct bson){BSON_DOCUMENT, stored[i].value}, "n")) < number;
+    return are_older;
+}
+
 void record_write(struct doc_context *context, uint32_t table, struct bytes key, struct session_record record)
 {
     struct doc_builder fields = doc_begin(context, BSON_DOCUMENT);

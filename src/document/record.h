@@ -20,6 +20,9 @@ struct session_record {
 /* Each statement of a batch has a record of its own. */
 struct bytes record_key(struct doc_context *context, uint64_t user, struct bson session_id, size_t statement);
 struct session_record record_read(struct doc_context *context, uint32_t table, struct bytes key);
+/* Reads records as record_read does. True: none is of this txnNumber or a later one. */
+bool records_are_older(struct doc_context *context, uint32_t table, const struct bytes *keys, size_t count,
+                       int64_t number);
 void record_write(struct doc_context *context, uint32_t table, struct bytes key, struct session_record record);
 /* Deletes the old records among some that follow `place`, and moves it on. Returns false after the last. */
 bool record_expire_some(struct doc_context *context, uint32_t table, struct bytes *place);

@@ -12,6 +12,7 @@ struct bulk {
     struct mongo_command *command;
     struct doc_list operations, namespaces;
     struct spool *results;
+    struct change_groups groups;
     bool errors_only, ordered;
     size_t errors, inserted, matched, modified, upserted, deleted;
 };
@@ -121,9 +122,11 @@ static size_t run_inserts(struct bulk *bulk, size_t first)
     return documents.count;
 }
 
-static void run_change(struct bulk *bulk, size_t index)
+static bool parse_change(void *ctx, size_t index, struct change *out)
 {
+    const struct bulk *bulk = ctx;
     struct doc_context *context = &bulk->command->context;
+    if (strcmp(kind_of(bulk, index).name, "insert") == 0) return false;
     struct bson operation = bulk->operations.entries[index].value;
     bool updates = strcmp(kind_of(bulk, index).name, "update") == 0;
     struct change change = {.target = target_of(bulk, index),
@@ -136,7 +139,15 @@ static void run_change(struct bulk *bulk, size_t index)
                             .many = bson_is_true(bson_get(operation, "multi")),
                             .upsert = bson_is_true(bson_get(operation, "upsert"))};
     change.target.body = doc_path_set(context, change.target.body, "let", command_field(bulk->command, "let"));
-    struct effect effect = mongo_change_once(bulk->command, index, &change);
+    *out = change;
+    return true;
+}
+
+static void run_change(struct bulk *bulk, size_t index)
+{
+    struct doc_context *context = &bulk->command->context;
+    bool updates = strcmp(kind_of(bulk, index).name, "update") == 0;
+    struct effect effect = mongo_change_in_batch(bulk->command, &bulk->groups, index);
     *(updates ? &bulk->matched : &bulk->deleted) += effect.matched;
     if (updates) bulk->modified += effect.modified;
     bulk->upserted += effect.upserted_id.type != BSON_MISSING;
@@ -173,12 +184,14 @@ void mongo_bulk_write(struct mongo_command *command)
     }
     if (!doc_ok(context)) return;
     bulk.results = spool_new(context, 0);
+    bulk.groups = (struct change_groups){parse_change, &bulk, bulk.operations.count};
     mark = arena_mark(&context->arena);
     for (size_t i = 0; i < bulk.operations.count && goes_on(&bulk);) {
         arena_release(&context->arena, mark);
         if (strcmp(kind_of(&bulk, i).name, "insert") == 0) i += run_inserts(&bulk, i);
         else run_change(&bulk, i++);
     }
+    buf_deinit(&bulk.groups.results);
     mongo_reply_spool(command, bulk.results,
                       bson_is_nullish(batch_size) ? doc_integer(context, MONGO_BATCH_MAX) : batch_size);
     doc_put_integer(&command->reply, "nErrors", (int64_t)bulk.errors);

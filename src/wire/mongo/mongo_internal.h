@@ -162,6 +162,7 @@ bool mongo_is_first(struct data *data); /* whether this node has the lowest id o
  * retryable and has been made before, this returns the earlier document instead. */
 struct bson mongo_write_once(struct mongo_command *command, size_t statement,
                              struct bson (*write)(struct mongo_command *command, void *ctx), void *ctx);
+int64_t mongo_retry_number(struct mongo_command *command); /* its txnNumber if it is a retryable write, else -1 */
 
 struct mongo_transaction;
 /* Starts or continues the transaction that the command names, and lends its session to the command. NULL: it failed. */

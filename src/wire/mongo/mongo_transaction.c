@@ -43,6 +43,13 @@ static bool read_number(struct mongo_command *command, int64_t *out_number)
     return doc_fail(&command->context, DOC_INVALID_OPTIONS, "txnNumber must not be negative, and needs an lsid");
 }
 
+int64_t mongo_retry_number(struct mongo_command *command)
+{
+    int64_t number;
+    bool has_one = !command->in_transaction && command_field(command, "txnNumber").type != BSON_MISSING;
+    return has_one && read_number(command, &number) ? number : -1;
+}
+
 struct single_write {
     struct bson (*write)(struct mongo_command *command, void *ctx);
     void *ctx;
@@ -74,9 +81,7 @@ static void write_unless_recorded(struct mongo_command *command, void *ctx)
 struct bson mongo_write_once(struct mongo_command *command, size_t statement,
                              struct bson (*write)(struct mongo_command *command, void *ctx), void *ctx)
 {
-    struct single_write single = {write, ctx, statement, -1};
-    if (!command->in_transaction && command_field(command, "txnNumber").type != BSON_MISSING)
-        read_number(command, &single.number);
+    struct single_write single = {write, ctx, statement, mongo_retry_number(command)};
     if (!mongo_atomically(command, write_unless_recorded, &single)) return BSON_NONE;
     command->has_written = true;
     return single.result;

@@ -1,5 +1,6 @@
 /* mongo_write.c - insert, update, delete and findAndModify. Each statement of a batch is atomic.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "document/keys_ahead.h"
 #include "wire/mongo/mongo_write_internal.h"
 
 enum { ERRORS_IN_FULL = 1000 }; /* later errors of a batch have no text, so that the reply stays small */
@@ -91,6 +92,14 @@ struct insertion {
     bool deferred;
 };
 
+static void lock_page(struct collection *collection, struct doc_list documents, size_t first)
+{
+    keys_ahead_deinit(collection->ahead);
+    for (size_t i = first; i < MIN(documents.count, first + KEYS_AHEAD_DOCUMENTS); i++)
+        keys_ahead_want_unique(collection->ahead, collection, documents.entries[i].value);
+    keys_ahead_read(collection->ahead, collection);
+}
+
 static struct bson insert_all(struct mongo_command *command, void *ctx)
 {
     struct insertion *insertion = ctx;
@@ -99,8 +108,12 @@ static struct bson insert_all(struct mongo_command *command, void *ctx)
     collection_create(collection);
     if (command->collection_id == 0) command->collection_id = mongo_collection_id(collection); /* it is new */
     insertion->batch.errors = doc_begin(context, BSON_ARRAY);
+    struct keys_ahead ahead = {0};
+    if (!insertion->deferred && insertion->batch.statements.count > 1) collection->ahead = &ahead;
     size_t count = 0;
     for (size_t i = 0; i < insertion->batch.statements.count && doc_poll(context); i++) {
+        if (collection->ahead != NULL && i % KEYS_AHEAD_DOCUMENTS == 0)
+            lock_page(collection, insertion->batch.statements, i);
         struct arena_mark mark = arena_mark(&context->arena);
         struct bson document = collection_prepare(
             context, fill_timestamps(command, insertion->batch.statements.entries[i].value));
@@ -111,6 +124,8 @@ static struct bson insert_all(struct mongo_command *command, void *ctx)
         }
         if (!batch_goes_on(&insertion->batch, i)) break;
     }
+    collection->ahead = NULL;
+    keys_ahead_deinit(&ahead);
     struct doc_builder result = doc_begin(context, BSON_DOCUMENT);
     batch_end(&result, &insertion->batch, count);
     return doc_end(&result);
@@ -149,17 +164,19 @@ static struct bson effect_encode(struct doc_context *context, struct effect effe
     return doc_end(&fields);
 }
 
-static struct effect effect_decode(struct bson fields)
+struct effect mongo_effect_of(struct bson result)
 {
-    return (struct effect){(size_t)bson_number(bson_get(fields, "n")), (size_t)bson_number(bson_get(fields, "m")),
-                           bson_get(fields, "id"), bson_get(fields, "value")};
+    return (struct effect){(size_t)bson_number(bson_get(result, "n")), (size_t)bson_number(bson_get(result, "m")),
+                           bson_get(result, "id"), bson_get(result, "value")};
 }
 
-static struct bson apply_change(struct mongo_command *command, void *ctx)
+struct bson mongo_apply_change(struct mongo_command *command, void *ctx)
 {
     const struct change *change = ctx;
     struct doc_context *context = &command->context;
     struct collection *collection = mongo_open_in(command, change->target.database, change->target.body, true);
+    collection->ahead = change->group_keys;
+    collection->is_optimistic = change->group_keys != NULL;
     collection_hint(collection, change->hint);
     if (change->collation.type != BSON_MISSING) collection_use_collation(collection, change->collation);
     const struct filter *filter = filter_parse(context, change->query);
@@ -167,6 +184,7 @@ static struct bson apply_change(struct mongo_command *command, void *ctx)
     struct collection_change parsed = {filter,       change->update, change->array_filters,    change->order,
                                        change->many, change->upsert, change->returns_document, change->returns_new};
     parsed.marks_fields = true;
+    if (*bson_first(change->update).name != '$') parsed.update = fill_timestamps(command, change->update);
     struct effect effect = collection_change(collection, &parsed);
     if (command->collection_id == 0) command->collection_id = mongo_collection_id(collection); /* an upsert made it */
     if (effect.returned.type != BSON_MISSING && doc_ok(context))
@@ -176,8 +194,7 @@ static struct bson apply_change(struct mongo_command *command, void *ctx)
 
 struct effect mongo_change_once(struct mongo_command *command, size_t statement, struct change *change)
 {
-    if (*bson_first(change->update).name != '$') change->update = fill_timestamps(command, change->update);
-    return effect_decode(mongo_write_once(command, statement, apply_change, change));
+    return mongo_effect_of(mongo_write_once(command, statement, mongo_apply_change, change));
 }
 
 static struct change parse_update(struct mongo_command *command, struct bson statement)
@@ -209,18 +226,32 @@ static struct change parse_delete(struct mongo_command *command, struct bson sta
                            .many = limit == 0};
 }
 
+struct changes {
+    struct mongo_command *command;
+    struct doc_list statements;
+    bool updates;
+};
+
+static bool parse_statement(void *ctx, size_t index, struct change *out)
+{
+    const struct changes *changes = ctx;
+    struct bson statement = changes->statements.entries[index].value;
+    *out = (changes->updates ? parse_update : parse_delete)(changes->command, statement);
+    doc_expect(&changes->command->context, out->query, BSON_DOCUMENT, "q");
+    return true;
+}
+
 static void run_changes(struct mongo_command *command, bool updates)
 {
     struct doc_context *context = &command->context;
     struct batch batch = batch_begin(command, mongo_statements(command, updates ? "updates" : "deletes"));
     struct doc_builder upserted = doc_begin(context, BSON_ARRAY);
+    struct changes changes = {command, batch.statements, updates};
+    struct change_groups groups = {parse_statement, &changes, batch.statements.count};
     size_t matched = 0, modified = 0;
     for (size_t i = 0; i < batch.statements.count && doc_poll(context); i++) {
         struct arena_mark mark = arena_mark(&context->arena);
-        struct bson statement = batch.statements.entries[i].value;
-        struct change change = updates ? parse_update(command, statement) : parse_delete(command, statement);
-        doc_expect(context, change.query, BSON_DOCUMENT, "q");
-        struct effect effect = mongo_change_once(command, i, &change);
+        struct effect effect = mongo_change_in_batch(command, &groups, i);
         if (!doc_ok(context)) {
             if (!batch_goes_on(&batch, i)) break;
             continue;
@@ -238,6 +269,7 @@ static void run_changes(struct mongo_command *command, bool updates)
         }
         buf_deinit(&id);
     }
+    buf_deinit(&groups.results);
     batch_end(&command->reply, &batch, matched + upserted.count);
     if (updates) doc_put_integer(&command->reply, "nModified", (int64_t)modified);
     if (upserted.count != 0) doc_put(&command->reply, "upserted", doc_end(&upserted));
