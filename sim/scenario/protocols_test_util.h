@@ -15,6 +15,7 @@
 
 #include <stdlib.h>
 
+#include "base/mem.h"
 #include "document/value/extended_json.h"
 #include "format/pg_message.h"
 #include "sim/scenario/rig_test_util.h"
@@ -33,6 +34,7 @@ struct scripted_client {
     enum scripted_protocol protocol;
     const char *database; /* of SQL */
     unsigned number;
+    unsigned kafka_partitions; /* not 0: its topics have so many, and each request names them all */
 
     struct env_stream *stream;
     struct buf request;
@@ -128,8 +130,14 @@ static inline void encode_kafka(struct scripted_client *c, const char *line, str
     topic_record_encode(&(struct topic_record){.key = name, .value = name}, &batch, &record);
     batch.records = buf_view(&record);
     record_batch_encode(&batch, &encoded);
-    struct kafka_partition partition = {.max_bytes = 1000, .time_ms = -1, .records = buf_view(&encoded)};
-    struct kafka_topic topic = {name, .replica_count = -1, .partition_count = 4, .partitions = {&partition, 1}};
+    size_t count = MAX(c->kafka_partitions, 1u);
+    struct kafka_partition *partitions = mem_alloc(count * sizeof *partitions);
+    for (size_t i = 0; i < count; i++)
+        partitions[i] = (struct kafka_partition){(int32_t)i, .max_bytes = 1000, .time_ms = -1,
+                                                 .records = buf_view(&encoded)};
+    struct kafka_topic topic = {name, .replica_count = -1,
+                                .partition_count = c->kafka_partitions != 0 ? (int32_t)count : 4,
+                                .partitions = {partitions, count}};
     struct kafka_group group = {name, .topics = {&topic, 1}};
     struct kafka_message request = {KAFKA_API_VERSIONS, .topics = {&topic, 1}, .groups = {&group, 1}, .acks = -1,
                                     .max_bytes = 1000,  .group_id = name,      .generation = -1};
@@ -142,6 +150,7 @@ static inline void encode_kafka(struct scripted_client *c, const char *line, str
     if (request.call == KAFKA_CREATE_TOPICS) topic.partitions.count = 0;
     c->asked = (struct kafka_message){request.call, request.version};
     kafka_request_encode(&request, out);
+    mem_free(partitions);
     buf_deinit(&record);
     buf_deinit(&encoded);
 }

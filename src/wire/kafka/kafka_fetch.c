@@ -5,6 +5,7 @@
  *
  * An idle consumer asks the same again and again. While the wake-up of its last fetch is pending, the next one *resumes*: it takes the
  * topics and heads from that fetch, and sends no request. News may be on its way then, so only a fetch that waits long does this. */
+#include "base/mem.h"
 #include "base/mutation.h"
 #include "data/changes/wakeup.h"
 #include "data/clock.h"
@@ -362,14 +363,12 @@ void kafka_fetch(struct kafka_request *request)
 
 /* ---- ListOffsets ---- */
 
-static enum status find_offset(struct kafka_request *request, const struct topic *topic,
+static enum status find_offset(struct kafka_request *request, struct topic_log log, struct topic_head head,
                                struct kafka_partition *partition)
 {
-    struct topic_log log = {request->session, topic, (uint32_t)partition->index};
-    struct topic_head head;
     bool is_old = request->message.version == 0;
-    enum status st = topic_log_head(&log, &head, &request->err);
-    if (st != ST_OK) return st;
+    enum status st = ST_OK;
+    if (!head.exists) return ST_NOT_FOUND;
     if (request->message.reads_committed) topic_log_end_overdue(&log, &head);
     int64_t end = request->message.reads_committed ? topic_stable_end(&head) : head.end;
     bool is_by_time = partition->time_ms != TIME_LATEST && partition->time_ms != TIME_EARLIEST;
@@ -392,14 +391,32 @@ static enum status find_offset(struct kafka_request *request, const struct topic
     return st;
 }
 
+static void find_offsets(struct kafka_request *request, const struct topic *topic, struct kafka_partition *partitions,
+                         size_t count)
+{
+    struct topic_log *logs = mem_alloc(count * sizeof *logs);
+    struct topic_head *heads = mem_alloc(count * sizeof *heads);
+    for (size_t i = 0; i < count; i++)
+        logs[i] = (struct topic_log){request->session, topic, (uint32_t)partitions[i].index};
+    enum status heads_status = topic_log_heads(logs, count, heads, &request->err);
+    for (size_t i = 0; i < count && kafka_go_on(request); i++) {
+        enum status st = heads_status == ST_OK ? find_offset(request, logs[i], heads[i], &partitions[i]) : heads_status;
+        partitions[i].error = kafka_topic_error(st, KAFKA_NOT_LEADER);
+    }
+    mem_free(heads);
+    mem_free(logs);
+}
+
 void kafka_list_offsets(struct kafka_request *request)
 {
     KAFKA_EACH (kafka_topic, asked, request->message.topics) {
         const struct topic *topic = kafka_open_topic(request, asked, MAY_READ, KAFKA_NOT_LEADER);
+        struct kafka_partition *partitions = asked->partitions.items;
+        size_t count = asked->partitions.count;
+        for (size_t i = 0; topic != NULL && i < count && kafka_go_on(request); i += HEADS_AT_ONCE)
+            find_offsets(request, topic, partitions + i, MIN(count - i, (size_t)HEADS_AT_ONCE));
         KAFKA_EACH (kafka_partition, partition, asked->partitions) {
             if (!kafka_go_on(request)) return;
-            if (topic != NULL)
-                partition->error = kafka_topic_error(find_offset(request, topic, partition), KAFKA_NOT_LEADER);
             if (partition->error != KAFKA_OK) partition->offset = partition->time_ms = -1;
         }
     }

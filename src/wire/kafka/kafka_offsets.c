@@ -147,25 +147,42 @@ static enum status decode_offset(struct kafka_request *request, struct bytes val
     return ST_OK;
 }
 
+enum { FETCHED_AT_ONCE = 256 };
+
+static enum status fetch_of_partitions(struct kafka_request *request, struct bytes group_id, struct bytes name,
+                                       const struct topic *topic, struct kafka_partition *partitions, size_t count)
+{
+    struct arena memory = {0};
+    struct buf space = {0};
+    struct bytes *keys = ARENA_ARRAY(&memory, struct bytes, count);
+    struct data_value *values = ARENA_ARRAY(&memory, struct data_value, count);
+    for (size_t i = 0; i < count; i++) {
+        struct bytes key = group_offset_key(&space, group_id, name, partitions[i].index);
+        keys[i] = bytes_of(arena_copy(&memory, key.p, key.n), key.n);
+    }
+    enum status st = data_get(request->session, topic->table, keys, count, DATA_NO_LOCK, DATA_LATEST, values,
+                              &request->err);
+    for (size_t i = 0; st == ST_OK && i < count; i++)
+        if (values[i].found) st = decode_offset(request, values[i].value, topic, &partitions[i]);
+    buf_deinit(&space);
+    arena_deinit(&memory);
+    return st;
+}
+
 /* A topic that does not exist has no offsets, which is no error. */
 static enum status fetch_of_topic(struct kafka_request *request, struct bytes group_id, struct kafka_topic *asked)
 {
     struct topic topic;
-    struct buf space = {0};
     enum status st = topic_open(request->session, asked->name, MAY_READ, &topic, &request->err);
     if (st == ST_DENIED)
         KAFKA_EACH (kafka_partition, partition, asked->partitions) partition->error = KAFKA_TOPIC_AUTHORIZATION_FAILED;
     if (st == ST_NOT_FOUND || st == ST_INVALID || st == ST_DENIED) return ST_OK;
-    KAFKA_EACH (kafka_partition, partition, asked->partitions) {
-        struct bytes key = group_offset_key(&space, group_id, asked->name, partition->index);
-        struct data_value value;
-        if (st == ST_OK && !kafka_go_on(request)) st = ST_STOPPED;
-        if (st == ST_OK)
-            st = data_get(request->session, topic.table, &key, 1, DATA_NO_LOCK, DATA_LATEST, &value, &request->err);
-        if (st != ST_OK) break;
-        if (value.found) st = decode_offset(request, value.value, &topic, partition);
-    }
-    buf_deinit(&space);
+    struct kafka_partition *partitions = asked->partitions.items;
+    size_t count = asked->partitions.count;
+    for (size_t i = 0; st == ST_OK && i < count; i += FETCHED_AT_ONCE)
+        st = kafka_go_on(request) ? fetch_of_partitions(request, group_id, asked->name, &topic, partitions + i,
+                                                        MIN(count - i, (size_t)FETCHED_AT_ONCE))
+                                  : ST_STOPPED;
     return st;
 }
 
