@@ -47,8 +47,8 @@ struct plan {
 /* One pass over what an entry's ops name. */
 struct look {
     struct plan *plan;
-    struct buf wanted;       /* lp lo, lp hi, more u8: named by the last few ops */
-    uint32_t hints[AT_ONCE]; /* of those */
+    struct buf wanted;         /* lp lo, lp hi, more u8: named by the last few ops */
+    uint32_t hints[HINTS_MAX]; /* of those */
     unsigned hint_count, named;
     struct row_names missing;
     bool names_more; /* once the missing rows are there */
@@ -92,7 +92,7 @@ static void want(void *ctx, struct bytes lo, struct bytes hi, bool more)
     struct replica *r = look->plan->r;
     if (look->named == NAMED_MAX) return;
     look->named++;
-    if (hi.n == 0 && look->hint_count < AT_ONCE) {
+    if (hi.n == 0 && look->hint_count < HINTS_MAX) {
         struct hint hint = {look->plan->index, rows_hint(r->host->rows, lo)};
         struct buf *kept = &queues(r)->hints;
         look->hints[look->hint_count++] = hint.row;
