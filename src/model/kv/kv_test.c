@@ -787,7 +787,7 @@ static void test_hrandfield_cost_is_constant(void **state)
     uint64_t budget;
     b.m.base.budget = &budget;
     for (uint64_t i = 0; i < DRAWS; i++) {
-        budget = 64 * OP_ROW_COST;
+        budget = OP_ROW_COST;
         kv_build_hrandfield(&b.body, BYTES_LIT("h"), i, 0, 0);
         const char *text = bench_run(&b, KV_HRANDFIELD, OP_READ);
         assert_int_equal(b.status, ST_OK);

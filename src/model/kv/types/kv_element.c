@@ -479,7 +479,9 @@ static enum status answer_drawn(struct kv_run *run, const struct kv_key *k, stru
     elements_range(run, k, &lo, &hi);
     size_t out_before = run->out->n;
     uint64_t repeats = 0;
-    enum status st = kv_through_rows(run, n * DRAW_ROWS);
+    /* The first draw counts as one row, so a pipeline of draws stays on the event loop. A worker has no cached ranges, and would pass
+     * the deleted rows again for each. */
+    enum status st = kv_through_rows(run, 1 + (n - 1) * DRAW_ROWS);
     for (uint64_t left = n; left != 0 && st == ST_OK && repeats <= k->head.count / DRAW_ROWS;) {
         buf_clear(at);
         buf_put_bytes(at, lo);
