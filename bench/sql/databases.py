@@ -47,8 +47,9 @@ def placed(system: System, options: argparse.Namespace) -> System:
     """With --led, it has only the ports to which a load balancer would send new sessions."""
     if not options.led or not isinstance(system, Cairn):
         return system
+    nodes = system.cluster.nodes
     return replace(system, ports=wait_until(
-        lambda: [node.port for node in system.cluster.nodes if node.http("GET", "/health?leads=cairn")[0] == 200],
+        lambda: [node.port for node in nodes if node.http("GET", "/health?leads=cairn")[0] == 200],
         "a node takes the clients"))
 
 
