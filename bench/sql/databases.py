@@ -43,14 +43,16 @@ def add_led(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--led", action="store_true", help="Cairn's clients connect to the database's leader")
 
 
+def leading_ports(system: Cairn) -> list[int]:
+    """Those to which a load balancer would send new sessions."""
+    return wait_until(
+        lambda: [node.port for node in system.cluster.nodes if node.http("GET", "/health?leads=cairn")[0] == 200],
+        "a node takes the clients")
+
+
 def placed(system: System, options: argparse.Namespace) -> System:
-    """With --led, it has only the ports to which a load balancer would send new sessions."""
-    if not options.led or not isinstance(system, Cairn):
-        return system
-    nodes = system.cluster.nodes
-    return replace(system, ports=wait_until(
-        lambda: [node.port for node in nodes if node.http("GET", "/health?leads=cairn")[0] == 200],
-        "a node takes the clients"))
+    """With --led, Cairn has only its leading ports."""
+    return replace(system, ports=leading_ports(system)) if options.led and isinstance(system, Cairn) else system
 
 
 def slow_down(systems: Sequence[System]) -> None:
