@@ -64,6 +64,7 @@ enum cluster_feature {
     FEATURE_RECORD = CLUSTER_VERSION_7,           /* nodes are asked for their parts of the record */
     FEATURE_STANDBY_CLONES = CLUSTER_VERSION_7,   /* a standby clones a branch's rows from their relatives */
     FEATURE_TERM_COUNTS = CLUSTER_VERSION_7,      /* the statistics of a column have its common terms */
+    FEATURE_BUCKET_POPS = CLUSTER_VERSION_7,      /* SPOP is logged as KV_SPOP_BUCKETS */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */

@@ -37,8 +37,9 @@
 #define RUN_MIN_FEW      2u    /* with TXN_FLAG_FEW_INTENTS */
 
 /* All replicas must take the same steps, so these never change. */
-#define STEP_WORK        (1u << 20) /* in bytes of items and old values, and … */
+#define STEP_WORK        (2u << 20) /* in bytes of items and old values, and … */
 #define ITEM_WORK        192u       /* … so many for each item */
+#define STEP_BYTES       (1u << 20) /* of items and old values alone */
 #define FIRST_STEP_ITEMS 1024u
 #define STEP_ITEMS_FEW   2u /* with TXN_FLAG_FEW_INTENTS */
 
@@ -262,7 +263,8 @@ static uint32_t items_of_next_step(struct bytes written, size_t old_bytes)
     struct txn_item item;
     uint64_t count = 0;
     for (struct reader in = reader_of(written); txn_item_get(&in, &item);) count++;
-    uint64_t fitting = STEP_WORK / (ITEM_WORK + (written.n + old_bytes) / MAX(count, 1));
+    uint64_t item_bytes = (written.n + old_bytes) / MAX(count, 1);
+    uint64_t fitting = MIN(STEP_WORK / (ITEM_WORK + item_bytes), STEP_BYTES / MAX(item_bytes, 1));
     return 1u << (63 - __builtin_clzll(MAX(fitting, 1)));
 }
 

@@ -150,7 +150,7 @@ struct command_op resp_conn_op(const struct resp_conn *c, struct buf *body, stru
         .by = c->by,
         .database = c->database,
         .orders_hashes = is_plain,
-        .pops_from_buckets = is_plain && gate_cluster_version(c->door->gate) >= CLUSTER_VERSION_7,
+        .pops_from_buckets = is_plain && gate_has_feature(c->door->gate, FEATURE_BUCKET_POPS),
         .multi_master = c->session.replication == REPLICATION_PAXOS,
         .cluster = cfg->redirects};
 }
