@@ -127,24 +127,34 @@ static void insert_on(struct session *s)
 
 static void test_ddl_that_waits_for_the_pieces_holds_up_no_writer(void **state)
 {
-    static const char *const statements[] = {"CREATE INDEX CONCURRENTLY ON t (v)", "ALTER TABLE t ADD w int",
-                                             "BEGIN; LOCK t; COMMIT"};
-    for (size_t i = 0; i < ARRAY_COUNT(statements); i++) {
+    static const char plain[] = "CREATE TABLE t (k int PRIMARY KEY, v int NOT NULL)",
+                      parent[] = "CREATE TABLE t (k int PRIMARY KEY, v int NOT NULL) PARTITION BY RANGE (k);"
+                                 "CREATE TABLE part PARTITION OF t DEFAULT";
+    static const struct {
+        const char *table, *ddl;
+    } cases[] = {{plain, "CREATE INDEX CONCURRENTLY ON t (v)"},
+                 {plain, "ALTER TABLE t ADD w int"},
+                 {plain, "BEGIN; LOCK t NOWAIT; COMMIT"},
+                 {parent, "ALTER TABLE t ADD w int"},
+                 {parent, "BEGIN; LOCK t; COMMIT"},
+                 {parent, "TRUNCATE t"}};
+    for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
         run = (struct run){.last_key = 4 * MANY_ROWS};
         stage_open(i + 1, (struct sim_cluster_options){.shards = 1, .large_transactions = true});
         struct session *admin = session_on(0), *writer = session_on(1);
-        run_sql(admin, "CREATE TABLE t (k int PRIMARY KEY, v int NOT NULL)", 0);
+        run_sql(admin, cases[i].table, 0);
         run_sql(admin, "INSERT INTO t SELECT generate_series(0, @), 0", run.last_key);
         await_last_piece();
         run_sql(admin, "DELETE FROM t WHERE k % 2 = 1", 0);
         uint64_t before = steps_so_far();
         writer->next = insert_on;
         assert_string_equal(try_sql(admin, "SET LOCAL lock_timeout = 1; ALTER TABLE t DROP v", 0), "55P03");
-        run_sql(admin, statements[i], 0);
+        const char *sqlstate = try_sql(admin, cases[i].ddl, 0);
+        assert_true(sqlstate[0] == 0 || (strstr(cases[i].ddl, "NOWAIT") != NULL && strcmp(sqlstate, "55P03") == 0));
         run.steps = steps_so_far() - before;
         run.is_over = true;
         await_sql(writer);
-        printf("%s: it waited for %" PRIu64 " steps, and a writer for %" PRIu64 "\n", statements[i], run.steps,
+        printf("%s: it waited for %" PRIu64 " steps, and a writer for %" PRIu64 "\n", cases[i].ddl, run.steps,
                run.longest_wait);
         assert_true(run.steps > 2 * (uint64_t)WAIT_STEPS_MAX);
         assert_in_range(run.longest_wait, 0, WAIT_STEPS_MAX);

@@ -11,6 +11,7 @@
 #include "sql/catalog/names/user_operators.h"
 #include "sql/ddl/extensions/extension.h"
 #include "sql/ddl/indexes/index_method.h"
+#include "sql/ddl/partitions/descendant_waits.h"
 #include "sql/ddl/partitions/partition_ddl.h"
 #include "sql/ddl/replication/publication_ddl.h"
 #include "sql/ddl/rights/owners.h"
@@ -579,6 +580,8 @@ bool truncate_tables(struct ddl *ddl, const PgQuery__TruncateStmt *node)
         if (!ddl_find_granted(ddl, node->relations[i]->range_var, OBJECT_TABLE, MAY_TRUNCATE, &table)) return false;
         if (!node->relations[i]->range_var->inh && relation_is_partitioned(table))
             return sql_fail(ddl->err, "42809", "cannot truncate only a partitioned table");
+        if (node->relations[i]->range_var->inh && !descendants_await_large_commits(ddl->txn, table, ddl->err))
+            return false;
         buf_put(&ddl->dropping, &table->oid, sizeof table->oid);
         struct oid_list family = table_family(&ddl->txn->names, ddl->arena, table);
         for (size_t k = 1; node->relations[i]->range_var->inh && k < family.count; k++)

@@ -103,11 +103,6 @@ bool check_current(struct sql_txn *txn, const struct relation *relation, unsigne
 bool lock_was_taken(struct sql_txn *txn, const struct relation *relation, bool waits, enum status st,
                     struct sql_error *err);
 
-/* ---- object_locks.c ---- */
-
-/* For a locker of the table's rows, before it takes the table's lock: see data_await_pieces. */
-bool await_large_commits(struct sql_txn *txn, const struct relation *table, struct sql_error *err);
-
 /* ---- recall.c ---- */
 
 /* Ends the relation's permits, and has the locks that only their shards know registered. *out_is_complete: none can be missing. */

@@ -65,10 +65,12 @@ bool catalog_lock_rows(struct sql_txn *txn, const struct relation *table, unsign
     return lock_was_taken(txn, table, (flags & DATA_NOWAIT) == 0, st, err);
 }
 
-bool await_large_commits(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
+bool relation_await_large_commits(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
 {
     struct ranges_of_rows rows;
-    if (table->kind != OBJECT_TABLE || placement_is_down(txn, table)) return true;
+    if (table->kind != OBJECT_TABLE || !relation_has_lock(txn, table) || table->version == DATA_OWN_VERSION ||
+        placement_is_down(txn, table))
+        return true;
     if (!ranges_of_rows_init(txn, table, &rows, err)) return false;
     enum status st = data_await_pieces(txn->data, rows.table, rows.ranges, rows.count, &txn->data_error);
     ranges_of_rows_deinit(&rows);

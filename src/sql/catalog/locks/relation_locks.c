@@ -249,8 +249,7 @@ static bool lock_strongly(struct sql_txn *txn, struct request_for_lock *request,
     struct held_lock *step = &request->step;
     bool is_of_rows = request->relation->kind == OBJECT_TABLE, is_complete = true;
     bool locks_rows = step->mode >= TABLE_EXCLUSIVE;
-    bool waits = (request->flags & RELATION_NOWAIT) == 0;
-    if (!has_recalled && locks_rows && waits && !await_large_commits(txn, request->relation, err)) return false;
+    if (!has_recalled && locks_rows && !relation_await_large_commits(txn, request->relation, err)) return false;
     if (!has_recalled && !(post_notice(txn, request, &step->notice_at, err) &&
                            recall_permits(txn, step->oid, locks_rows || !is_of_rows, &is_complete, err)))
         return false;
@@ -259,7 +258,7 @@ static bool lock_strongly(struct sql_txn *txn, struct request_for_lock *request,
     if (!is_of_rows) return true;
     step = held_find(txn, step->oid);
     if (!check_notice(txn, request, step, err)) return false;
-    unsigned flags = (waits ? 0 : DATA_NOWAIT) | (locks_rows ? DATA_LOCK_AT_ONCE : 0);
+    unsigned flags = (request->flags & RELATION_NOWAIT ? DATA_NOWAIT : 0) | (locks_rows ? DATA_LOCK_AT_ONCE : 0);
     if (is_relied_on(request) && (locks_rows || step->must_fence) &&
         !catalog_lock_rows(txn, request->relation, flags, err))
         return false;
@@ -369,7 +368,7 @@ static bool await_open_writers(struct sql_txn *txn, const struct relation *table
 bool relation_await_writers(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
 {
     return !may_have_writers(txn, table) ||
-           (await_open_writers(txn, table, err) && await_large_commits(txn, table, err));
+           (await_open_writers(txn, table, err) && relation_await_large_commits(txn, table, err));
 }
 
 /* Only writers that have begun during the wait can be in the lock's way. Its patience grows, so that they can't starve it. */

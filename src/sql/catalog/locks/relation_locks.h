@@ -34,6 +34,8 @@ bool relation_reads_lock(const struct sql_txn *txn);
  * then ends its transaction, and begins the next with this call, which waits with nothing held. */
 bool relation_lock_missed(struct sql_txn *txn, struct sql_error *err);
 
+/* Holds nobody up: see data_await_pieces. A lock that covers the table's rows begins with this by itself. */
+bool relation_await_large_commits(struct sql_txn *txn, const struct relation *table, struct sql_error *err);
 /* Waits for the present writers, also for readers if the running DDL stops those, and holds nobody up. */
 bool relation_await_writers(struct sql_txn *txn, const struct relation *table, struct sql_error *err);
 /* Calls `lock`, which takes the table's strong lock, at a moment at which that keeps new writers waiting only briefly. */

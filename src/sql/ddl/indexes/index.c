@@ -6,6 +6,7 @@
 #include "sql/catalog/indexes/vector_index.h"
 #include "sql/ddl/indexes/exclusion.h"
 #include "sql/ddl/indexes/index_method.h"
+#include "sql/ddl/partitions/descendant_waits.h"
 #include "sql/ddl/partitions/partition_ddl.h"
 #include "sql/ddl/prove.h"
 #include "sql/ddl/rights/owners.h"
@@ -311,6 +312,9 @@ bool create_index(struct ddl *ddl, const PgQuery__IndexStmt *node)
     if (node->concurrent && relation_is_partitioned(found))
         return sql_fail(ddl->err, "0A000", "cannot create index on partitioned table \"%s\" concurrently", found->name);
     if (node->if_not_exists && ddl_already_there(ddl, found->namespace_oid, node->idxname)) return true;
+    if (node->relation->inh && relation_is_partitioned(found) &&
+        !descendants_await_large_commits(ddl->txn, found, ddl->err))
+        return false;
     struct relation *table = ddl_edit(ddl, found->oid);
     struct index *index = table != NULL ? index_append(ddl, table) : NULL;
     if (index == NULL || !index_define(ddl, table, index, node)) return false;

@@ -8,6 +8,7 @@
 #include "sql/ddl/indexes/index_method.h"
 #include "sql/ddl/partitions/ageing_ddl.h"
 #include "sql/ddl/partitions/concurrent_detach.h"
+#include "sql/ddl/partitions/descendant_waits.h"
 #include "sql/ddl/partitions/partition_ddl.h"
 #include "sql/ddl/prove.h"
 #include "sql/ddl/replication/publication_ddl.h"
@@ -535,14 +536,16 @@ bool alter_table(struct ddl *ddl, const PgQuery__AlterTableStmt *node)
         ddl->txn->settings->locks_as_postgresql && relation_is_partitioned(table))
         return detach_then_wait(ddl, table->oid, first->def->partition_cmd);
     struct alteration it = {table->oid, node->relation->inh, node->n_cmds == 1, .count = node->n_cmds};
-    bool is_in_written_order, reaches_partitions = false;
+    bool is_in_written_order, changes_descendants = false, reaches_partitions = false;
     if (!plan_actions(ddl, node->cmds, &it) || !needs_written_order(ddl, table, &it, &is_in_written_order))
         return false;
-    for (size_t i = 0; i < it.count; i++)
-        reaches_partitions |= it.recurses && (it.actions[i].phase != PHASE_REST ||
-                                              it.actions[i].command->subtype == COMMAND(ValidateConstraint));
+    for (size_t i = 0; it.recurses && i < it.count; i++) {
+        changes_descendants |= it.actions[i].phase != PHASE_REST;
+        reaches_partitions |= changes_descendants || it.actions[i].command->subtype == COMMAND(ValidateConstraint);
+    }
     if (!(reaches_partitions ? partitions_check_nothing_pending : ddl_check_nothing_pending)(ddl, table, "ALTER TABLE"))
         return false;
+    if (changes_descendants && !descendants_await_large_commits(ddl->txn, table, ddl->err)) return false;
     /* Writers lock a parent before its partitions, but most actions begin with those. */
     for (size_t i = 0; relation_is_partitioned(table) && i < it.count; i++)
         if (it.actions[i].phase != PHASE_REST && !catalog_lock(ddl->txn, table, DATA_EXCLUSIVE, ddl->err)) return false;

@@ -1,6 +1,7 @@
 /* table_locks.c - see table_locks.h.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/session/locks/table_locks.h"
+#include "sql/ddl/partitions/descendant_waits.h"
 
 #include "data/txn/table_locks.h"
 #include "sql/catalog/locks/reader_waits.h"
@@ -109,7 +110,9 @@ static bool lock_one(struct lock_statement *lock, const struct relation *table, 
 static bool lock_family(struct lock_statement *lock, const struct relation *table, struct sql_error *err)
 {
     struct sql_txn *txn = lock->txn;
-    if (!lock_one(lock, table, err)) return false;
+    bool may_lock_rows = !lock->only_names && lock->mode >= TABLE_SHARE;
+    if ((may_lock_rows && !descendants_await_large_commits(txn, table, err)) || !lock_one(lock, table, err))
+        return false;
     for (size_t i = 0; i < partition_count(table); i++) {
         const struct relation *partition = partition_at(&txn->names, table, i);
         if (partition != NULL && !lock_family(lock, partition, err)) return false;
