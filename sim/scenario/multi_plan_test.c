@@ -323,6 +323,30 @@ static void test_grows_by_load(void **state)
     rig_deinit(&g);
 }
 
+/* Every live node has a request under way while the replica is replaced, and the nodes hear of that at different times. */
+static void test_requests_outlast_a_replacement(void **state)
+{
+    for (unsigned turn = 0; turn < 10; turn++) {
+        struct rig g;
+        rig_init(&g, 1 + turn / 2, turn % 2 == 0 ? "lww" : "paxos", (struct sim_cluster_options){0});
+        server_crash(&g.c->servers[g.a], SIM_POWER_LOSS);
+        run(&g, 2);
+        for (unsigned round = 0, left = 50; left != 0; round++, left -= server_of(&g, 0) != g.a) {
+            char command[40];
+            for (unsigned i = 0; i < NODES; i++) {
+                snprintf(command, sizeof command, round % 2 == 0 ? "SET k%u v" : "EXISTS k%u", i);
+                if (i != g.a) console_send(&g.at[i], command, 1);
+            }
+            for (unsigned i = 0; i < NODES; i++) {
+                if (i == g.a) continue;
+                assert_true(world_run_while_not(g.w, &g.at[i].answered, 30 * NS_PER_S));
+                assert_string_equal(g.at[i].replies[0], round % 2 == 0 ? "OK" : "1");
+            }
+        }
+        rig_deinit(&g);
+    }
+}
+
 static void test_planted(void **state)
 {
     static const struct {
@@ -356,6 +380,7 @@ int main(void)
                                        cmocka_unit_test(test_ids_expire),
                                        cmocka_unit_test(test_grows_by_size),
                                        cmocka_unit_test(test_grows_by_load),
+                                       cmocka_unit_test(test_requests_outlast_a_replacement),
                                        cmocka_unit_test(test_planted)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -351,7 +351,7 @@ static void start(struct seat *s, enum paxos_op_type type)
     struct paxos_register local;
     struct buf value = {0};
     const struct paxos_op op = {.type = type, .id = env_random_u64(s->all->env), .change = change, .ctx = s};
-    s->set.epoch = gate_epoch(s->all->gate); /* no op counts votes from both before and after a replacement */
+    s->set.epoch = gate_epoch(s->all->gate); /* no round counts votes from both before and after a replacement */
     if (renews(first_of(s))) s->client.rounds = PAXOS_CLASSIC; /* it takes a new ballot */
     bool near = type == PAXOS_WRITE &&
                 read_local(s, &value, &local); /* it also says which ballots are too low by now */
@@ -420,6 +420,7 @@ static void on_timer(struct env_timer *timer)
     } else if (s->again_ns != 0 && now >= s->again_ns) {
         s->again_ns = 0;
         if (follow_handover(s)) return;
+        s->set.epoch = gate_epoch(s->all->gate); /* as in start; the last round may have lacked votes for that reason */
         paxos_client_again(&s->client, &todo);
         act(s, &todo);
     } else {

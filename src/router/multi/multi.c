@@ -139,20 +139,28 @@ static int nearest(const struct flight *f, uint32_t places)
 
 static void on_done(struct request *r);
 
-static void ask(struct flight *f, unsigned place, uint16_t opcode, struct bytes body)
+/* The request waits until this node has a catalog of that epoch. */
+static void ask_from_epoch(struct flight *f, unsigned place, uint16_t opcode, struct bytes body, unsigned round,
+                           uint64_t epoch)
 {
     struct part *p = mem_zalloc(sizeof *p);
     struct request *r = &p->request;
     p->flight = f;
     p->place = place;
-    p->round = f->rereads;
+    p->round = round;
     *r = multi_set_request(&f->set, place, opcode == KV_GET ? REQUEST_READ : REQUEST_WRITE, opcode, on_done);
+    r->epoch = epoch;
     if (opcode == KV_MERGE_WRITE) r->consistency.after = f->after;
     if (f->only_removes || (opcode == KV_MERGE && crdt_is_deleted(buf_view(&f->value)))) multi_set_frees_space(r);
     buf_put_bytes(&r->body, body);
     f->running++;
     f->m->running++;
     gate_submit(f->m->gate, r);
+}
+
+static void ask(struct flight *f, unsigned place, uint16_t opcode, struct bytes body)
+{
+    ask_from_epoch(f, place, opcode, body, f->rereads, f->set.epoch);
 }
 
 static uint32_t all_of(const struct flight *f) { return (1u << f->members.count) - 1; }
@@ -353,7 +361,8 @@ static void refuse(struct flight *f, struct bytes error)
     answer(f, ST_INVALID, text, true);
 }
 
-static void on_written(struct flight *f, unsigned place, const struct request *r)
+/* `counts` is false if the replica that has made the write has to confirm it, as one of the others would. */
+static void on_written(struct flight *f, unsigned place, const struct request *r, bool counts)
 {
     struct reader result = reader_of(r->result);
     struct result v = {0};
@@ -370,8 +379,8 @@ static void on_written(struct flight *f, unsigned place, const struct request *r
         f->step = SPREADING;
         f->handed_over = false;
         f->home = place;
-        merge_at_all(f, all_of(f) & ~(1u << place));
-        count_place(f, place);
+        merge_at_all(f, all_of(f) & ~((uint32_t)counts << place));
+        if (counts) count_place(f, place);
     } else if (told && v.tag == 'i' && v.number < 0) {
         answer(f, ST_UNAVAILABLE, "the replicas were forgetting what was deleted", false);
     } else if (told || r->status == ST_OUTCOME_UNKNOWN) {
@@ -487,6 +496,35 @@ static void repair(struct flight *f)
     }
 }
 
+/* A replica of the set has been replaced under a client's request. The flight goes on under this node's present catalog, and no longer
+ * counts that place, whichever replica has answered or will answer there. The others' answers stay, as they would count if they were
+ * of replicas whose catalog is late. */
+static void follow_replacement(struct flight *f)
+{
+    struct gate *g = f->m->gate;
+    for (unsigned i = 0; i < f->members.count; i++) {
+        const struct gate_partition *p = multi_set_partition(g, &f->set, i);
+        if (p != NULL && p->began <= f->set.epoch) continue;
+        f->members.member[i].joins = true;
+        f->told &= ~(1u << i);
+        f->has &= ~(1u << i);
+    }
+    f->members.stranded = f->members.stranded || multi_set_has_stranded(g, &f->set);
+    f->set.epoch = gate_epoch(g);
+}
+
+/* Whether the answer is of a replacement that this node has yet to hear of. */
+static bool is_ahead_of_catalog(struct flight *f, struct request *r)
+{
+    uint64_t generation = r->consistency.generation;
+    if (r->status != ST_OK || f->answered || f->m->stopped || (f->kind != READS && f->kind != WRITES) ||
+        !multi_set_is_current(f->m->gate, &f->set))
+        return false;
+    if (generation > f->set.epoch && generation <= gate_epoch(f->m->gate)) follow_replacement(f);
+    r->epoch = f->set.epoch;
+    return generation > f->set.epoch && !gate_answer_counts(f->m->gate, r);
+}
+
 static void follow_handover(struct flight *f);
 
 static void on_done(struct request *r)
@@ -495,9 +533,11 @@ static void on_done(struct request *r)
     struct flight *f = p->flight;
     f->running--;
     f->m->running--;
-    if (r->status == ST_OK && !gate_answer_counts(f->m->gate, r))
+    bool is_ahead = is_ahead_of_catalog(f, r);
+    if (r->status == ST_OK && !is_ahead && !gate_answer_counts(f->m->gate, r))
         r->status = r->opcode == KV_MERGE_WRITE ? ST_OUTCOME_UNKNOWN : ST_UNAVAILABLE;
-    if (r->opcode == KV_MERGE_WRITE) on_written(f, p->place, r);
+    if (r->opcode == KV_MERGE_WRITE) on_written(f, p->place, r, !is_ahead);
+    else if (is_ahead) ask_from_epoch(f, p->place, r->opcode, buf_view(&r->body), p->round, r->consistency.generation);
     else if (r->opcode == KV_GET) on_value(f, p->place, p->round, r);
     else on_merged(f, p->place, p->round, r);
     buf_deinit(&r->body);
