@@ -143,16 +143,16 @@ struct command_op resp_conn_op(const struct resp_conn *c, struct buf *body, stru
 {
     const struct resp_door_config *cfg = &c->door->config;
     bool is_plain = c->by.kind != EVERYWHERE && !is_dealt(c->by) && c->session.replication != REPLICATION_PAXOS;
-    return (struct command_op){
-        .body = body,
-        .error = error,
-        .value_max = c->value_max != 0 ? MIN(c->value_max, cfg->limits.bulk_max) : cfg->limits.bulk_max,
-        .by = c->by,
-        .database = c->database,
-        .orders_hashes = is_plain,
-        .pops_from_buckets = is_plain && gate_has_feature(c->door->gate, FEATURE_BUCKET_POPS),
-        .multi_master = c->session.replication == REPLICATION_PAXOS,
-        .cluster = cfg->redirects};
+    return (struct command_op){.body = body,
+                               .error = error,
+                               .value_max = c->value_max != 0 ? MIN(c->value_max, cfg->limits.bulk_max)
+                                                              : cfg->limits.bulk_max,
+                               .by = c->by,
+                               .database = c->database,
+                               .orders_hashes = is_plain,
+                               .pops_from_buckets = is_plain && gate_has_feature(c->door->gate, FEATURE_BUCKET_POPS),
+                               .multi_master = c->session.replication == REPLICATION_PAXOS,
+                               .cluster = cfg->redirects};
 }
 
 /* True: all keys lie together, there. Where replicas agree on each write that takes the same part in {}, not only the same slot. */
