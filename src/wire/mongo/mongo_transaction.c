@@ -45,7 +45,7 @@ static bool read_number(struct mongo_command *command, int64_t *out_number)
 
 int64_t mongo_retry_number(struct mongo_command *command)
 {
-    int64_t number;
+    int64_t number = -1;
     bool has_one = !command->in_transaction && command_field(command, "txnNumber").type != BSON_MISSING;
     return has_one && read_number(command, &number) ? number : -1;
 }
