@@ -5,6 +5,7 @@ The figure is the nodes' CPU time for a statement. The turns are short, so that 
 """
 # SPDX-License-Identifier: Apache-2.0
 # bench-packages: python3-psycopg2
+import time
 from datetime import date, timedelta
 
 from databases import leading_ports
@@ -14,6 +15,7 @@ from servers import Cairn, cairn
 from watched import Session
 
 FILLED_DAYS, ROWS, TURN_STATEMENTS = 10, 10000, 50
+REST_SECONDS = 20  # for the work that follows the load
 STATEMENTS = {
     "A lookup": "SELECT v FROM events WHERE id = {old} AND day = '{day}'",
     "The sum of a day": "SELECT sum(v) FROM events WHERE day >= '{day}' AND day < '{next}' AND v > -{new}",
@@ -46,6 +48,7 @@ def main() -> None:
     with (Run(options) as run, cairn(3, settings, f"{options.partitions:,} partitions") as many,
           cairn(3, settings, f"{FILLED_DAYS} partitions") as few):
         sessions = {many.name: load(many, options.partitions), few.name: load(few, FILLED_DAYS)}
+        time.sleep(REST_SECONDS)
         for name, statement in STATEMENTS.items():
             work = Work(name, CPU_MICROSECONDS, pairs=(Pair(many.name, few.name, 1 / 1.3),))
             for turn in run.rounds:
