@@ -13,7 +13,10 @@
  * snapshot of that second, key for key.
  *
  * Seeds from 2001 on restore a project beside itself, and give some attempts up. Each copy that opens must have all files, the others
- * must vanish, and every chunk must have exactly its owners. `backup_storms_test FIRST LAST [BUG]` runs the given seeds. */
+ * must vanish, and every chunk must have exactly its owners.
+ *
+ * Seeds from 3001 on back a multi-master table up, under writes and between them. A backup during which no replica has changed must
+ * equal the replicas. `backup_storms_test FIRST LAST [BUG]` runs the given seeds. */
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdlib.h>
@@ -39,6 +42,7 @@
 enum { ACCOUNTS = 12, TELLERS = 4, FILES = 4, BACKUPS = 8, ATTEMPTS_MAX = 30, OBJECTS_MAX = 16384, SEEDS = 6 };
 enum { FIRST_ARCHIVE_SEED = 1001, CHECKED_SECONDS = 16, TABLES_MAX = 8 };
 enum { FIRST_PROJECT_SEED = 2001, COPIES = 4, HEADER_BYTES = 200 };
+enum { FIRST_MULTI_SEED = 3001, MULTI_SEEDS = 2, MULTI_KEYS = 300, MULTI_CHECKS = 8 };
 enum {
     QUICK_BACKUPS = 24
 }; /* before the others: they read at once, while transactions of their moment are still prepared */
@@ -204,6 +208,7 @@ static void on_reply(struct env_stream *s, void *ctx, struct bytes data)
     struct conversation *c = ctx;
     size_t length = strlen(c->reply);
     snprintf(c->reply + length, sizeof c->reply - length, "%.*s", (int)data.n, (const char *)data.p);
+    if (strncmp(c->reply, "+OK\r\n", 5) == 0) memmove(c->reply, c->reply + 5, strlen(c->reply + 5) + 1);
     c->ended = strchr(c->reply, '\n') != NULL;
     fiber_wake(c->fiber);
 }
@@ -219,7 +224,7 @@ static void on_connected(struct env_stream *s, void *ctx, enum status st)
     if (st != ST_OK) on_closed(s, ctx, st, "");
 }
 
-/* Sends a Redis command, which it frees. False unless the reply is an integer. */
+/* Sends a Redis command, which it frees. False unless the reply, after any OK, is an integer. */
 static bool ask(struct buf *command, int64_t *out)
 {
     static const struct env_stream_events events = {.data = on_reply, .closed = on_closed};
@@ -534,7 +539,7 @@ static void add_records(struct snapshot *snapshot, const struct inventory_table 
     struct bytes value;
     ASSERT(table->id < TABLES_MAX);
     for (struct reader in = reader_of(records); key_record_get(&in, &record);) {
-        uint64_t of_key = hash64(record.key, 0), *digest = &snapshot->digests[table->id];
+        uint64_t of_key = hash64(record.key, record.slot), *digest = &snapshot->digests[table->id];
         if (strcmp(table->definition.name, FILES_TABLE) == 0 && describes_chunks(record.key)) continue;
         if (record.head.n != 0) *digest += hash64(record.head, of_key);
         for (struct reader elements = reader_of(record.elements); txn_element_get(&elements, &element);)
@@ -669,6 +674,72 @@ static void make_archive(void)
     }
     for (size_t i = 0; i < count; i++) check_replay(&snapshots[i]);
     if (now.finding[0] == 0) prune_and_verify(&snapshots[count - 1]);
+}
+
+/* ---- the first cluster, with a multi-master table ---- */
+
+static bool write_multi_key(const char *verb, uint64_t number)
+{
+    struct buf command = {0};
+    int64_t reply;
+    buf_printf(&command, "TABLE USE everywhere\r\n%s key%" PRIu64, verb, number);
+    return ask(&command, &reply);
+}
+
+static void write_multi_forever(void *unused)
+{
+    for (;; fiber_sleep(rng_below(&now.rng, 200 * NS_PER_MS)))
+        if (!now.is_quiet)
+            now.acknowledged += write_multi_key(rng_chance(&now.rng, 4) ? "DEL" : "INCR",
+                                                rng_below(&now.rng, MULTI_KEYS));
+}
+
+static void check_multi_backup(struct backup_run *run, const char *name, const struct snapshot *expected)
+{
+    struct backup_manifest manifest;
+    struct snapshot found = {0};
+    struct buf records = {0};
+    if (backup_open(run, name, &manifest) != ST_OK) FIND("%s", run->err.text);
+    for (size_t i = 0; i < manifest.range_count; i++, buf_clear(&records)) {
+        read_range(run, &manifest, i, &records);
+        add_records(&found, &manifest.inventory.tables[manifest.ranges[i].table], buf_view(&records));
+    }
+    if (memcmp(found.digests, expected->digests, sizeof found.digests) != 0)
+        FIND("backup %s differs from the replicas", name);
+    buf_deinit(&records);
+    backup_manifest_deinit(&manifest);
+}
+
+static void make_multi_backups(void)
+{
+    struct buf answer = {0};
+    char name[BACKUP_NAME_BYTES];
+    snprintf(now.header, sizeof now.header, "Content-Type: application/json\r\n");
+    const char *table = "{\"name\":\"everywhere\",\"replication\":\"multi\",\"partitions\":1}";
+    for (int status = 0; status / 100 != 2 && status != 409; fiber_sleep(NS_PER_S))
+        status = request("POST", "/api/tables", bytes_str(table), &answer);
+    buf_deinit(&answer);
+    while (now.acknowledged < MULTI_KEYS) now.acknowledged += write_multi_key("INCR", (uint64_t)now.acknowledged);
+    fiber_start(now.options.fibers, write_multi_forever, NULL);
+    for (unsigned checks = 0; checks < MULTI_CHECKS && now.finding[0] == 0;) {
+        struct backup_run run = {now.options};
+        struct snapshot before = {0}, after = {0};
+        run.options.address = any_address();
+        make_quick(&run.options);
+        run.options.limits.block_bytes = 1024;
+        run.options.limits.layers = 3;
+        run.options.via = checks % 3 == 2 ? VIA_CLIENT : VIA_NODES;
+        now.is_quiet = rng_chance(&now.rng, 2);
+        fiber_sleep(NS_PER_S);
+        bool is_good = read_snapshot(&before) && backup_create(&run, (struct create_options){.keep = 1}, name) == ST_OK;
+        if (!is_good && ++now.failed_attempts == 2 * ATTEMPTS_MAX) FIND("no backup: %s", run.err.text);
+        if (is_good && read_snapshot(&after) && memcmp(before.digests, after.digests, sizeof after.digests) == 0) {
+            check_multi_backup(&run, name, &after);
+            checks++;
+        }
+        backup_run_deinit(&run);
+    }
+    if (now.layers == 0) FIND("no backup has a layer");
 }
 
 /* ---- the second ---- */
@@ -915,11 +986,12 @@ static bool run_seed(uint64_t seed)
     now = (struct scenario){.seed = seed, .header = "x-amz-user-agent: sim\r\n"};
     rng_init(&now.rng, seed);
     begin_world(seed, 3 + seed % 2);
-    bool is_of_projects = seed >= FIRST_PROJECT_SEED;
+    bool is_of_projects = seed >= FIRST_PROJECT_SEED && seed < FIRST_MULTI_SEED;
     if (is_of_projects) run_projects();
+    else if (seed >= FIRST_MULTI_SEED) run_client("backup", make_multi_backups);
     else run_client("backup", seed >= FIRST_ARCHIVE_SEED ? make_archive : make_backups);
     world_free(now.world);
-    if (now.finding[0] == 0 && !is_of_projects) {
+    if (now.finding[0] == 0 && seed < FIRST_PROJECT_SEED) {
         begin_world(seed + 1000, seed % 2 != 0 ? 3 : 5);
         run_client("restore", restore);
         sim_cluster_heal(now.cluster);
@@ -960,6 +1032,11 @@ static void a_project_is_restored_whole_or_not_at_all(void **state)
     for (uint64_t i = 0; i < CLEAN_SEEDS; i++) assert_true(run_seed(FIRST_PROJECT_SEED + i));
 }
 
+static void layers_of_multi_master_tables_equal_their_replicas(void **state)
+{
+    for (uint64_t i = 0; i < CLEAN_SEEDS && i < MULTI_SEEDS; i++) assert_true(run_seed(FIRST_MULTI_SEED + i));
+}
+
 static void planted_bugs_are_caught(void **state)
 {
 #ifdef CAIRN_MUTATIONS
@@ -978,6 +1055,7 @@ static void planted_bugs_are_caught(void **state)
         print_message("%s: caught with seed %" PRIu64 "\n", bugs[i], seed);
     }
     assert_true(caught("project_blob_keeps_ticket", run_seed, FIRST_PROJECT_SEED));
+    assert_true(caught("backup_skips_a_period", run_seed, FIRST_MULTI_SEED));
 #else
     skip();
 #endif
@@ -985,9 +1063,11 @@ static void planted_bugs_are_caught(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(backups_show_one_moment), cmocka_unit_test(the_archive_gives_each_second),
-        cmocka_unit_test(a_project_is_restored_whole_or_not_at_all), cmocka_unit_test(planted_bugs_are_caught)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(backups_show_one_moment),
+                                       cmocka_unit_test(the_archive_gives_each_second),
+                                       cmocka_unit_test(a_project_is_restored_whole_or_not_at_all),
+                                       cmocka_unit_test(layers_of_multi_master_tables_equal_their_replicas),
+                                       cmocka_unit_test(planted_bugs_are_caught)};
     if (argc == 1) return cmocka_run_group_tests(tests, NULL, NULL);
     bool good = true;
     if (argc == 4) mutation_set(argv[--argc]);

@@ -129,6 +129,26 @@ def primary_replication_has_layers_too():
     assert [copy.get(number) for number in range(2000)] == [client.get(number) for number in range(2000)]
 
 
+def multi_master_tables_have_layers_too():
+    for table, options in (("merged", ("PARTITIONS", 2)), ("agreed", ("PARTITIONS", 1, "CONFLICTS", "paxos"))):
+        keys_client(node).execute_command("TABLE", "CREATE", table, "REPLICAS", 1, "REPLICATION", "multi", *options)
+        client = keys_client(node, table)
+        with client.pipeline(transaction=False) as pipeline:
+            for number in range(2000):
+                pipeline.set(number, random.randbytes(ROW_BYTES))
+            pipeline.execute()
+        create()
+        check_cost(f"the unchanged table {table}", 0)
+        for number in random.sample(range(2100), CHANGES):
+            client.set(number, random.randbytes(ROW_BYTES))
+        client.delete(7)
+        read, added = create()  # a replica's keys are read with their next neighbours
+        assert added < 1.5 * CHANGES * ROW_BYTES + OVERHEAD and read < 8 * CHANGES * ROW_BYTES, (table, read, added)
+        copy = keys_client(node, restore("--table", table))
+        assert [copy.get(number) for number in range(2100)] == [client.get(number) for number in range(2100)]
+        create()
+
+
 def partitions(table):
     status = node.status()
     table_id, = (each["id"] for each in status["tables"] if each["name"] == table)
@@ -215,3 +235,4 @@ with Cluster(sys.argv[1], 0, aged=False) as cluster:
     the_archive_goes_on_from_layers()
     loads_and_range_deletions_are_listed_as_spans()
     primary_replication_has_layers_too()
+    multi_master_tables_have_layers_too()

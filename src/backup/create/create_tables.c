@@ -110,9 +110,6 @@ struct range_state {
     struct row_set changes;
 };
 
-/* Replicas of a multi-master table have no common state. */
-static bool has_stamps(const struct table_definition *table) { return table->by.kind != EVERYWHERE; }
-
 static enum status ask_partition(struct table_copy *c, const struct table_range *part, const struct range_copy *earlier,
                                  struct buf *out_answer, struct error *err)
 {
@@ -161,9 +158,9 @@ static enum status ask_state(struct table_copy *c, struct copied_range *range, s
 {
     struct buf answer = {0};
     enum status st = ST_OK;
-    bool can_ask = has_stamps(&range->copy.range.table->definition);
+    bool is_multi = range->copy.range.table->definition.by.kind == EVERYWHERE, can_ask = c->lists_changes || !is_multi;
     *out = (struct range_state){STAMP_UNKNOWN, .knows_changes = can_ask};
-    range->is_counted = can_ask && c->lists_changes;
+    range->is_counted = c->lists_changes && !is_multi; /* whose replicas count other keys than they export */
     range->counted_keys = 0;
     for (struct table_range part = {0}; st == ST_OK && can_ask && next_part(c, &range->copy.range, &part);) {
         st = ask_partition(c, &part, &range->copy, &answer, err);

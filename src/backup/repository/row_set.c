@@ -14,10 +14,10 @@ void row_set_deinit(struct row_set *set)
     buf_deinit(&set->spans);
 }
 
-struct bytes row_of_key(struct partitioner by, struct bytes key, struct buf *scratch)
+struct bytes row_of_record(struct partitioner by, const struct key_record *record, struct buf *scratch)
 {
     buf_clear(scratch);
-    row_head(scratch, 0, by, key);
+    row_head(scratch, 0, place_in(by, record->slot), record->key);
     return bytes_of(scratch->p + ROW_TABLE_BYTES, scratch->n - ROW_TABLE_BYTES);
 }
 
@@ -147,7 +147,7 @@ static void remove_records(void *ctx)
     struct key_record record;
     size_t kept = 0;
     for (const uint8_t *start = in.p; key_record_get(&in, &record); start = in.p) {
-        if (has_row(r->set, row_of_key(r->by, record.key, &row))) {
+        if (has_row(r->set, row_of_record(r->by, &record, &row))) {
             r->keys += record.head.n != 0;
             continue;
         }
@@ -164,7 +164,8 @@ enum status row_set_remove_from(struct backup_run *run, const struct row_set *se
 {
     struct removal removal = {set, by, records};
     if (set->spans.n == 0) return ST_OK;
-    if (is_dealt(by)) return error_set(err, ST_CORRUPT, "the backup is damaged: a table of this kind has no layers");
+    if (keys_have_parts(by))
+        return error_set(err, ST_CORRUPT, "the backup is damaged: a table of this kind has no layers");
     if (!fiber_offload(run->options.worker, remove_records, &removal)) return error_set(err, ST_STOPPED, "stopped");
     if (out_keys != NULL) *out_keys += removal.keys;
     return removal.is_good ? ST_OK : error_set(err, ST_CORRUPT, "the backup has a record that can't be decoded");

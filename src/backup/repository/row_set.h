@@ -34,7 +34,7 @@ enum status row_set_read_replacing(struct backup_run *run, const struct backup_m
 enum status row_set_remove_from(struct backup_run *run, const struct row_set *set, struct partitioner by,
                                 struct buf *records, uint64_t *out_keys, struct error *err);
 
-/* The head row of a key, without its table. It lies in `scratch`. */
-struct bytes row_of_key(struct partitioner by, struct bytes key, struct buf *scratch);
+/* The head row of a record's key, without its table. It lies in `scratch`. */
+struct bytes row_of_record(struct partitioner by, const struct key_record *record, struct buf *scratch);
 
 #endif

@@ -7,7 +7,7 @@
 #include "base/mutation.h"
 #include "model/txn/txn_changed.h"
 
-enum { BLOCK_BYTES_FACTOR_MAX = 4, KEYS_PER_REQUEST = 1024 };
+enum { BLOCK_BYTES_FACTOR_MAX = 4, KEYS_PER_REQUEST = 1024, REPLICA_PAGE_BYTES_MIN = 2048 };
 
 static void copy_cursor_put(const struct copy_cursor *cursor, struct buf *out)
 {
@@ -236,7 +236,8 @@ struct row_copier {
     struct copier copier; /* its reader's position says where the first span goes on */
     struct point lo;      /* of the range */
     struct partitioner by;
-    uint64_t done; /* spans that were taken from the task's request */
+    uint64_t done;        /* spans that were taken from the task's request */
+    uint64_t found_bytes; /* in the last page of a multi-master table */
     struct buf row, key;
 };
 
@@ -296,7 +297,7 @@ static enum status copy_page_of_span(struct row_copier *c, const struct row_span
     if (st != ST_OK) return st;
     struct reader in = reader_of(records);
     for (const uint8_t *start = in.p; st == ST_OK && key_record_get(&in, &record); start = in.p) {
-        struct bytes row = row_of_key(c->by, record.key, &c->row);
+        struct bytes row = row_of_record(c->by, &record, &c->row);
         if (bytes_compare(row, span->hi) >= 0) buf_clear(&reader->position);
         if (bytes_compare(row, span->hi) >= 0 || bytes_compare(row, span->lo) < 0) continue;
         t->counts.bytes += (size_t)(in.p - start);
@@ -306,15 +307,50 @@ static enum status copy_page_of_span(struct row_copier *c, const struct row_span
     return st == ST_OK && in.failed ? dispatch_cut_short(t->err) : st;
 }
 
+static bool peek_span(const struct row_copier *c, struct row_span *out)
+{
+    struct reader ahead = c->copier.task->in;
+    return row_span_get(&ahead, out);
+}
+
+/* A replica of a multi-master table is only read by exports, in which each key is one record. So a page begins at the next row.
+ * Its size follows what the last one has found, so that close changes share a request. */
+static enum status copy_page_of_replica(struct row_copier *c, struct row_span span)
+{
+    struct task *t = c->copier.task;
+    struct table_reader *reader = &c->copier.reader;
+    struct bytes records;
+    struct key_record record;
+    uint64_t done_before = c->done, bytes_before = t->counts.bytes;
+    export_position_put(&(struct export_position){c->lo, span.lo}, &reader->position);
+    reader->page_bytes = MIN(REPLICA_PAGE_BYTES_MIN + 3 * c->found_bytes / 2,
+                             BLOCK_BYTES_FACTOR_MAX * (uint64_t)t->run->options.limits.block_bytes);
+    enum status st = table_reader_next(t->run, reader, &records, t->err);
+    if (st != ST_OK) return st;
+    struct reader in = reader_of(records);
+    for (const uint8_t *start = in.p; st == ST_OK && key_record_get(&in, &record); start = in.p) {
+        struct bytes row = row_of_record(c->by, &record, &c->row);
+        while (peek_span(c, &span) && bytes_compare(span.lo, row) < 0) finish_span(c); /* these are gone */
+        if (!peek_span(c, &span) || !bytes_equal(span.lo, row)) continue;
+        t->counts.bytes += (size_t)(in.p - start);
+        st = add_records(&c->copier, bytes_of(start, (size_t)(in.p - start)));
+        finish_span(c);
+    }
+    while (reader->position.n == 0 && peek_span(c, &span)) finish_span(c);
+    buf_clear(&reader->position);
+    c->found_bytes = t->counts.bytes - bytes_before;
+    return st == ST_OK && (in.failed || c->done == done_before) ? dispatch_cut_short(t->err) : st;
+}
+
 static enum status copy_spans(struct row_copier *c, bool ends_layer)
 {
     struct task *t = c->copier.task;
     enum status st;
     do {
-        struct reader ahead = t->in;
         struct row_span span;
-        if (!row_span_get(&ahead, &span) || (span.hi.n != 0 && !place_ordered(c->by))) return task_malformed(t);
-        st = span.hi.n != 0 ? copy_page_of_span(c, &span) : copy_page_of_keys(c);
+        if (!peek_span(c, &span) || (span.hi.n != 0 && !place_ordered(c->by))) return task_malformed(t);
+        if (c->by.kind == EVERYWHERE) st = copy_page_of_replica(c, span);
+        else st = span.hi.n != 0 ? copy_page_of_span(c, &span) : copy_page_of_keys(c);
         if (st == ST_OK && is_worth_storing(&c->copier)) st = store_whole_blocks(&c->copier, t->err);
     } while (st == ST_OK && reader_left(&t->in) != 0 && !task_is_spent(t));
     if (ends_layer && reader_left(&t->in) == 0) end_block(&c->copier, false);

@@ -11,6 +11,9 @@
  * in no list. But each of these events begins a term, and within one term the logs of all replicas are prefixes of one another. So
  * that period must have reached M, or the stamp that the backup saw, in the term in which it began.
  *
+ * A replica of a multi-master table has no moments, and no hold reaches it. A backup asks it first, and then reads its newest rows. So
+ * the question begins a period, at the replica's stamp, and the next backup needs the period that began at exactly that stamp.
+ *
  *   state: stamp | is held | when the list began | the next page's number | count, periods | the open page's spans, to the end
  *   period: began | term | reached | its first page | bytes
  *   copy, in a snapshot: lp state | lp page, for each closed one. Without a state there is no list
@@ -118,14 +121,14 @@ static void end_list(struct replica *r)
     while (list_of(r) != NULL) drop_oldest_period(r);
 }
 
-static void begin_period(struct replica *r, const struct applied_writes *writes)
+static void begin_period(struct replica *r, hlc_t ts, uint64_t term)
 {
     struct changed_rows *list = list_of(r);
-    if (list == NULL) list = begin_list(r, &(struct changed_rows){.began = writes->last_ts});
+    if (list == NULL) list = begin_list(r, &(struct changed_rows){r->write_stamp, ts});
     if (list->count == PERIODS_MAX) drop_oldest_period(r);
     close_page(r);
     list->is_dirty = true;
-    list->periods[list->count++] = (struct period){writes->last_ts, writes->term, writes->last_ts, list->next_page};
+    list->periods[list->count++] = (struct period){ts, term, ts, list->next_page};
 }
 
 /* ---- listing ---- */
@@ -219,7 +222,7 @@ void changed_rows_note(struct replica *r, const struct applied_writes *writes, h
     bool is_same_term = list != NULL && current(list)->term == writes->term;
     if (is_same_term) current(list)->reached = writes->last_ts;
     if (writes->is_held && (list != NULL ? !list->is_held || !is_same_term : may_begin_list(r)))
-        begin_period(r, writes);
+        begin_period(r, writes->last_ts, writes->term);
     if ((list = list_of(r)) == NULL) return;
     list->is_dirty = list->is_dirty || list->stamp != stamp || list->is_held != writes->is_held;
     list->stamp = stamp;
@@ -394,10 +397,22 @@ static const struct period *find_start(const struct changed_rows *list, hlc_t si
     return start != NULL && start->reached >= MIN(since, earlier_stamp) ? start : NULL;
 }
 
-void changed_rows_answer(const struct replica *r, hlc_t since, hlc_t earlier_stamp, struct buf *out)
+static void begin_period_at_stamp(struct replica *r)
 {
+    if (valid_list_of(r) == NULL) end_list(r);
+    if (list_of(r) != NULL && current(list_of(r))->began == r->write_stamp) return;
+    begin_period(r, r->write_stamp, r->applied_term);
+    changed_rows_save(r);
+}
+
+void changed_rows_answer(struct replica *r, hlc_t since, hlc_t earlier_stamp, struct buf *out)
+{
+    bool is_multi = r->by.kind == EVERYWHERE;
+    if (is_multi) since = earlier_stamp;
     const struct changed_rows *list = valid_list_of(r);
     const struct period *start = list != NULL ? find_start(list, since, earlier_stamp) : NULL;
+    if (is_multi && start != NULL && start->began != earlier_stamp) start = NULL;
+    if (is_multi && start != NULL && MUTATION("backup_skips_a_period")) since = earlier_stamp = r->write_stamp;
     buf_put_varint(out, r->write_stamp);
     buf_put_varint(out, (uint64_t)MAX(r->counters.keys, 0));
     if (r->write_stamp == earlier_stamp && earlier_stamp <= since) {
@@ -407,4 +422,5 @@ void changed_rows_answer(const struct replica *r, hlc_t since, hlc_t earlier_sta
         change_pages_put(&pages, out);
         buf_put_bytes(out, buf_view(&list->open_page));
     }
+    if (is_multi) begin_period_at_stamp(r);
 }

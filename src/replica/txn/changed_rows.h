@@ -4,7 +4,8 @@
  * Purpose:    a backup reads only the listed rows (model/txn/txn_stamp.h). The list begins with the first backup, and is kept by
  *             followers too, so it outlasts elections and restarts. A snapshot brings it to a new replica.
  *             It is not replicated state: a replica without one only costs a backup a read of its partition.
- * Periods:    each backup's hold begins a *period*, and so does each term under that hold.
+ * Periods:    each backup's hold begins a *period*, and so does each term under that hold. In a multi-master
+ *             table, each backup's question does.
  *             A row is listed once in a period, however often it is written. A range deletion
  *             or an ingested file is listed as one span.
  * Bound:      CHANGED_SPANS_BYTES_MAX on disk, and less for a small partition. The oldest periods give way, and at last the list
@@ -55,6 +56,6 @@ void changed_rows_load(struct replica *r, struct bytes saved);
 void changed_rows_free(struct replica *r);
 
 /* Appends the leader's part of the answer to STAMP_ASKS_CHANGES. */
-void changed_rows_answer(const struct replica *r, hlc_t since, hlc_t earlier_stamp, struct buf *out);
+void changed_rows_answer(struct replica *r, hlc_t since, hlc_t earlier_stamp, struct buf *out);
 
 #endif

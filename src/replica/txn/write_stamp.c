@@ -25,7 +25,7 @@ void write_stamp_note(struct replica *r, const struct applied_writes *writes)
     r->write_stamp = stamp;
 }
 
-static void answer_question(const struct replica *r, struct bytes question, struct buf *out)
+static void answer_question(struct replica *r, struct bytes question, struct buf *out)
 {
     struct reader in = reader_of(question);
     bool asks_changes = reader_u8(&in) == STAMP_ASKS_CHANGES;
