@@ -134,7 +134,8 @@ static bool extrapolate(struct meter *m, uint32_t table, const struct point *end
 
 static enum status measure_table(struct meter *m, const struct catalog_table *table)
 {
-    struct data_export request = {table->id, table->rows, .bytes_max = PAGE_BYTES, .background = true};
+    bool is_awaited = accounts_of(m)->objects != NULL; /* under load, background reads would take minutes */
+    struct data_export request = {table->id, table->rows, .bytes_max = PAGE_BYTES, .background = !is_awaited};
     struct export_position next = {0};
     struct buf position = {0}, page = {0};
     uint64_t bytes = 0, enough_bytes = place_ordered(table->is.by) ? SAMPLED_BYTES : UINT64_MAX;
