@@ -26,7 +26,7 @@ struct data_options {
     size_t txn_memory_bytes;      /* of a write set, beyond which it is spilled; 0: the default */
     unsigned piece_items;         /* of one PREPARE or COMMIT; 0: the default. The simulator makes both small */
     bool few_intents;             /* for the simulator: records widen their intents from TXN_INTENTS_FEW on */
-    uint64_t split_keys, split_bytes; /* at which partitions split, for bulk loads to do so in advance; 0: never */
+    uint64_t split_keys, split_bytes;                   /* after which a bulk load begins a new partition; 0: never */
     uint64_t database_split_keys, database_split_bytes; /* … those of SQL databases */
     bool databases_merge_soon;                          /* so a load has to keep up its boundaries */
     uint64_t history_ms; /* that new internal tables keep, for readers that have not pinned their snapshot yet */

@@ -118,12 +118,14 @@ static void configure_front_ends(struct shard *s)
     live_settings_configure_router(s);
 }
 
+/* A load leaves partitions with room to grow, but too large for the planner to merge them again. That merges below half of each bound,
+ * and below three quarters of a database's live bytes (cluster/plan/plan_merge.c). */
 void live_settings_for_data(const struct node_options *o, struct data_options *out)
 {
-    out->split_keys = o->split_keys;
-    out->split_bytes = o->limits.split_bytes;
-    out->database_split_keys = o->databases.split.keys;
-    out->database_split_bytes = MAX(o->databases.split.bytes, o->databases.split.live_bytes);
+    out->split_keys = (o->split_keys + 1) / 2;
+    out->split_bytes = (o->limits.split_bytes + 1) / 2;
+    out->database_split_keys = (o->databases.split.keys + 1) / 2;
+    out->database_split_bytes = MAX((o->databases.split.bytes + 1) / 2, o->databases.split.live_bytes / 8 * 7);
     out->databases_merge_soon = o->databases.merge_soon;
     out->history_ms = o->snapshot_history_ns / NS_PER_MS;
     out->default_retention_ms = o->default_retention_ns / NS_PER_MS;

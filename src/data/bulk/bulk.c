@@ -51,7 +51,7 @@ struct data_bulk {
     bool has_last;
     struct point run_end;               /* of the run's partition, by this node's map */
     uint64_t split_rows, split_bytes;   /* in runs since the last split that was asked for */
-    struct load_bounds bounds;          /* of the table's partitions */
+    struct load_bounds bounds;          /* of the partitions that it makes */
     struct load_boundaries *boundaries; /* NULL: it has asked for none, or has ended */
 
     unsigned in_flight;
@@ -270,11 +270,10 @@ static enum status close_run(struct data_bulk *b, struct error *err)
     return ST_OK;
 }
 
-/* Partitions are left with room to grow, but too large to be merged in pairs. */
 static bool is_split_due(const struct data_bulk *b)
 {
-    return b->start.n != 0 && ((b->bounds.keys != 0 && b->split_rows >= b->bounds.keys / 2) ||
-                               (b->bounds.bytes != 0 && b->split_bytes >= b->bounds.bytes / 2));
+    return b->start.n != 0 && ((b->bounds.keys != 0 && b->split_rows >= b->bounds.keys) ||
+                               (b->bounds.bytes != 0 && b->split_bytes >= b->bounds.bytes));
 }
 
 static void open_run(struct data_bulk *b, struct bytes key)
