@@ -3,6 +3,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import subprocess
 import sys
+import time
 from datetime import datetime
 from typing import Any
 
@@ -149,6 +150,25 @@ def test_entries_that_are_trimmed_unread(client: Client) -> None:
     wait_until(lambda: "has begun anew" in client.job(job)["error"], "the job shows that it can't see the new entry")
     client.sql("REFRESH MATERIALIZED VIEW kept")
     client.expect(progress, [(8, 0)])
+
+
+def test_a_trim_during_an_epoch_stops_the_view_before_the_gap(client: Client) -> None:
+    """The first entry wakes a view, and the trim comes at different moments of its epoch."""
+    names = [f"raced{number}" for number in range(24)]
+    for name in names:
+        client.sql(f"CREATE MATERIALIZED VIEW {name} WITH ({FAST}, when_stopped = 'warn') AS "
+                   f"SELECT max(n) FROM read_stream('{name}') AS s (n int)")
+    for number, name in enumerate(names):
+        client.add(name, [{"n": 0}])
+        client.expect(f"TABLE {name}", [(0,)])
+        time.sleep(0.06)
+        client.add(name, [{"n": 1}])
+        time.sleep(number / 8000)
+        client.add_and_trim(name, [{"n": 2}, {"n": 3}], keep=1)
+    for name in names:
+        wait_until(lambda: "has lost records" in client.job(client.job_of(name))["error"], f"{name} stops")
+        assert client.sql(f"TABLE {name}") in ([(0,)], [(1,)]), name
+        client.sql(f"DROP MATERIALIZED VIEW {name}")
 
 
 def test_a_row_with_a_match_is_never_given_alone(client: Client) -> None:

@@ -213,7 +213,8 @@ static bool read_stream(struct source_batch *batch)
     bool ok = stream_resume(&reader, &topology->state, topology->spaces[batch->stage], &missed) &&
               topology_note_missed(batch, missed) && (!reader.was_deleted || note_deletion(batch));
     do {
-        ok = ok && stream_read_page(&reader, BATCH_RECORDS, topology->err);
+        ok = ok && stream_read_page(&reader, BATCH_RECORDS, topology->err) &&
+             topology_note_missed(batch, reader.missed_before_page);
         while (ok && stream_next_entry(&reader, &entry)) ok = add_entry(batch, &entry);
         ok = ok && topology_send_batch(batch);
     } while (ok && !reader.at_end && sql_txn_clock_ns(sql_session_txn(topology->session)) < deadline_ns);

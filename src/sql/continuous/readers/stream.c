@@ -94,13 +94,44 @@ static bool build_page_request(const struct stream_reader *reader, size_t count_
     return true;
 }
 
-static bool ask_for_next_page(struct stream_reader *reader, size_t count_max, struct sql_error *err)
+/* A copy of the reader that has taken all of the page. */
+static struct stream_reader after_page(const struct stream_reader *reader)
 {
     struct stream_reader later = *reader;
-    struct buf body = {0};
-    uint32_t table = 0;
     for (struct stream_entry entry; stream_next_entry(&later, &entry);) {
     }
+    return later;
+}
+
+/* The stream may have been trimmed past the position since stream_resume, and a page does not show that. So the stream is asked again,
+ * unless the page is exactly what it had then. What has been trimmed by now counts as missed, and is left out of the page. */
+static bool find_missed_before_page(struct stream_reader *reader, struct sql_error *err)
+{
+    struct stream_reader asking = {reader->runtime, reader->name};
+    struct stream_summary stream;
+    if (reader->passed + reader->entries_left == reader->added_at_resume &&
+        stream_compare_ids(after_page(reader).position, reader->last_at_resume) == 0)
+        return true;
+    bool ok = stream_summarize(&asking, &stream, err);
+    stream_reader_deinit(&asking);
+    uint64_t removed = stream.added - stream.length;
+    if (!ok || removed <= reader->passed ||
+        (stream.length != 0 && stream_compare_ids(stream.first, reader->position) <= 0))
+        return ok;
+    reader->missed_before_page = removed - reader->passed;
+    struct stream_reader next = *reader;
+    for (struct stream_entry entry; stream_next_entry(&next, &entry) &&
+                                    (stream.length == 0 || stream_compare_ids(next.position, stream.first) < 0);)
+        *reader = next;
+    reader->passed = removed;
+    return true;
+}
+
+static bool ask_for_next_page(struct stream_reader *reader, size_t count_max, struct sql_error *err)
+{
+    struct stream_reader later = after_page(reader);
+    struct buf body = {0};
+    uint32_t table = 0;
     if (!find_table(reader->runtime, reader->name, &table, err)) return false;
     if (build_page_request(&later, count_max, &body))
         reader->ahead = read_ahead_start(reader->runtime->side, table, KV_XPART, buf_view(&body));
@@ -113,7 +144,7 @@ bool stream_read_page(struct stream_reader *reader, size_t count_max, struct sql
     struct buf body = {0};
     bool has_page = reader->ahead != NULL && read_ahead_finish(reader->ahead, reader->runtime->data, &reader->page);
     reader->ahead = NULL;
-    reader->entries_left = 0;
+    reader->entries_left = reader->missed_before_page = 0;
     reader->at_end = true;
     if (!build_page_request(reader, count_max, &body)) return true;
     bool ok = has_page ||
@@ -130,6 +161,7 @@ bool stream_read_page(struct stream_reader *reader, size_t count_max, struct sql
         return refused(reader->name, &head, err);
     reader->entries_left = list.count;
     reader->at_end = more.number == 0;
+    if (reader->knows_passed && reader->entries_left != 0 && !find_missed_before_page(reader, err)) return false;
     return reader->at_end || !reader->reads_ahead || ask_for_next_page(reader, count_max, err);
 }
 

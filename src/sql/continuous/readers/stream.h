@@ -36,6 +36,7 @@ struct stream_reader {
     /* Of the entries that were ever added to the stream, so many have been taken, or removed before that. */
     uint64_t passed;
     bool knows_passed, forgets_passed;
+    uint64_t missed_before_page; /* removed unread since stream_resume or the page before */
     struct position last_at_resume;
     uint64_t added_at_resume;
     bool was_deleted;    /* since the last epoch. Its count went with it, so nothing tells whether all was read */

@@ -250,6 +250,7 @@ static bool read_stream(struct flow_operator *op)
         const struct value **page = ARENA_ARRAY(&op->scratch, const struct value *, op->row_columns.count);
         size_t count;
         if (!stream_rows_next(rows, &context, page, &count) || !flow_will_read(flow, count)) return false;
+        if (!is_mended && !flow_note_missed(op, rows->reader.missed_before_page)) return false;
         rows->reader.reads_ahead = true; /* not before, as an epoch with much input begins again after one page */
         flow->input_round += stream_has_newer_entries(&rows->reader);
         if (!flow_push_page(op, page, rows->tracking.positions, count)) return false;
