@@ -364,7 +364,7 @@ static void print_partition(const struct cluster *c, const json_t *p, const json
         printf("  %9s  %s partition %" PRIu64 "%s\n", "",
                json_is_true(json_object_get(merge, "withdrawn")) ? "was to merge with" : "is merging with",
                num(merge, "partition"),
-               json_is_true(json_object_get(merge, "begun")) ? "" : ", whose replicas are moving to these nodes");
+               json_is_true(json_object_get(merge, "begun")) ? "" : ", once their replicas are on the same nodes");
     if (split == NULL) return;
     char at[32];
     snprintf(at, sizeof at, "slot %" PRIu64, num(split, "slot"));

@@ -205,7 +205,7 @@ static size_t step_merges(struct control *c)
             continue;
         }
         buf_clear(&c->message);
-        catalog_op_partition(&c->message, next.right.epoch, &next.right);
+        catalog_op_partition(&c->message, next.moving.epoch, &next.moving);
         c->options.propose(c->options.ctx, CATALOG_PARTITION, buf_view(&c->message));
     }
     if (n == 0) control_forget_merges(c);

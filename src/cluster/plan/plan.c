@@ -810,7 +810,7 @@ static bool rests(const struct planning *p, const struct catalog_partition *q, u
 /* Does somebody else see to its copies: people, or plan_merge.c, which brings them beside those of its neighbour? */
 static bool is_held(const struct planning *p, const struct catalog_partition *q)
 {
-    return p->held || q->held || (q->merge.with != 0 && !q->merge.takes);
+    return p->held || q->held || plan_merge_moves(p->in, q);
 }
 
 static bool next_step(struct step *s, bool done)

@@ -28,27 +28,27 @@ static bool is_leaving(const struct catalog_partition *q, store_addr_t store)
     return false;
 }
 
-/* A copy that is not beside one of the left partition's, on this node if there is one. */
-static struct catalog_replica *copy_elsewhere(struct catalog_partition *q, struct catalog_partition *left,
+/* A copy that is not beside one of the goal's, on this node if there is one. */
+static struct catalog_replica *copy_elsewhere(struct catalog_partition *q, struct catalog_partition *goal,
                                               uint64_t node)
 {
     struct catalog_replica *found = NULL;
     for (size_t i = 0; i < q->count; i++) {
         struct catalog_replica *m = &q->replicas[i];
-        if (m->roles == 0 || copy_on(left, m->store) != NULL) continue;
+        if (m->roles == 0 || copy_on(goal, m->store) != NULL) continue;
         if (found == NULL || store_addr_node(m->store) == node) found = m;
     }
     return found;
 }
 
-/* The right one's next step toward the stores of the left one: a copy there, in one change with one that goes. Where the left one
+/* A partition's next step toward the stores of its neighbour: a copy there, in one change with one that goes. Where the neighbour
  * has learners, each keeps its number of voters: a merge needs copies side by side, whatever their roles. */
-static bool approach(struct catalog_partition *q, struct catalog_partition left)
+static bool approach(struct catalog_partition *q, struct catalog_partition goal)
 {
     bool all_vote = true;
-    for (size_t i = 0; i < left.count; i++) all_vote = all_vote && left.replicas[i].roles != RAFT_LEARNER;
-    for (size_t i = 0; i < left.count; i++) {
-        store_addr_t store = left.replicas[i].store;
+    for (size_t i = 0; i < goal.count; i++) all_vote = all_vote && goal.replicas[i].roles != RAFT_LEARNER;
+    for (size_t i = 0; i < goal.count; i++) {
+        store_addr_t store = goal.replicas[i].store;
         struct catalog_replica *there = copy_on(q, store);
         if (there != NULL && (there->roles == RAFT_VOTER || !all_vote)) continue;
         if (there != NULL) {
@@ -56,15 +56,15 @@ static bool approach(struct catalog_partition *q, struct catalog_partition left)
             return true;
         }
         if (q->count == RAFT_MEMBERS_MAX || is_leaving(q, store)) return false;
-        struct catalog_replica *leaves = copy_elsewhere(q, &left, store_addr_node(store));
+        struct catalog_replica *leaves = copy_elsewhere(q, &goal, store_addr_node(store));
         uint8_t roles = all_vote ? RAFT_VOTER : leaves != NULL ? leaves->roles : RAFT_LEARNER;
         if (leaves != NULL) leaves->roles = 0;
         q->replicas[q->count++] = (struct catalog_replica){.store = store, .roles = roles};
         return true;
     }
-    struct catalog_replica *leaves = copy_elsewhere(q, &left, 0);
-    for (size_t i = 0; leaves != NULL && leaves->roles == RAFT_VOTER && i < left.count; i++) {
-        struct catalog_replica *heir = copy_on(q, left.replicas[i].store);
+    struct catalog_replica *leaves = copy_elsewhere(q, &goal, 0);
+    for (size_t i = 0; leaves != NULL && leaves->roles == RAFT_VOTER && i < goal.count; i++) {
+        struct catalog_replica *heir = copy_on(q, goal.replicas[i].store);
         if (heir == NULL || heir->roles != RAFT_LEARNER) continue;
         heir->roles = RAFT_VOTER;
         break;
@@ -73,32 +73,57 @@ static bool approach(struct catalog_partition *q, struct catalog_partition left)
     return leaves != NULL;
 }
 
+/* The answer may change while replicas move. That does no harm, as each step of either brings the two closer. A colocated table's
+ * left partition goes where its base is, and a busy group stays on its threads. */
+bool plan_merge_moves(const struct plan_input *in, const struct catalog_partition *p)
+{
+    if (p->merge.with == 0) return false;
+    struct plan_report reports[2];
+    const struct plan_report *left = leads_get(in->reports, p->merge.takes ? p->id : p->merge.with, &reports[0]),
+                             *right = leads_get(in->reports, p->merge.takes ? p->merge.with : p->id, &reports[1]);
+    bool left_moves = left != NULL && right != NULL && right->bytes / 2 > left->bytes && !left->growth.is_spread &&
+                      plan_base(in->catalog, p->table) == NULL;
+    return left_moves == p->merge.takes;
+}
+
+/* Before a merge begins. */
+static bool bring_together(const struct plan_input *in, const struct catalog_partition *moving,
+                           const struct catalog_partition *staying, struct plan_merge *out)
+{
+    struct plan_report reports[2];
+    bool is_settled = plan_settled(moving, leads_get(in->reports, moving->id, &reports[0]));
+    out->moving = *moving;
+    if (!plan_all_there(in, staying) || (!is_settled && plan_wants_lost(in, moving))) {
+        out->step = MERGE_WITHDRAW; /* where its copies will be is not known, or plan_next has to repair the other */
+        return true;
+    }
+    if (!is_settled || !catalog_all_stay(staying) || staying->count != plan_replicas(in->catalog, staying) ||
+        !plan_settled(staying, leads_get(in->reports, staying->id, &reports[1])))
+        return false; /* plan_next sees to that, and groups to the rest */
+    if (!catalog_side_by_side(staying, moving))
+        return !moving->held && !moves_held(in->catalog) && approach(&out->moving, *staying);
+    out->step = MERGE_BEGIN;
+    return true;
+}
+
 bool plan_merge_next(const struct plan_input *in, const struct catalog_partition *p, bool late, struct plan_merge *out)
 {
     struct catalog_partition right;
     bool known = p->merge.takes && catalog_partition(in->catalog, p->merge.with, &right);
-    struct plan_report reports[2];
-    const struct plan_report *r = leads_get(in->reports, p->id, &reports[0]),
-                             *of_right = leads_get(in->reports, p->merge.with, &reports[1]);
-    bool there = plan_all_there(in, p);
+    struct plan_report report;
+    const struct plan_report *r = leads_get(in->reports, p->id, &report);
     *out = (struct plan_merge){0};
     if (!known || r == NULL || r->hi.slot == 0) return false;
     if (p->merge.epoch == 0) {
-        out->right = right;
-        bool stuck = !plan_settled(&right, of_right) && plan_wants_lost(in, &right); /* plan_next has to repair it */
-        bool parted = catalog_home_border(in->catalog, catalog_table_of_rows(in->catalog, p->table), &right.lo);
-        if (!there || stuck || parted) out->step = MERGE_WITHDRAW; /* where its copies will be is not known */
-        else if (!catalog_all_stay(p) || p->count != plan_replicas(in->catalog, p) || !plan_settled(p, r) ||
-                 !plan_settled(&right, of_right))
-            return false; /* plan_next sees to that, and groups to the rest */
-        else if (catalog_side_by_side(p, &right)) out->step = MERGE_BEGIN;
-        else return !right.held && !moves_held(in->catalog) && approach(&out->right, *p);
+        if (!catalog_home_border(in->catalog, catalog_table_of_rows(in->catalog, p->table), &right.lo))
+            return plan_merge_moves(in, p) ? bring_together(in, p, &right, out) : bring_together(in, &right, p, out);
+        out->step = MERGE_WITHDRAW;
     } else if (point_compare(&r->hi, &p->hi) > 0) {
         out->step = MERGE_HAPPENED;
     } else if (p->merge.withdrawn != 0) {
         if (r->plan_epoch < p->merge.withdrawn) return false;
         out->step = MERGE_NEVER;
-    } else if (late || !there) { /* nobody has the right one's keys meanwhile */
+    } else if (late || !plan_all_there(in, p)) { /* nobody has the right one's keys meanwhile */
         out->step = MERGE_WITHDRAW;
     }
     return out->step != 0;

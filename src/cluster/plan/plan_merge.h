@@ -8,13 +8,15 @@
 
 #include "cluster/plan/plan.h"
 
-/* What is to be done about the merge that the catalog wants of p with the one behind it: a step of the merge, or of the right one's
- * copies on their way beside p's. `late`: it should have happened long ago. False: nothing now. */
+/* What is to be done about the merge that the catalog wants of p with the one behind it: a step of the merge, or of one's
+ * copies on their way beside the other's. `late`: it should have happened long ago. False: nothing now. */
 struct plan_merge {
-    enum catalog_merge_step step;   /* 0: `right` moves */
-    struct catalog_partition right; /* as it should be next */
+    enum catalog_merge_step step;    /* 0: a partition moves */
+    struct catalog_partition moving; /* as it should be next */
 };
 bool plan_merge_next(const struct plan_input *in, const struct catalog_partition *p, bool late, struct plan_merge *out);
+/* Is p the one of a wanted merge whose copies move? That is the right one, unless it is over twice as large as the left one. */
+bool plan_merge_moves(const struct plan_input *in, const struct catalog_partition *p);
 
 /* Neighbours that could be one partition: together they have less than half of what partitions are split at, and nobody drew the
  * border between them by hand, nor is it one of an assigned tenant. Few at a time are merged, and none below the number of

@@ -181,12 +181,12 @@ static void test_approach(void **state)
     for (; merge_next(t, left, false, &next) && next.step == 0; changes++) {
         unsigned wanted = 0;
         assert_true(changes < 10);
-        for (size_t i = 0; i < next.right.count; i++) wanted += next.right.replicas[i].roles != 0;
+        for (size_t i = 0; i < next.moving.count; i++) wanted += next.moving.replicas[i].roles != 0;
         assert_int_equal(wanted, 3);
-        *right = next.right;
+        *right = next.moving;
         right->count = 0; /* plan_next has those forgotten that have gone */
-        for (size_t i = 0; i < next.right.count; i++)
-            if (next.right.replicas[i].roles != 0) right->replicas[right->count++] = next.right.replicas[i];
+        for (size_t i = 0; i < next.moving.count; i++)
+            if (next.moving.replicas[i].roles != 0) right->replicas[right->count++] = next.moving.replicas[i];
         settle(t, 2);
     }
     assert_int_equal(changes, 2);
@@ -197,6 +197,27 @@ static void test_approach(void **state)
     t->dead = 2; /* one of the left one's nodes */
     assert_true(merge_next(t, left, false, &next));
     assert_int_equal(next.step, MERGE_WITHDRAW);
+}
+
+static void test_a_small_left_one_moves_to_a_large_right_one(void **state)
+{
+    struct test *t = *state;
+    struct catalog_partition *left = &t->partitions[1], *right = &t->partitions[2];
+    struct plan_merge next;
+    right->replicas[0].store = store_addr(4, 0);
+    settle(t, 2);
+    want(t, 0, 0);
+    t->reports[1].bytes = t->reports[2].bytes = 1u << 30;
+    assert_true(merge_next(t, left, false, &next) && next.step == 0 && next.moving.id == right->id);
+    t->reports[1].bytes = 1000;
+    assert_true(merge_next(t, left, false, &next) && next.step == 0 && next.moving.id == left->id);
+    assert_true(plan_merge_moves(&t->in, left) && !plan_merge_moves(&t->in, right));
+    assert_true(next.moving.replicas[0].roles == 0 && next.moving.replicas[3].store == store_addr(4, 0));
+    left->replicas[0].store = store_addr(4, 0);
+    settle(t, 1);
+    assert_true(merge_next(t, left, false, &next) && next.step == MERGE_BEGIN);
+    t->dead = 4;
+    assert_true(merge_next(t, left, false, &next) && next.step == MERGE_WITHDRAW);
 }
 
 static void test_ends(void **state)
@@ -256,6 +277,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_colocated_wait_for_a_slow_node, setup, teardown),
         cmocka_unit_test_setup_teardown(test_withdrawn_if_the_right_one_cannot_settle, setup, teardown),
         cmocka_unit_test_setup_teardown(test_approach, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_small_left_one_moves_to_a_large_right_one, setup, teardown),
         cmocka_unit_test_setup_teardown(test_ends, setup, teardown)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,7 +11,7 @@
  * CLOSE: epoch u64 (of the plan), the left one's partition u64
  * MERGE: epoch u64, the right one's partition u64 (0: nobody has its rows any more, and they are empty), where it begins and ends (points), its members (raft_config) …
  *
- * Before that, the right partition's replicas move to the stores of the left one's, and membership is frozen. The right
+ * Before that, the replicas of one partition move to the stores of the other's, and membership is frozen. The right
  * log is dropped once MERGE is durable.
  *
  * The flush after CLOSE means that MERGE depends only on data that every member has on disk, so no crash needs two logs
