@@ -5,6 +5,7 @@
 #include "data/bulk/bulk.h"
 #include "data/bulk/transfer_internal.h"
 #include "data/bulk/transfer_stamp.h"
+#include "data/memory_pressure.h"
 #include "model/catalog/catalog_dropped.h"
 #include "model/result.h"
 #include "model/txn/txn_stamp.h"
@@ -360,10 +361,15 @@ enum status data_import(struct data_session *s, uint32_t table, struct partition
     else im.values = keys_have_parts(im.table.by) ? IMPORT_PARTS : IMPORT_KEYS;
     if (!can_take(&im))
         return error_set(err, ST_UNSUPPORTED, "the table is of another kind than the one that was backed up");
-    if (!takes_runs(s->data, &im.table)) return import_records(s, &im, records, err);
-    st = import_runs(s, &im.table, records, &others, err);
-    if (st == ST_OK) st = import_records(s, &im, buf_view(&others), err);
+    struct commit_turn turn = {0};
+    if ((st = commit_turn_take(s, records.n, &turn, err)) != ST_OK) return st;
+    if (takes_runs(s->data, &im.table)) {
+        st = import_runs(s, &im.table, records, &others, err);
+        records = buf_view(&others);
+    }
+    if (st == ST_OK) st = import_records(s, &im, records, err);
     buf_deinit(&others);
+    commit_turn_give(s->data, &turn);
     return st;
 }
 
