@@ -35,8 +35,11 @@ FIRST_LOAD_SHARE = 0.85  # of the rows, which come in one COPY as from a dump. T
 MISSED_SHARE = 0.02  # of the data, written while a node reboots
 READ_SECONDS_MAX = 1
 STEP_SECONDS_MAX = 3600
-# Ten times the data may cost this many times as much. A larger tree has more levels, and less of it is cached.
-GROWTH_MAX = 15
+SCRUB_SECONDS = 600  # the default
+CALM = "nothing happens"
+# Ten times the data may cost this many times as much. Less of it is cached, and the engine's tree has one more level,
+# into which each row is written again.
+GROWTH_MAX = {"CPU seconds": 15, "MiB sent": 15, "MiB written": 20}
 NEGLIGIBLE = {"CPU seconds": 1, "MiB sent": 8, "MiB written": 64}  # smaller costs count as these
 
 
@@ -97,10 +100,13 @@ class Life:
         self.size_mib, self.stack, self.costs, self.groups = size_mib, stack, {}, {}
         self.counts = {model.name: 0 for model in models()}
         self.ended = dict.fromkeys(NEGLIGIBLE, 0)  # the costs of processes that have ended
+        self.application_seconds = {}  # for which it ran in each step
         self.cluster = self.new_cluster()
 
     def new_cluster(self):
-        cluster = Cluster(sys.argv[1], 0, ["--memory-limit", f"{LIMIT_MIB}MiB"])
+        scrub_seconds = SCRUB_SECONDS * self.size_mib // SIZE_MIB  # else only the longer run would meet scrubs
+        options = ["--memory-limit", f"{LIMIT_MIB}MiB", "--scrub-interval", f"{scrub_seconds}s"]
+        cluster = Cluster(sys.argv[1], 0, options)
         if memory_group.is_possible():
             self.groups = self.groups or {
                 f"node-{n}": self.stack.enter_context(memory_group.memory_group(str(n), LIMIT_MIB << 20))
@@ -139,8 +145,10 @@ class Life:
         if seconds >= READ_SECONDS_MAX:
             errors.append(f"a read of {read} took {seconds:.1f} s")
         failures.extend(f"{self.size_mib} MiB, {name}: {error}" for error in errors)
+        seconds_taken = time.monotonic() - began
+        self.application_seconds[name] = seconds_taken if clients else 0
         self.costs[name] = {cost: total - before[cost] for cost, total in self.spent().items()}
-        print(f"{self.size_mib} MiB, {name}: {time.monotonic() - began:.0f} s,",
+        print(f"{self.size_mib} MiB, {name}: {seconds_taken:.0f} s,",
               *(f"{total:.0f} {cost}," for cost, total in self.costs[name].items()),
               "disks of", *(f"{node.disk_mib():.0f}" for node in self.cluster.nodes), "MiB, peaks of memory",
               *(peak_mib(node) for node in self.cluster.nodes if node.is_started),
@@ -158,20 +166,30 @@ class Life:
         assert done.returncode == 0, done
         return done.stdout
 
+    def follower(self):
+        """A node with a replica of the rows. Through another, they would all be sent, but not at both sizes."""
+        status = self.cluster.nodes[0].status()
+        table, = (table["id"] for table in status["tables"] if table["name"] == "_sql.1")
+        partition = next(partition for partition in status["partitions"] if partition["table"] == table)
+        ids = {replica["node"] for replica in partition["replicas"]} - {partition["leader_node"]}
+        addresses = {node["address"] for node in status["nodes"] if node["id"] in ids}
+        return next(node for node in self.cluster.nodes if node.address in addresses)
+
     def sql(self, statement):
         rows = Rows()
-        rows.connect(self.cluster.nodes[1])
+        rows.connect(self.follower())
         return rows.run(statement)
 
     def settle(self):
-        """Waits until, for some seconds, nothing is missing or moving."""
+        """Waits until, for some seconds, nothing is missing, moving or being compacted."""
         def is_calm():
             status = self.cluster.nodes[0].status()
             problems = ("leaderless", "under_replicated", "replicas_stopped", "catching_up")
             return not (any(status["health"][name] for name in problems)
                         or any(partition.get("joins") for partition in status["partitions"])
                         or json.loads(self.cairn("moves", "--json"))["moves"]
-                        or any(node.metric("cairn_file_chunks_degraded") for node in self.cluster.nodes))
+                        or any(any(node.metrics("cairn_file_chunks_degraded", "cairn_engine_compactions_running"))
+                               for node in self.cluster.nodes))
 
         began = calm_since = time.monotonic()
         while time.monotonic() < calm_since + 8:
@@ -202,7 +220,7 @@ class Life:
 
     def dump(self):
         """Returns the number of lines, and stores none."""
-        node = self.cluster.nodes[1]
+        node = self.follower()
         dump = subprocess.Popen([BIN / "pg_dump", "-h", node.host, "-p", str(node.port), "-U", "cairn", "cairn"],
                                 stdout=subprocess.PIPE)
         lines = int(subprocess.check_output(["wc", "-l"], stdin=dump.stdout))
@@ -219,16 +237,18 @@ class Life:
         with self.step("it returns"):
             self.start(second)
             self.settle()
-        received_mib = second.metric("cairn_peer_received_bytes_total") / 2**20
+        for cost, total in self.costs.pop("it misses writes").items():  # their compactions run in either step
+            self.costs["it returns"][cost] += total
         self.expect_at_most("bytes sent for the returning node, over those that it missed",
-                            received_mib / (MISSED_SHARE * self.size_mib), 2)
+                            received_mib(second) / (MISSED_SHARE * self.size_mib), 2)
+        with self.step(CALM):
+            time.sleep(30)
         with self.step("a node is replaced"):
             self.stop(third)
             shutil.rmtree(third.directory)
             self.start(third)
             self.settle()
-        self.expect_at_most("bytes sent for the new node, over its size",
-                            self.costs["a node is replaced"]["MiB sent"] / third.disk_mib(), 1.1)
+        self.expect_at_most("bytes sent for the new node, over its size", received_mib(third) / third.disk_mib(), 1.1)
         with self.step("a node is added"):
             self.start(self.cluster.new_node())
             self.settle()
@@ -285,6 +305,10 @@ def peak_mib(node):
     return process_figure(node, "status", "VmHWM") >> 10
 
 
+def received_mib(node):
+    return node.metric("cairn_peer_received_bytes_total") / 2**20
+
+
 def folder_mib(folder):
     return sum(path.stat().st_size for path in folder.rglob("*") if path.is_file()) / 2**20
 
@@ -295,16 +319,25 @@ def costs_of(node):
             "MiB written": process_figure(node, "io", "write_bytes") / 2**20}
 
 
-def costs_at(size_mib):
+def live(size_mib):
     with ExitStack() as stack:
         life = Life(size_mib, stack)
         life.run()
-        return life.costs
+        return life
+
+
+def own_cost(life, step, cost):
+    """Without the application's bytes. It does the same at both sizes, so the lower of its two rates is its own."""
+    rate = min(each.costs[CALM][cost] / each.application_seconds[CALM] for each in lives)
+    seconds = life.application_seconds[step] if cost != "CPU seconds" else 0
+    return max(life.costs[step][cost] - rate * seconds, NEGLIGIBLE[cost])
 
 
 failures = []
-small, large = costs_at(SIZE_MIB // 10), costs_at(SIZE_MIB)
-failures += [f"{step}: {cost} grew from {small[step][cost]:.0f} to {large[step][cost]:.0f}"
-             for step in small for cost, negligible in NEGLIGIBLE.items()
-             if large[step][cost] > GROWTH_MAX * max(small[step][cost], negligible)]
+lives = live(SIZE_MIB // 10), live(SIZE_MIB)
+for step, (cost, most) in itertools.product(lives[0].costs, GROWTH_MAX.items()):
+    small, large = (own_cost(life, step, cost) for life in lives)
+    print(f"{step}: {cost} grew {large / small:.1f} times, from {small:.0f} to {large:.0f}")
+    if large > most * small:
+        failures.append(f"{step}: {cost} grew over {most} times")
 assert not failures, "\n".join(failures)
