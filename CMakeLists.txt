@@ -55,6 +55,8 @@ if(CAIRN_LTO)
   set(CMAKE_RANLIB ${CMAKE_C_COMPILER_RANLIB})
 endif()
 
+include(cmake/profile.cmake)
+
 # The layers too are built for coverage, else the fuzzer sees nothing but its own file.
 option(CAIRN_FUZZ "Build fuzz targets with libFuzzer (clang only)" OFF)
 if(CAIRN_FUZZ)
@@ -149,6 +151,7 @@ if(NOT CAIRN_SANITIZE)
 endif()
 
 set(CAIRN_MAIN src/cli/cairn_main.c src/cli/processor_main.c)
+depend_on_profile(${ALL_SOURCES} ${CAIRN_MAIN})
 if(EXISTS ${PROJECT_SOURCE_DIR}/src/cli/cairn_main.c)
   add_executable(cairn ${CAIRN_MAIN})
   target_link_libraries(cairn PRIVATE ${BELOW})

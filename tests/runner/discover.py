@@ -249,7 +249,7 @@ def all_tests() -> list[Test]:
 
 
 def with_packaged_build(test: Test) -> Test:
-    """--full gives end-to-end tests the build that is packaged, which is optimised at link time."""
+    """--full gives end-to-end tests the build that is packaged, which is optimised by a profile and at link time."""
     return replace(test, preset="lto") if test.preset == "release" and test.folder not in ("unit", "lint") else test
 
 

@@ -1,0 +1,16 @@
+SELECT count(*), sum(millis), avg(cost), min(day), max(share) FROM visits WHERE browser <> '';
+SELECT board, browser, count(*), sum(cost * (1 - board / 100.0)), avg(millis) FROM visits WHERE day < '2020-12-01' GROUP BY 1, 2 ORDER BY 1, 2;
+SELECT page, count(*) FROM visits GROUP BY page ORDER BY 2 DESC LIMIT 10;
+SELECT member, browser, count(*) FROM visits GROUP BY 1, 2 HAVING count(*) > 1 ORDER BY 3 DESC LIMIT 10;
+SELECT board, count(DISTINCT member), count(DISTINCT page), min(page) FROM visits GROUP BY board;
+SELECT count(*), sum(length(page)) FROM visits WHERE page LIKE '%site7%' AND board IN (1, 4, 7) AND cost BETWEEN 5 AND 60;
+SELECT regexp_replace(page, '^https://([^.]+).*', '\1'), count(*) FROM visits WHERE millis < 500 GROUP BY 1;
+SELECT date_trunc('month', at), extract(hour FROM at), sum(CASE WHEN millis > 999 THEN cost ELSE 0 END) FROM visits GROUP BY 1, 2 ORDER BY 1, 2;
+SELECT * FROM visits WHERE millis > 100 ORDER BY share, page LIMIT 20;
+SELECT country, count(*), sum(cost) FROM visits v JOIN members m ON m.id = v.member WHERE karma > 300 GROUP BY 1 ORDER BY 3;
+SELECT t.board, m.country, count(p.id) FROM threads t LEFT JOIN posts p ON (p.board, p.thread) = (t.board, t.id) LEFT JOIN members m ON m.id = p.author GROUP BY 1, 2;
+SELECT count(*) FROM members m WHERE NOT EXISTS (SELECT FROM visits WHERE member = m.id) OR karma > (SELECT avg(karma) FROM members);
+SELECT name, rank() OVER (PARTITION BY country ORDER BY karma DESC) FROM members WHERE profile @> '{"level": 3}';
+SELECT tag, count(*), string_agg(id::text, ',') FROM posts, unnest(tags) tag WHERE tags && '{t7,u8}' GROUP BY tag;
+SELECT json_agg(m) FROM members m WHERE name ILIKE 'member12%';
+SELECT relname, attname, format_type(atttypid, atttypmod) FROM pg_class c JOIN pg_attribute ON attrelid = c.oid WHERE relname = 'posts';
