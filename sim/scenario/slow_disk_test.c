@@ -363,6 +363,34 @@ static void test_a_large_commit_is_prepared_without_its_rows(void **state)
     for (unsigned i = 0; i < 1000 && !all_have_applied(); i++) world_run(now.rig.w, 50 * DELAY_NS);
 }
 
+static uint64_t disk_reads_of_followers(void)
+{
+    uint64_t most = 0;
+    for (unsigned i = 0; i < NODES; i++) most = MAX(most, now.caches[i].reads);
+    return disk_reads() - most;
+}
+
+/* Several entries are in flight, and one follower gets them late. So most old rows have to wait for the entry that they are as of. */
+static void test_followers_apply_commits_without_reading(void **state)
+{
+    enum { ROUNDS = 10, ROWS = ROUNDS * CLIENTS };
+    make_cold();
+    for (unsigned round = 0; round <= ROUNDS; round++) {
+        for (unsigned i = 0; round == 1 && i < NODES; i++) now.caches[i].reads = 0; /* the first reads the schema too */
+        for (unsigned i = 0; i < CLIENTS; i++) {
+            char request[100];
+            snprintf(request, sizeof request, "UPDATE big SET n = n %c 1 WHERE id = %u", i % 2 == 0 ? '+' : '-',
+                     250 * (round * CLIENTS + i) + 7);
+            console_send(&now.sql[i], request, 1);
+        }
+        for (unsigned i = 0; i < CLIENTS; i++) assert_string_equal(answer_of(&now.sql[i]), "UPDATE 1");
+    }
+    world_run(now.rig.w, 10 * DELAY_NS);
+    printf("%d reads for %d rows, %d by followers\n", (int)disk_reads(), ROWS, (int)disk_reads_of_followers());
+    assert_true(disk_reads() >= ROWS);
+    assert_int_equal(disk_reads_of_followers(), 0);
+}
+
 /* Meanwhile reads are quick, so that nothing else holds a step up. */
 static void set_compactions_behind(bool behind)
 {
@@ -427,7 +455,7 @@ static bool has_opened_its_store(const struct sim_server *s)
     return s->node != NULL && s->node->shards[0].hosts != NULL && s->node->shards[0].hosts[0] != NULL;
 }
 
-/* The entries since the last flush are applied again, and each needs a row that is on the disk. */
+/* The entries since the last flush are applied again, and each needs an index entry that is on the disk. */
 static void test_a_restarted_replica_fetches_for_many_entries_at_once(void **state)
 {
     enum { NODE = NODES - 1, UPDATES = 500 };
@@ -436,7 +464,7 @@ static void test_a_restarted_replica_fetches_for_many_entries_at_once(void **sta
     make_cold();
     for (unsigned i = 0; i < UPDATES; i++) {
         char request[100];
-        snprintf(request, sizeof request, "UPDATE big SET n = n + 1 WHERE id = %u", 200 * i + 1);
+        snprintf(request, sizeof request, "UPDATE big SET n = n + 1, kind = 2000 WHERE id = %u", 190 * i + 1);
         delays_of(now.sql, request, "UPDATE 1");
     }
     uint64_t applied = entries_applied(NODE), reading_ns = 0;
@@ -482,6 +510,7 @@ int main(void)
         cmocka_unit_test(test_small_writes_pass_checks_of_keys),
         cmocka_unit_test(test_a_large_commit_reads_neighbours_by_ranges),
         cmocka_unit_test(test_a_large_commit_is_prepared_without_its_rows),
+        cmocka_unit_test(test_followers_apply_commits_without_reading),
         cmocka_unit_test(test_a_large_commit_waits_for_compactions),
         cmocka_unit_test(test_a_cold_read_passes_an_entry_that_waits),
         cmocka_unit_test(test_a_restarted_replica_fetches_for_many_entries_at_once),

@@ -5,6 +5,7 @@
 #include "model/kv/kv_build.h"
 #include "model/op_table.h"
 #include "model/txn/txn_erase.h"
+#include "replica/apply/old_rows.h"
 #include "replica/read_only.h"
 #include "replica/replica_lead_internal.h"
 #include "replica/shared/permits.h"
@@ -41,7 +42,6 @@ static bool propose_batch(struct replica *r)
     struct queues *qs = queues(r);
     struct host *h = r->host;
     struct buf head = {0};
-    struct bytes data = qs->batch_large.n != 0 ? qs->batch_large : buf_view(&qs->batch);
     struct buf *whole = qs->batch_large.n != 0 ? qs->batch_whole : NULL;
     uint64_t index, term;
     uint64_t now = host_now(h);
@@ -57,10 +57,14 @@ static bool propose_batch(struct replica *r)
         host_ask_limit(h);
         return false;
     }
+    size_t ops_bytes = qs->batch.n;
+    old_rows_append(r, &qs->batch);
+    struct bytes data = qs->batch_large.n != 0 ? qs->batch_large : buf_view(&qs->batch);
     buf_put_varint(&head, qs->batch_count);
     if (qs->batch_large.n != 0) buf_put_varint(&head, qs->batch_large.n);
     enum status st = raft_propose2(r->raft, now, ENTRY_OPS, first, buf_view(&head), data, whole, &index, &term);
     buf_deinit(&head);
+    qs->batch.n = ops_bytes;
     hold_back(r, st != ST_OK);
     if (st != ST_OK) return false;
     hlc_see(&h->clock, first + qs->batch_timestamps - 1);

@@ -9,6 +9,9 @@
  * It is only about time. A row read here is the newest one, as of no entry, and no read replaces what was written meanwhile; so an
  * entry that is cut from the log later, or a row that changes, does no harm.
  *
+ * A follower does not fetch the rows that the entry carries (old_rows.h). The plan waits with those until the entry that they are as
+ * of has been applied.
+ *
  * The steps of a large commit fetch their rows only if those are cold (replica/fetch/cold_rows.h). A RESOLVE is looked at when it is
  * next, as only then is its piece known.
  *
@@ -19,6 +22,7 @@
  * entry gets no plan while the rows that are fetched ahead would fill a quarter of the row cache, unless it is the next. */
 #include "base/mem.h"
 #include "model/txn/txn.h"
+#include "replica/apply/old_rows.h"
 #include "replica/fetch/cold_rows.h"
 #include "replica/host/host_internal.h"
 
@@ -26,6 +30,7 @@
 #define AT_ONCE           32  /* rows that are looked for in memory together (rows_warm) */
 #define HINTS_MAX         512 /* of a replica */
 #define WARM_ROWS         48 /* enough to be loaded together; many more would leave the caches again before their use */
+#define OLD_ROWS_LAG_MAX  32u /* entries from that of the old rows to the one that carries them */
 #define PLANS_MAX         1024
 #define PLANNED_BYTES_MAX (16u << 20)
 #define RANGE_BYTES       (256u << 10)
@@ -39,6 +44,8 @@ struct plan {
     struct entry *e;           /* NULL: it will not be looked at again */
     struct fetch_set *rows;    /* NULL: nothing was missing */
     struct cold_search search; /* of a step of a large commit */
+    struct entry *carrier;     /* not NULL: the entry, while `old` waits */
+    struct old_rows old;
     unsigned looks;
     bool is_fetching;
     bool awaited; /* apply has stopped for it */
@@ -50,6 +57,7 @@ struct look {
     struct buf wanted;         /* lp lo, lp hi, more u8: named by the last few ops */
     uint32_t hints[HINTS_MAX]; /* of those */
     unsigned hint_count, named;
+    struct old_rows coming; /* the plan's, from the next that has not been named yet */
     struct row_names missing;
     bool names_more; /* once the missing rows are there */
 };
@@ -68,8 +76,16 @@ static void drop_entry(struct plan *p)
     p->e = NULL;
 }
 
+static void drop_old_rows(struct plan *p)
+{
+    if (p->carrier != NULL) entry_unref(p->carrier);
+    p->carrier = NULL;
+    p->old = (struct old_rows){0};
+}
+
 static void forget(struct plan *p)
 {
+    drop_old_rows(p);
     if (p->is_fetching && p->awaited) host_wake(p->r);
     drop_entry(p);
     fetch_set_free(p->rows);
@@ -128,6 +144,7 @@ static void find_missing(struct look *look)
         if (reader_left(&in) <= unexpected && reader_left(&in) >= LOAD_BYTES) unexpected = expect_absent(h, in);
         struct bytes lo = reader_lp(&in), hi = reader_lp(&in), value;
         bool more = reader_u8(&in) != 0;
+        if (hi.n == 0 && old_rows_skip(&look->coming, lo)) continue;
         if (hi.n != 0) {
             row_names_add_range(&look->missing, lo, hi, false, RANGE_BYTES);
         } else if ((r->counters.retention_ms != 0 ? rows_get : rows_get_front)(h->rows, lo, &value) == ST_NOT_READY) {
@@ -166,7 +183,7 @@ static void fetch(struct plan *p, enum read_lane lane, const struct row_names *n
 
 static void look_at(struct plan *p)
 {
-    struct look look = {.plan = p};
+    struct look look = {.plan = p, .coming = p->old};
     struct op op;
     bool is_bulk = entry_is_bulk_step(p->e, &op);
     p->search.rows = p->rows;
@@ -206,6 +223,20 @@ static struct plan *plan_new(struct replica *r, const struct entry *e, struct pl
     return p;
 }
 
+static void plan_old_rows(struct plan *p)
+{
+    struct replica *r = p->r;
+    if (r->counters.retention_ms == 0 || replica_leads(r)) return;
+    struct old_rows old = old_rows_of(p->e);
+    if (old.index == 0 || old.index < r->applied || p->index - old.index > OLD_ROWS_LAG_MAX) return;
+    if (old.index == r->applied) {
+        old_rows_cache(r, old);
+    } else {
+        p->carrier = entry_ref(p->e);
+        p->old = old;
+    }
+}
+
 static void plan_entry(struct replica *r, struct entry *e, struct plan *later)
 {
     struct host *h = r->host;
@@ -220,9 +251,10 @@ static void plan_entry(struct replica *r, struct entry *e, struct plan *later)
     struct plan *p = plan_new(r, e, later);
     p->e = entry_ref(e);
     h->planned_bytes += e->size;
+    plan_old_rows(p);
     if (looks_later || (e->size >= LONG_LOOK_BYTES && host_turn_is_over(h))) return;
     look_at(p);
-    if (p->rows == NULL) forget(p); /* all was in memory, as it mostly is */
+    if (p->rows == NULL && p->carrier == NULL) forget(p); /* all was in memory, as it mostly is */
 }
 
 void prefetch_entry(struct replica *r, struct entry *e)
@@ -305,6 +337,12 @@ size_t prefetch_warm(struct host *h, const struct list *busy)
 void prefetch_applied(struct replica *r)
 {
     for (struct plan *p; (p = first_plan(r)) != NULL && p->index <= r->applied;) forget(p);
+    for (struct plan *p = first_plan(r); p != NULL && p->index <= r->applied + OLD_ROWS_LAG_MAX;
+         p = plan_at(list_next(&r->queues->prefetches, &p->link))) {
+        if (p->old.index != r->applied) continue;
+        if (raft_term_at(r->raft, p->index) == p->term) old_rows_cache(r, p->old); /* or the log has changed */
+        drop_old_rows(p);
+    }
 }
 
 void prefetch_forget_all(struct replica *r)

@@ -16,6 +16,7 @@
 #include "model/txn/txn_erase.h"
 #include "replica/apply/clone.h"
 #include "replica/apply/ingest.h"
+#include "replica/apply/old_rows.h"
 #include "replica/fetch/cold_rows.h"
 #include "replica/fetch/survey.h"
 #include "replica/host/host_internal.h"
@@ -196,7 +197,7 @@ static enum status run_each_op(struct applying *a, const struct entry *e)
         a->ran++;
     }
     a->last_ts = ts - 1;
-    return reader_done(&in) ? ST_OK : ST_CORRUPT;
+    return old_rows_decode(reader_bytes(&in, reader_left(&in)), &(struct old_rows){0}) ? ST_OK : ST_CORRUPT;
 }
 
 /* Runs an entry's ops; what they did is in `a`, to be committed or undone. */

@@ -1039,13 +1039,13 @@ static hlc_t last_timestamp(const struct replica *r, const struct entry *e)
     struct reader ops = reader_of(entry_data(e));
     struct op op;
     bool matters = r->counters.retention_ms != 0 || r->sweep.wanted_retention_ms != 0 || !r->sweep.retention_known;
-    uint64_t count = 0;
-    reader_varint(&ops);
-    for (struct reader in = ops; !matters && !in.failed && reader_left(&in) != 0;) {
+    uint64_t count = 0, op_count = reader_varint(&ops);
+    struct reader in = ops;
+    for (uint64_t i = 0; !matters && i < op_count && !in.failed; i++) {
         struct bytes encoded = reader_lp(&in);
         matters = encoded.n >= 3 && txn_is_op(get_u16(encoded.p + 1));
     }
-    while (matters && reader_left(&ops) != 0 && op_decode(reader_lp(&ops), &op)) count += op_timestamps(&op);
+    for (uint64_t i = 0; matters && i < op_count && op_decode(reader_lp(&ops), &op); i++) count += op_timestamps(&op);
     return e->ts + MAX(count, 1) - 1;
 }
 

@@ -44,6 +44,7 @@
 #include "base/mutation.h"
 #include "store/rows/rows_brief.h"
 #include "store/rows/rows_internal.h"
+#include "store/rows/rows_passed.h"
 #include "store/rows/rows_shared.h"
 
 enum {
@@ -168,6 +169,7 @@ static void mark_dirty(struct rows *r, struct row *w)
         r->dirty = mem_realloc(r->dirty, r->dirty_cap * sizeof *r->dirty);
     }
     w->dirty = true;
+    w->was_read = false;
     w->dirty_at = (uint32_t)r->dirty_n;
     r->dirty[r->dirty_n++] = (struct dirty){.first = first_of(key_of(w)), .row = w};
     r->stats.dirty++;
@@ -508,10 +510,12 @@ static enum status ask_engine(struct rows *r, struct bytes key, uint32_t hash, s
     return st;
 }
 
-/* Caches what the engine has answered, in place of the row's `front` if there is one, and returns the copy of the value. That
+enum source { FROM_ENGINE, FROM_ELSEWHERE };
+
+/* Caches what the engine has answered or would answer, in place of the row's `front` if there is one, and returns the copy of the value. That
  * changes no answer, so it neither waits for a reader nor keeps the others out for longer than it takes. */
 static struct bytes keep(struct rows *r, struct bytes key, uint32_t hash, struct row *front, enum row_kind kind,
-                         struct bytes value)
+                         struct bytes value, enum source source)
 {
     bool was_open = latch_is_open(r->latch), was_cut = front != NULL;
     struct bytes kept;
@@ -521,6 +525,7 @@ static struct bytes keep(struct rows *r, struct bytes key, uint32_t hash, struct
         if (was_cut) drop(r, front);
         struct row *w = insert(r, key, hash, kind, value);
         set_referenced(w, was_cut);
+        w->was_read = source == FROM_ENGINE;
         kept = value_of(w);
     } else {
         buf_reserve(&r->uncached, value.n + 1); /* an empty value has an address too */
@@ -590,14 +595,14 @@ static enum status get(struct rows *r, struct bytes key, bool whole, struct byte
     }
     if (w == NULL && tails_cover(&r->tails, key)) {
         r->stats.hits++;
-        (void)keep(r, key, hash, NULL, ROW_ABSENT, (struct bytes){0});
+        (void)keep(r, key, hash, NULL, ROW_ABSENT, (struct bytes){0}, FROM_ELSEWHERE);
         return ST_NOT_FOUND;
     }
     struct bytes scanned;
     enum status st = rows_has_read_ahead(r) ? range_cache_get(r->scanned, key, &scanned) : ST_NOT_READY;
     if (st != ST_NOT_READY) {
         r->stats.hits++;
-        if (st == ST_OK) *out = keep(r, key, hash, w, ROW_VALUE, scanned);
+        if (st == ST_OK) *out = keep(r, key, hash, w, ROW_VALUE, scanned, FROM_ENGINE);
         return st;
     }
     r->stats.misses++;
@@ -607,7 +612,7 @@ static enum status get(struct rows *r, struct bytes key, bool whole, struct byte
     if (st != ST_OK && st != ST_NOT_FOUND) return st;
     if (st == ST_OK) read_ahead_note_miss(r, key, false);
     else note_absent(r, key);
-    struct bytes kept = keep(r, key, hash, w, st == ST_OK ? ROW_VALUE : ROW_ABSENT, v.bytes);
+    struct bytes kept = keep(r, key, hash, w, st == ST_OK ? ROW_VALUE : ROW_ABSENT, v.bytes, FROM_ENGINE);
     if (st != ST_OK) return st;
     engine_value_release(&v);
     *out = kept;
@@ -617,6 +622,27 @@ static enum status get(struct rows *r, struct bytes key, bool whole, struct byte
 enum status rows_get(struct rows *r, struct bytes key, struct bytes *out) { return get(r, key, true, out); }
 
 enum status rows_get_front(struct rows *r, struct bytes key, struct bytes *out) { return get(r, key, false, out); }
+
+enum status rows_pass_on(struct rows *r, struct bytes key, struct bytes *out)
+{
+    struct row *w = rows_find(r, key, hash_of(r, key));
+    if (w == NULL || !w->was_read || w->cut) return ST_NOT_READY;
+    ASSERT(!w->dirty && (w->kind == ROW_VALUE || w->kind == ROW_ABSENT));
+    w->was_read = false;
+    if (w->kind == ROW_ABSENT) return ST_NOT_FOUND;
+    *out = value_of(w);
+    return ST_OK;
+}
+
+void rows_take_passed(struct rows *r, struct bytes key, const struct bytes *value)
+{
+    rows_take_in_past(r);
+    uint32_t hash = hash_of(r, key);
+    struct row *w = rows_find(r, key, hash);
+    if (w != NULL && (w->dirty || !w->cut)) return;
+    if (value != NULL) (void)keep(r, key, hash, w, ROW_VALUE, *value, FROM_ELSEWHERE);
+    else (void)keep(r, key, hash, w, ROW_ABSENT, (struct bytes){0}, FROM_ELSEWHERE);
+}
 
 static void fetched_for_absent(void *rows) { ((struct rows *)rows)->fetches_for_absent = false; }
 
@@ -835,6 +861,7 @@ const struct row *rows_end_fetch(struct rows *r, struct fetch *f)
     enum row_kind kind = f->status == ST_OK ? ROW_VALUE : f->status == ST_NOT_FOUND ? ROW_ABSENT : ROW_FAILED;
     w = set(r, w, kind, buf_view(&f->value));
     w->status = (uint8_t)f->status;
+    w->was_read = kind != ROW_FAILED;
     set_referenced(w, true);
     return w;
 }

@@ -42,8 +42,9 @@ struct row {
     uint32_t key_n, value_n, value_cap;
     uint32_t dirty_at;       /* its place in rows.dirty, until that is sorted */
     _Atomic bool referenced; /* the only field that changes while other shards read the row */
-    uint8_t status;
-    uint8_t era; /* when it came, or was last found to be in no sweep */
+    uint8_t status : 7;
+    bool was_read : 1; /* see rows_pass_on. Other shards look at neither of these two */
+    uint8_t era;       /* when it came, or was last found to be in no sweep */
     uint8_t kind : 2;
     bool dirty : 1;
     bool cut : 1;     /* the value is the front of a longer one */
