@@ -11,9 +11,12 @@
 #include "base/mutation.h"
 #include "data/memory_pressure.h"
 #include "data/txn/write_runs.h"
+#include "data/txn/write_set_internal.h"
 #include "model/txn/txn_new_key.h"
 
 #define LEVELS          10u /* each has a quarter of the nodes of the one below */
+#define FINGERS         4u
+#define GROUP_BYTES     10u /* of a key in the set: its table, its slot, and the storage id of a SQL table or index */
 #define CHUNK_BYTES_MIN 2048u
 #define CHUNK_BYTES_MAX (256u << 10)
 #define APART_BYTES_MIN (256u << 10) /* of a spilled value and its patch together */
@@ -56,11 +59,17 @@ struct voided_list {
     size_t count, cap;
 };
 
+/* On each level, the last node that was below a key when that was searched; NULL: none was. Others may have come between since. */
+struct finger {
+    struct node *below[LEVELS];
+};
+
 struct write_set {
     size_t memory_max, memory;
     struct chunk *chunk;
     struct node *first[LEVELS];
-    struct node *finger[LEVELS]; /* on each level, the last node below the key that was searched last; NULL: none is */
+    struct finger fingers[FINGERS];
+    uint64_t comparisons;
     size_t count;
     struct voided_list voided_writes, voided_checks; /* sequence numbers; savepoints */
     struct spill spill;
@@ -85,7 +94,7 @@ static void clear_memory(struct write_set *w)
         mem_free(c);
     }
     memset(w->first, 0, sizeof w->first);
-    memset(w->finger, 0, sizeof w->finger);
+    memset(w->fingers, 0, sizeof w->fingers);
     w->memory = w->count = 0;
 }
 
@@ -102,6 +111,7 @@ void write_set_free(struct write_set *w)
 }
 
 uint64_t write_set_spilled_bytes(const struct write_set *w) { return w->spill.file.bytes; }
+uint64_t write_set_comparisons(const struct write_set *w) { return w->comparisons; }
 
 /* ---- visibility ---- */
 
@@ -335,24 +345,32 @@ static struct node **link_after(struct write_set *w, struct node *n, unsigned le
     return n != NULL ? &n->next[level] : &w->first[level];
 }
 
-static bool is_below(const struct node *n, struct bytes key, bool to_end)
+static bool is_below(struct write_set *w, const struct node *n, struct bytes key, bool to_end)
 {
+    w->comparisons += n != NULL;
     return n != NULL && (to_end || bytes_compare(n->key, key) < 0);
+}
+
+/* A statement writes a row and its index entries in turn, so each table and index should have its own finger. */
+static struct node **finger_for(struct write_set *w, struct bytes key)
+{
+    return w->fingers[key.n >= GROUP_BYTES ? key.p[GROUP_BYTES - 1] % FINGERS : 0].below;
 }
 
 /* The last node below the key; with to_end, the last of all. Large statements go through keys in order, so a search goes on from
  * the last one if it can, and climbs only as many levels as it has to. */
 static struct node *node_below(struct write_set *w, struct bytes key, bool to_end)
 {
+    struct node **finger = finger_for(w, key);
     unsigned levels = LEVELS;
-    if (is_below(w->finger[0], key, to_end))
-        for (levels = 0; levels < LEVELS && is_below(*link_after(w, w->finger[levels], levels), key, to_end);) levels++;
-    struct node *below = levels < LEVELS ? w->finger[levels] : NULL;
+    if (is_below(w, finger[0], key, to_end))
+        for (levels = 0; levels < LEVELS && is_below(w, *link_after(w, finger[levels], levels), key, to_end);) levels++;
+    struct node *below = levels < LEVELS ? finger[levels] : NULL;
     for (unsigned level = levels; level-- != 0;) {
-        while (is_below(*link_after(w, below, level), key, to_end)) below = *link_after(w, below, level);
-        w->finger[level] = below;
+        while (is_below(w, *link_after(w, below, level), key, to_end)) below = *link_after(w, below, level);
+        finger[level] = below;
     }
-    return w->finger[0];
+    return finger[0];
 }
 
 static struct node *node_from(struct write_set *w, struct bytes key)
@@ -369,8 +387,12 @@ static struct node *node_for(struct write_set *w, struct bytes key)
     for (uint64_t bits = hash_u64(w->count++); levels < LEVELS && (bits & 3) == 0; bits >>= 2) levels++;
     struct node *n = allocate(w, sizeof *n + levels * sizeof(struct node *));
     *n = (struct node){.key = keep_bytes(w, key), .previous = below};
+    struct node **finger = finger_for(w, key);
     for (unsigned level = 0; level < levels; level++) {
-        struct node **link = link_after(w, w->finger[level], level);
+        /* The search has not looked at the levels above those that it climbed. */
+        while (level != 0 && is_below(w, *link_after(w, finger[level], level), key, false))
+            finger[level] = *link_after(w, finger[level], level);
+        struct node **link = link_after(w, finger[level], level);
         n->next[level] = *link;
         *link = n;
     }
