@@ -401,11 +401,18 @@ static bool acquire_by_claim(struct lock_table *t, struct lock_owner *owner, con
     return granted;
 }
 
-/* A test of a key that nobody has would make a claim, and drop it at once. */
-static bool needs_no_claim(const struct lock_table *t, const struct lock_request *request, struct packed_hold packed)
+static bool others_pack(const struct lock_table *t, const struct lock_owner *owner)
+{
+    const struct link *first = list_first(&t->packing);
+    return first != NULL && (first != &owner->in_packing || list_last(&t->packing) != first);
+}
+
+/* A test of a key that nobody else has would make a claim, and drop it at once. */
+static bool needs_no_claim(const struct lock_table *t, const struct lock_owner *owner,
+                           const struct lock_request *request, struct packed_hold packed)
 {
     if (packed.mode >= request->mode && !packed.is_in_span) return true;
-    return request->keeping == LOCK_TEST && !request->is_range && list_empty(&t->ranges) && list_empty(&t->packing) &&
+    return request->keeping == LOCK_TEST && !request->is_range && list_empty(&t->ranges) && !others_pack(t, owner) &&
            bytes_map_get(&t->keys, request->key) == NULL;
 }
 
@@ -418,7 +425,8 @@ bool lock_acquire(struct lock_table *t, struct lock_owner *owner, const struct l
     t->lapsed_blocker = 0;
     t->blockers_are_ending = false;
     owner->newest_savepoint = MAX(owner->newest_savepoint, request->savepoint);
-    if (!needs_no_claim(t, request, packed) && !acquire_by_claim(t, owner, request, packed, out_probes)) return false;
+    if (!needs_no_claim(t, owner, request, packed) && !acquire_by_claim(t, owner, request, packed, out_probes))
+        return false;
     if (t->history != NULL) grant_history_add(t->history, owner->id, request);
     if (request->keeping != LOCK_KEEP || owner->id == 0) return true;
     if (owner->complete_from == 0) owner->complete_from = MAX(request->now, 1);
