@@ -4,9 +4,11 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
 
 #include <cmocka.h>
 
+#include "base/mem.h"
 #include "document/language/language.h"
 #include "document/value/json.h"
 #include "document/value/spool.h"
@@ -85,6 +87,85 @@ static void test_updates(void **state)
     assert_int_equal(context.code, DOC_CONFLICTING_UPDATE);
 }
 
+static void test_paths_that_share_their_beginning(void **state)
+{
+    expect(update("{}", "{'$inc': {'list.10': 1, 'list.9': 2, 'list.0': 1}, '$unset': {'list.1': 1, 'list.20': 1}}"),
+           "{'_id': 1, 'n': 5, 'list': [4, null, 2, null, null, null, null, null, null, 2, 1]}");
+    expect(update("{}", "{'$rename': {'n': 'a.n', 'list': 'a.b.c', 'absent': 'x.y'}, '$set': {'a.m': 1}}"),
+           "{'_id': 1, 'a': {'b': {'c': [3, 1, 2]}, 'm': 1, 'n': 5}}");
+    expect(update("{'list': 1}", "{'$inc': {'list.$': 1, 'list.0': 1}, '$unset': {'n.x': 1, 'y.z': 1}}"),
+           "{'_id': 1, 'n': 5, 'list': [4, 2, 2]}");
+    static const struct {
+        const char *change;
+        enum doc_code code;
+    } failures[] = {
+        {"{'$inc': {'list.$[]': 1, 'list.0': 1}}", DOC_CONFLICTING_UPDATE},
+        {"{'$set': {'n.x.y': 1}}", DOC_PATH_NOT_VIABLE},
+        {"{'$set': {'list.x': 1}}", DOC_PATH_NOT_VIABLE},
+        {"{'$pop': {'n.x.y': 1}}", DOC_PATH_NOT_VIABLE},
+        {"{'$rename': {'n.x': 'm'}}", DOC_PATH_NOT_VIABLE},
+        {"{'$rename': {'list.0': 'm'}}", DOC_BAD_VALUE},
+        {"{'$rename': {'n': 'list.x'}}", DOC_BAD_VALUE},
+        {"{'$set': {'list.2000000': 1}}", DOC_BAD_VALUE},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(failures); i++) {
+        update("{}", failures[i].change);
+        if (context.code != failures[i].code) fail_msg("%s: %d", failures[i].change, context.code);
+        doc_clear_error(&context);
+    }
+}
+
+static size_t allocated_bytes;
+
+static void *counting_alloc(size_t size)
+{
+    allocated_bytes += size;
+    return malloc(size);
+}
+
+/* Its fields are called PREFIX0, PREFIX1 and so on. Without a value, each has the name that it is renamed to. */
+static struct bson wide(const char *prefix, size_t count, struct bson value)
+{
+    struct doc_builder fields = doc_begin(&context, BSON_DOCUMENT);
+    for (size_t i = 0; i < count; i++) {
+        struct bson target = doc_string(&context, bytes_str(arena_printf(&context.arena, "renamed%zu", i)));
+        doc_put(&fields, arena_printf(&context.arena, "%s%zu", prefix, i), value.type != BSON_MISSING ? value : target);
+    }
+    return doc_end(&fields);
+}
+
+/* A copy of the document for each path would take 100 KB. */
+static void test_an_update_of_many_paths_copies_its_document_a_few_times(void **state)
+{
+    enum { PATHS = 4000, BYTES_FOR_A_PATH = 2000 };
+    static const char *const cases[][2] = {{"$set", "f"},    {"$set", "new"},        {"$inc", "inner.f"},
+                                           {"$unset", "f"},  {"$inc", "list.$[].f"}, {"$set", "list."},
+                                           {"$rename", "f"}, {"$push", "inner.new"}};
+    struct bson fields = wide("f", PATHS, doc_integer(&context, 1));
+    struct bson document = doc_path_set(&context, fields, "inner", fields);
+    document = doc_path_set(&context, document, "list", parse("[]"));
+    document = doc_path_set(&context, document, "list.0", fields);
+    for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
+        struct bson operand = strcmp(cases[i][0], "$rename") == 0 ? BSON_NONE : doc_integer(&context, 2);
+        struct bson change = doc_of(&context, cases[i][0], wide(cases[i][1], PATHS, operand));
+        const struct update *parsed = update_parse(&context, change, BSON_NONE);
+        allocated_bytes = 0;
+        struct bson result = update_apply(&context, parsed, filter_parse(&context, BSON_EMPTY), document);
+        assert_true(doc_ok(&context));
+        assert_false(bytes_equal(result.data, document.data));
+        assert_in_range(allocated_bytes, 1, PATHS * BYTES_FOR_A_PATH);
+    }
+}
+
+static void test_a_projection_of_many_paths(void **state)
+{
+    struct bson few = wide("f", 50, doc_integer(&context, 1)), many = wide("f", 100, doc_integer(&context, 1));
+    struct bson kept = projection_apply(&context, projection_parse(&context, few, PROJECT_STAGE), many);
+    assert_true(bytes_equal(kept.data, few.data));
+    struct bson added = projection_apply(&context, projection_parse(&context, many, PROJECT_ADD_FIELDS), few);
+    assert_true(bytes_equal(added.data, many.data));
+}
+
 static bool collect(void *array, struct bson document)
 {
     doc_append(array, document);
@@ -126,8 +207,15 @@ static int clear(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test_teardown(test_filters, clear),
-                                       cmocka_unit_test_teardown(test_updates, clear),
-                                       cmocka_unit_test_teardown(test_pipelines, clear)};
+    static const struct mem_hooks counting = {counting_alloc, realloc, free};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(test_filters, clear),
+        cmocka_unit_test_teardown(test_updates, clear),
+        cmocka_unit_test_teardown(test_paths_that_share_their_beginning, clear),
+        cmocka_unit_test_teardown(test_an_update_of_many_paths_copies_its_document_a_few_times, clear),
+        cmocka_unit_test_teardown(test_a_projection_of_many_paths, clear),
+        cmocka_unit_test_teardown(test_pipelines, clear),
+    };
+    mem_hooks_set(&counting);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,7 @@
 /* projection.c - projections and sort orders.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/hash.h"
+#include "base/mem.h"
 #include "document/language/language.h"
 #include "document/value/collation.h"
 #include "document/value/spool.h"
@@ -18,27 +20,38 @@ struct projection {
     const struct filter *query;     /* of the root of a find */
     const char *positional;         /* of the root: the path before ".$" */
     size_t path_count;              /* of the root */
-    struct projection *children, *next;
+    struct projection *children, *last_child, *next;
+    size_t child_count, number;     /* its own place among its parent's children */
+    struct projection *siblings[2]; /* the children also form a search tree, by the bits of their names' hashes */
 };
+
+/* Where the child with this name is, or belongs. */
+static struct projection **child_slot(const struct projection *node, struct bytes name)
+{
+    struct projection **slot = (struct projection **)&node->children;
+    for (uint64_t bits = hash64(name, 0); *slot != NULL && !bytes_equal(bytes_str((*slot)->name), name); bits >>= 1)
+        slot = &(*slot)->siblings[bits & 1];
+    return slot;
+}
 
 static struct projection *find_child(const struct projection *node, struct bytes name)
 {
-    struct projection *child = node->children;
-    while (child != NULL && !bytes_equal(bytes_str(child->name), name)) child = child->next;
-    return child;
+    return *child_slot(node, name);
 }
 
 static struct projection *add_path(struct doc_context *context, struct projection *node, const char *path,
                                    enum action action)
 {
     for (const char *rest = path; rest != NULL; rest = doc_path_tail(rest)) {
-        struct projection *child = find_child(node, doc_path_head(rest)), **end = &node->children;
+        struct projection **slot = child_slot(node, doc_path_head(rest)), *child = *slot;
         if (child != NULL && (child->action != DESCEND || doc_path_tail(rest) == NULL))
             doc_fail(context, DOC_BAD_VALUE, "Path collision at %s", path);
         if (child == NULL) {
-            while (*end != NULL) end = &(*end)->next;
-            child = *end = ARENA_NEW(&context->arena, struct projection);
+            child = *slot = ARENA_NEW(&context->arena, struct projection);
             child->name = arena_string(&context->arena, doc_path_head(rest));
+            child->number = node->child_count++;
+            if (node->last_child != NULL) node->last_child->next = child;
+            node->last_child = child;
         }
         node = child;
         node->computes |= action == COMPUTE;
@@ -166,8 +179,10 @@ static struct bson project(struct doc_context *context, const struct projection 
     }
     if (!bson_is_container(value) && !node->computes) return includes ? BSON_NONE : value;
     struct doc_builder result = doc_begin(context, value.type == BSON_ARRAY ? BSON_ARRAY : BSON_DOCUMENT);
+    bool few[32] = {}, *is_present = node->child_count <= sizeof few ? few : mem_zalloc(node->child_count);
     for (struct bson_field field = bson_fields(value); bson_next(&field) && doc_poll(context);) {
         const struct projection *child = value.type == BSON_ARRAY ? node : find_child(node, bytes_str(field.name));
+        if (child != NULL && child != node) is_present[child->number] = true;
         if (child == NULL) doc_put(&result, field.name, includes ? BSON_NONE : field.value);
         else if (!includes || child->action != COMPUTE || strcmp(field.name, "_id") == 0)
             doc_put(&result, field.name, project(context, child, includes, field.value, document));
@@ -175,9 +190,10 @@ static struct bson project(struct doc_context *context, const struct projection 
     for (const struct projection *child = node->children; child != NULL && value.type != BSON_ARRAY;
          child = child->next) {
         bool postponed = includes && child->action == COMPUTE && strcmp(child->name, "_id") != 0;
-        if (child->computes && (postponed || bson_get(value, child->name).type == BSON_MISSING) && doc_poll(context))
+        if (child->computes && (postponed || !is_present[child->number]) && doc_poll(context))
             doc_put(&result, child->name, project(context, child, includes, BSON_NONE, document));
     }
+    if (is_present != few) mem_free(is_present);
     return doc_end(&result);
 }
 

@@ -4,6 +4,7 @@
 #include "document/language/language.h"
 #include "document/language/oplog_diff.h"
 #include "document/value/collation.h"
+#include "document/value/field_changes.h"
 
 #define OPERATORS \
     "$set $setOnInsert $unset $inc $mul $min $max $currentDate $rename $push $addToSet $pop $pull $pullAll $bit"
@@ -25,7 +26,10 @@ struct update {
     struct bson source;
     struct change *changes; /* NULL for a replacement or a pipeline */
     size_t change_count;
-    struct doc_list order; /* each entry's position is that of a change; sorted by path, as MongoDB applies them */
+    /* Sorted by path, as MongoDB applies them. An entry's position is that of its change, or, for the target of a $rename, that plus
+     * change_count. */
+    struct doc_list order;
+    bool renames; /* one of the changes is a $rename */
     struct array_filter *array_filters;
     size_t array_filter_count;
 };
@@ -116,10 +120,19 @@ static void order_changes(struct doc_context *context, struct update *update)
     struct doc_list *order = &update->order;
     for (size_t i = 0; i < update->change_count; i++)
         doc_list_add(context, order, BSON_NONE)->key = path_key(context, update->changes[i].path);
-    for (size_t i = 0; i < update->change_count; i++)
-        if (is(&update->changes[i], "$rename"))
-            doc_list_add(context, order, BSON_NONE)->key = path_key(context, bson_text(update->changes[i].operand));
+    size_t *renames = ARENA_ARRAY(&context->arena, size_t, update->change_count);
+    for (size_t i = 0; i < update->change_count; i++) {
+        if (!is(&update->changes[i], "$rename")) continue;
+        update->renames = true;
+        renames[order->count - update->change_count] = i;
+        doc_list_add(context, order, BSON_NONE)->key = path_key(context, bson_text(update->changes[i].operand));
+    }
     doc_list_sort(order);
+    for (size_t i = 0; i < order->count; i++) {
+        size_t *position = &order->entries[i].position;
+        if (*position >= update->change_count)
+            *position = update->change_count + renames[*position - update->change_count];
+    }
     for (size_t i = 1; i < order->count; i++) {
         struct bytes outer = order->entries[i - 1].key, inner = order->entries[i].key;
         if (inner.n >= outer.n && memcmp(inner.p, outer.p, outer.n) == 0)
@@ -354,20 +367,6 @@ static struct bson change_value(struct doc_context *context, const struct change
     return doc_wide(context, BSON_DATE, (int64_t)context->now_ms);
 }
 
-/* An operator that leaves a missing field alone still fails on a path that could not exist. */
-static void check_viable(struct doc_context *context, const struct change *change, struct bson value, const char *path)
-{
-    bool renames = is(change, "$rename") && doc_path_get(value, change->path).type != BSON_MISSING;
-    for (; path != NULL && value.type != BSON_MISSING; path = doc_path_tail(path)) {
-        uint64_t index;
-        if (value.type == BSON_ARRAY && renames)
-            doc_fail(context, DOC_BAD_VALUE, "$rename of '%s' cannot reach into an array", change->path);
-        if (value.type != BSON_DOCUMENT && (value.type != BSON_ARRAY || !bytes_to_u64(doc_path_head(path), &index)))
-            doc_fail(context, DOC_PATH_NOT_VIABLE, "Cannot traverse the path '%s'", change->path);
-        value = bson_get_bytes(value, doc_path_head(path));
-    }
-}
-
 /* Paths with positional parts may turn out to meet. Null counts as missing, since another change may pad an array. */
 static void check_untouched(struct doc_context *context, const struct change *change, struct bson value,
                             struct bson original)
@@ -377,78 +376,220 @@ static void check_untouched(struct doc_context *context, const struct change *ch
         doc_fail(context, DOC_CONFLICTING_UPDATE, "Updating two paths would create a conflict in '%s'", change->path);
 }
 
-/* `original` is `root` as it was before the first change; array filters look at that. `position` is what the query's
- * match gives to "$". */
-static struct bson change_at(struct doc_context *context, const struct update *update, const struct change *change,
-                             struct bson root, struct bson original, const char *path, size_t position)
+/* ---- walking the paths ----
+ *
+ * The sorted paths form a tree: those that begin alike are neighbours, and none contains another. One walk along that tree reads and
+ * copies each subdocument once, however many of its fields change. Only each positional part takes a pass of its own over its array. */
+
+/* One path of a change. A $rename has two. */
+struct step {
+    const struct change *change;
+    struct bytes key; /* see path_key */
+    bool is_target;   /* of a $rename */
+    size_t position;  /* what the query's match gives to "$" */
+};
+
+/* Neighbours whose keys agree in the bytes before `at`. */
+struct steps {
+    const struct step *first, *end;
+    size_t at;
+};
+
+/* Where a path has led. */
+struct place {
+    struct bson value;
+    struct bson original; /* before the first change; array filters look at that */
+    bool in_array;
+    bool is_impossible; /* the path passes through a value that can't have such a field */
+};
+
+struct walk {
+    struct doc_context *context;
+    const struct update *update;
+    struct bson (*visit)(struct walk *walk, const struct step *step, struct place place); /* returns the new value */
+    struct step *steps;
+    size_t step_count;
+    struct bson *moved;          /* what each $rename has found, by the index of its change */
+    struct doc_builder replaced; /* for update_replaced_paths */
+};
+
+static struct bson walk_steps(struct walk *walk, struct steps steps, struct place place);
+
+static const char *next_part(struct steps steps) { return (const char *)steps.first->key.p + steps.at; }
+
+/* Takes the first steps that have the same next part, and returns them with that part passed. */
+static struct steps take_branch(struct steps *steps)
 {
-    if (path == NULL) {
-        check_untouched(context, change, root, original);
-        return change_value(context, change, root);
+    const char *part = next_part(*steps);
+    struct steps branch = {steps->first, NULL, steps->at + strlen(part) + 1};
+    while (steps->first < steps->end && strcmp(next_part(*steps), part) == 0) steps->first++;
+    branch.end = steps->first;
+    return branch;
+}
+
+static bool begins_with_field(struct steps steps)
+{
+    return steps.first < steps.end && !is_positional(bytes_str(next_part(steps)));
+}
+
+/* Frees all that was allocated since the mark, but for a copy of the value. */
+static struct bson keep_only(struct doc_context *context, struct arena_mark mark, struct bson value)
+{
+    if (!bson_is_container(value)) return value;
+    void *held = mem_copy(value.data.p, value.data.n);
+    arena_release(&context->arena, mark);
+    value = doc_copy(context, (struct bson){value.type, bytes_of(held, value.data.n)});
+    mem_free(held);
+    return value;
+}
+
+/* Takes the steps up to the next positional part. */
+static struct bson walk_fields(struct walk *walk, struct steps *steps, struct place place)
+{
+    size_t count = 0;
+    for (struct steps rest = *steps; begins_with_field(rest); take_branch(&rest)) count++;
+    struct field_change *fields = mem_zalloc(2 * count * sizeof *fields), *originals = fields + count;
+    struct steps rest = *steps;
+    for (size_t i = 0; i < count; i++, take_branch(&rest)) fields[i].name = originals[i].name = next_part(rest);
+    field_changes_read(place.value, fields, count);
+    if (place.original.data.p == place.value.data.p) originals = fields;
+    else field_changes_read(place.original, originals, count);
+    for (size_t i = 0; i < count && doc_poll(walk->context); i++) {
+        uint64_t index;
+        bool is_array = place.value.type == BSON_ARRAY;
+        bool can_have = place.value.type == BSON_MISSING || place.value.type == BSON_DOCUMENT ||
+                        (is_array && bytes_to_u64(bytes_str(fields[i].name), &index));
+        struct place inner = {fields[i].old, originals[i].old, place.in_array || is_array,
+                              place.is_impossible || !can_have};
+        fields[i].value = walk_steps(walk, take_branch(steps), inner);
     }
-    if (!is_positional(doc_path_head(path))) {
-        const char *positional = strstr(path, ".$");
-        while (positional != NULL && !is_positional(doc_path_head(positional + 1)))
-            positional = strstr(positional + 1, ".$");
-        if (positional != NULL) path = arena_string(&context->arena, bytes_of(path, (size_t)(positional - path)));
-        if (is(change, "$pop $pull $pullAll")) check_viable(context, change, root, path);
-        struct bson value = change_at(context, update, change, doc_path_get(root, path), doc_path_get(original, path),
-                                      positional != NULL ? positional + 1 : NULL, position);
-        return doc_path_set(context, root, path, value);
-    }
-    struct bytes part = doc_path_head(path);
-    if (part.n == 1 && position == 0)
+    if (doc_ok(walk->context)) place.value = field_changes_apply(walk->context, place.value, fields, count);
+    mem_free(fields);
+    return place.value;
+}
+
+/* Takes the steps of one positional part. */
+static struct bson walk_elements(struct walk *walk, struct steps *steps, struct place place)
+{
+    struct doc_context *context = walk->context;
+    const char *part = next_part(*steps);
+    struct steps branch = take_branch(steps);
+    bool is_matched = strcmp(part, "$") == 0;
+    size_t position = branch.first->position;
+    if (is_matched && position == 0)
         doc_fail(context, DOC_BAD_VALUE, "The positional operator did not find the match needed from the query.");
-    if (root.type != BSON_ARRAY)
-        doc_fail(context, DOC_BAD_VALUE, "The path '%s' must lead through an array", change->path);
-    const struct array_filter *filter = find_array_filter(update, part);
+    if (place.value.type != BSON_ARRAY)
+        doc_fail(context, DOC_BAD_VALUE, "The path '%s' must lead through an array", branch.first->change->path);
+    const struct array_filter *filter = find_array_filter(walk->update, bytes_str(part));
     const char *name = filter != NULL ? arena_string(&context->arena, filter->name) : "";
     struct doc_builder array = doc_begin(context, BSON_ARRAY);
-    struct bson_field originals = bson_fields(original);
-    for (struct bson_field element = bson_fields(root); bson_next(&element) && doc_poll(context);) {
+    struct bson_field originals = bson_fields(place.original);
+    for (struct bson_field element = bson_fields(place.value); bson_next(&element) && doc_poll(context);) {
         struct bson value = element.value, old = bson_next(&originals) ? originals.value : BSON_NONE;
-        if (part.n == 1 ? array.count + 1 == position
-                        : filter == NULL || filter_match(context, filter->filter, doc_of(context, name, old)))
-            value = change_at(context, update, change, value, old, doc_path_tail(path), position);
+        if (is_matched ? array.count + 1 == position
+                       : filter == NULL || filter_match(context, filter->filter, doc_of(context, name, old)))
+            value = walk_steps(walk, branch, (struct place){value, old, .in_array = true});
         doc_put(&array, "", bson_or_null(value));
     }
     return doc_end(&array);
 }
 
-static struct bson apply_change(struct doc_context *context, const struct update *update, const struct change *change,
-                                struct bson document, struct bson original, size_t position)
+static struct bson walk_steps(struct walk *walk, struct steps steps, struct place place)
 {
-    if (!is(change, "$rename")) return change_at(context, update, change, document, original, change->path, position);
-    struct bson value = doc_path_get(document, change->path);
-    check_viable(context, change, document, change->path);
-    if (value.type == BSON_MISSING) return document;
-    check_viable(context, change, document, bson_text(change->operand));
-    return doc_path_set(context, doc_path_set(context, document, change->path, BSON_NONE), bson_text(change->operand),
-                        value);
+    if (steps.first < steps.end && steps.first->key.n == steps.at) return walk->visit(walk, steps.first, place);
+    struct arena_mark mark = arena_mark(&walk->context->arena);
+    while (steps.first < steps.end && doc_ok(walk->context)) {
+        place.value = begins_with_field(steps) ? walk_fields(walk, &steps, place) : walk_elements(walk, &steps, place);
+        if (steps.first < steps.end) place.value = keep_only(walk->context, mark, place.value);
+    }
+    return place.value;
 }
 
-/* Each change copies the document, so only the newest copy is kept. `filter` has found the document; NULL: it is inserted. */
+static void choose_steps(struct walk *walk, bool (*is_wanted)(const struct step *step))
+{
+    const struct update *update = walk->update;
+    walk->steps = ARENA_ARRAY(&walk->context->arena, struct step, update->order.count);
+    walk->step_count = 0;
+    for (size_t i = 0; i < update->order.count && doc_poll_at(walk->context, i); i++) {
+        size_t position = update->order.entries[i].position;
+        struct step step = {&update->changes[position % update->change_count], update->order.entries[i].key,
+                            position >= update->change_count};
+        if (is_wanted(&step)) walk->steps[walk->step_count++] = step;
+    }
+}
+
+static struct bson walk_document(struct walk *walk, struct bson document)
+{
+    return walk_steps(walk, (struct steps){walk->steps, walk->steps + walk->step_count},
+                      (struct place){document, document});
+}
+
+/* An operator that leaves a missing field alone still fails on a path that could not exist. */
+static void check_viable(struct doc_context *context, const struct change *change, struct place place, bool moves)
+{
+    if (moves && place.in_array)
+        doc_fail(context, DOC_BAD_VALUE, "$rename of '%s' cannot reach into an array", change->path);
+    if (place.is_impossible) doc_fail(context, DOC_PATH_NOT_VIABLE, "Cannot traverse the path '%s'", change->path);
+}
+
+static struct bson find_moved(struct walk *walk, const struct step *step, struct place place)
+{
+    check_viable(walk->context, step->change, place, place.value.type != BSON_MISSING);
+    return walk->moved[step->change - walk->update->changes] = place.value;
+}
+
+static struct bson apply_step(struct walk *walk, const struct step *step, struct place place)
+{
+    const struct change *change = step->change;
+    if (walk->moved != NULL && is(change, "$rename")) {
+        struct bson moved = walk->moved[change - walk->update->changes];
+        if (moved.type == BSON_MISSING) return place.value;
+        check_viable(walk->context, change, place, true);
+        return step->is_target ? moved : BSON_NONE;
+    }
+    if (place.is_impossible && is(change, "$pop $pull $pullAll")) check_viable(walk->context, change, place, false);
+    check_untouched(walk->context, change, place.value, place.original);
+    return change_value(walk->context, change, place.value);
+}
+
+static bool is_source(const struct step *step) { return !step->is_target && is(step->change, "$rename"); }
+static bool applies_to_new(const struct step *step) { return true; }
+static bool applies_to_found(const struct step *step) { return !is(step->change, "$setOnInsert"); }
+
+/* Checks the steps for a document that `filter` has found, and gives them their positions. */
+static void fit_steps(struct walk *walk, const struct filter *filter, struct bson document)
+{
+    struct bytes array = {0};
+    size_t position = 0;
+    for (struct step *step = walk->steps; step < walk->steps + walk->step_count; step++) {
+        const struct change *change = step->change;
+        if (*change->path == '$')
+            doc_fail(walk->context, DOC_DOLLAR_FIELD, "Only an insertion can set the top-level field '%s'",
+                     change->path);
+        if (change->matched_array.n == 0) continue;
+        if (!bytes_equal(change->matched_array, array) && doc_poll(walk->context)) {
+            array = change->matched_array;
+            position = filter_position(walk->context, filter, document, array);
+        }
+        step->position = position;
+    }
+}
+
+/* `filter` has found the document; NULL: it is inserted. */
 static struct bson apply_changes(struct doc_context *context, const struct update *update, struct bson document,
                                  const struct filter *filter)
 {
-    bool inserting = filter == NULL;
     struct arena_mark mark = arena_mark(&context->arena);
-    struct bson original = document;
-    for (size_t i = 0; i < update->order.count && doc_poll(context); i++) {
-        size_t index = update->order.entries[i].position;
-        if (index >= update->change_count || (!inserting && is(&update->changes[index], "$setOnInsert"))) continue;
-        if (!inserting && *update->changes[index].path == '$')
-            doc_fail(context, DOC_DOLLAR_FIELD, "Only an insertion can set the top-level field '%s'",
-                     update->changes[index].path);
-        struct bytes array = update->changes[index].matched_array;
-        size_t position = inserting || array.n == 0 ? 0 : filter_position(context, filter, original, array);
-        document = apply_change(context, update, &update->changes[index], document, original, position);
-        void *held = mem_copy(document.data.p, document.data.n);
-        arena_release(&context->arena, mark);
-        document = doc_copy(context, (struct bson){BSON_DOCUMENT, bytes_of(held, document.data.n)});
-        mem_free(held);
+    struct walk walk = {context, update, find_moved};
+    if (update->renames) {
+        walk.moved = ARENA_ARRAY(&context->arena, struct bson, update->change_count);
+        choose_steps(&walk, is_source);
+        walk_document(&walk, document);
     }
-    return document;
+    walk.visit = apply_step;
+    choose_steps(&walk, filter != NULL ? applies_to_found : applies_to_new);
+    if (filter != NULL) fit_steps(&walk, filter, document);
+    return keep_only(context, mark, walk_document(&walk, document));
 }
 
 struct bson update_apply(struct doc_context *context, const struct update *update, const struct filter *filter,
@@ -468,16 +609,27 @@ struct bson update_apply(struct doc_context *context, const struct update *updat
     return result;
 }
 
+/* A positional part names no field of the document. */
+static bool may_replace(const struct step *step)
+{
+    for (const char *rest = step->change->path; rest != NULL; rest = doc_path_tail(rest))
+        if (is_positional(doc_path_head(rest))) return false;
+    return step->is_target || is(step->change, "$set $min $max");
+}
+
+static struct bson note_replaced(struct walk *walk, const struct step *step, struct place place)
+{
+    const char *path = step->is_target ? bson_text(step->change->operand) : step->change->path;
+    if (place.value.type == BSON_DOCUMENT) doc_put(&walk->replaced, path, bson_bool(true));
+    return place.value;
+}
+
 struct bson update_replaced_paths(struct doc_context *context, const struct update *update, struct bson document)
 {
-    struct doc_builder paths = doc_begin(context, BSON_DOCUMENT);
-    for (size_t i = 0; i < update->change_count && doc_poll(context); i++) {
-        const struct change *change = &update->changes[i];
-        const char *path = is(change, "$rename") ? bson_text(change->operand) : change->path;
-        if (is(change, "$set $min $max $rename") && doc_path_get(document, path).type == BSON_DOCUMENT)
-            doc_put(&paths, path, bson_bool(true));
-    }
-    return doc_end(&paths);
+    struct walk walk = {context, update, note_replaced, .replaced = doc_begin(context, BSON_DOCUMENT)};
+    choose_steps(&walk, may_replace);
+    walk_document(&walk, document);
+    return doc_end(&walk.replaced);
 }
 
 struct seed {

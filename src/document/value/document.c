@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "document/value/collation.h"
 #include "document/value/decimal.h"
+#include "document/value/field_changes.h"
 #include "document/value/lacking.h"
 #include "env/fiber_pages.h"
 
@@ -562,29 +563,94 @@ struct bson doc_path_get(struct bson root, const char *path)
     return root;
 }
 
+static int compare_to_change(const void *name, const void *change)
+{
+    return strcmp(name, ((const struct field_change *)change)->name);
+}
+
+static struct field_change *find_change(const struct field_change *changes, size_t count, const char *name)
+{
+    return (struct field_change *)bsearch(name, changes, count, sizeof *changes, compare_to_change);
+}
+
+void field_changes_read(struct bson root, struct field_change *changes, size_t count)
+{
+    size_t found = 0;
+    for (struct bson_field field = bson_fields(root); found < count && bson_next(&field);) {
+        struct field_change *change = find_change(changes, count, field.name);
+        if (change == NULL || change->old.type != BSON_MISSING) continue;
+        change->old = field.value;
+        found++;
+    }
+}
+
+static bool is_unchanged(const struct field_change *change)
+{
+    return change->value.type == change->old.type &&
+           (change->old.type == BSON_MISSING || change->value.data.p == change->old.data.p);
+}
+
+static bool is_new(const struct field_change *change)
+{
+    return change->old.type == BSON_MISSING && change->value.type != BSON_MISSING;
+}
+
+static void check_new_field(struct doc_context *context, struct bson root, const char *name)
+{
+    uint64_t index = 0;
+    if (!bson_is_container(root) || (root.type == BSON_ARRAY && !bytes_to_u64(bytes_str(name), &index)))
+        doc_fail(context, DOC_PATH_NOT_VIABLE, "Cannot create field '%s' in an element of type %s", name,
+                 bson_type_name(root.type));
+    if (index > ARRAY_PADDING_MAX)
+        doc_fail(context, DOC_BAD_VALUE, "can't backfill more than %d elements", ARRAY_PADDING_MAX);
+}
+
+/* By name, element 10 would come before element 9. */
+static void put_new_elements(struct doc_builder *array, const struct field_change *changes, size_t count)
+{
+    struct doc_context *context = array->context;
+    struct doc_list added = {0};
+    for (const struct field_change *change = changes; change < changes + count; change++) {
+        uint64_t index;
+        if (!is_new(change) || !bytes_to_u64(bytes_str(change->name), &index)) continue;
+        uint8_t *key = arena_alloc(&context->arena, sizeof index);
+        put_be64(key, index);
+        doc_list_add(context, &added, change->value)->key = bytes_of(key, sizeof index);
+    }
+    if (added.count > 1) doc_list_sort(&added);
+    for (size_t i = 0; i < added.count; i++) {
+        while (array->count < get_be64(added.entries[i].key.p) && doc_ok(context)) doc_put(array, "", BSON_NULL_VALUE);
+        doc_put(array, "", added.entries[i].value);
+    }
+}
+
+struct bson field_changes_apply(struct doc_context *context, struct bson root, const struct field_change *changes,
+                                size_t count)
+{
+    size_t first = 0;
+    while (first < count && is_unchanged(&changes[first])) first++;
+    if (first == count) return root;
+    if (root.type == BSON_MISSING) root = BSON_EMPTY;
+    for (size_t i = first; i < count; i++)
+        if (is_new(&changes[i])) check_new_field(context, root, changes[i].name);
+    if (!doc_poll(context)) return root;
+    struct doc_builder copy = doc_begin(context, root.type);
+    for (struct bson_field field = bson_fields(root); bson_next(&field);) {
+        const struct field_change *change = find_change(changes, count, field.name);
+        struct bson value = change != NULL ? change->value : field.value;
+        doc_put(&copy, field.name, root.type == BSON_ARRAY && value.type == BSON_MISSING ? BSON_NULL_VALUE : value);
+    }
+    if (root.type == BSON_ARRAY) put_new_elements(&copy, changes, count);
+    for (size_t i = first; i < count && root.type != BSON_ARRAY; i++)
+        if (is_new(&changes[i])) doc_put(&copy, changes[i].name, changes[i].value);
+    return doc_end(&copy);
+}
+
 struct bson doc_path_set(struct doc_context *context, struct bson root, const char *path, struct bson value)
 {
     if (path == NULL) return value;
-    if (value.type == BSON_MISSING && doc_path_get(root, path).type == BSON_MISSING) return root;
-    if (root.type == BSON_MISSING) root = BSON_EMPTY;
-    const char *name = arena_string(&context->arena, doc_path_head(path));
-    uint64_t index = 0;
-    if (!bson_is_container(root) || (root.type == BSON_ARRAY && !bytes_to_u64(bytes_str(name), &index))) {
-        doc_fail(context, DOC_PATH_NOT_VIABLE, "Cannot create field '%s' in an element of type %s", name,
-                 bson_type_name(root.type));
-        return root;
-    }
-    struct bson old = bson_get(root, name), child = doc_path_set(context, old, doc_path_tail(path), value);
-    if (root.type == BSON_ARRAY) child = bson_or_null(child);
-    if (old.type == BSON_MISSING && index > ARRAY_PADDING_MAX)
-        doc_fail(context, DOC_BAD_VALUE, "can't backfill more than %d elements", ARRAY_PADDING_MAX);
-    if (!doc_poll(context)) return root;
-    struct doc_builder copy = doc_begin(context, root.type);
-    for (struct bson_field field = bson_fields(root); bson_next(&field);)
-        doc_put(&copy, field.name, strcmp(field.name, name) == 0 ? child : field.value);
-    if (old.type == BSON_MISSING) {
-        while (copy.count < index && doc_ok(context)) doc_put(&copy, "", BSON_NULL_VALUE);
-        doc_put(&copy, name, child);
-    }
-    return doc_end(&copy);
+    struct field_change change = {arena_string(&context->arena, doc_path_head(path))};
+    field_changes_read(root, &change, 1);
+    change.value = doc_path_set(context, change.old, doc_path_tail(path), value);
+    return field_changes_apply(context, root, &change, 1);
 }
