@@ -53,12 +53,12 @@ void mesh_free(struct mesh *m)
 {
     if (m == NULL) return;
     mesh_calls_free(m);
-    mesh_conns_free(m);
     mesh_delayed_free(m);
     uint64_t node_id;
     void *peer;
     for (size_t at = 0; map_each(&m->peers, &at, &node_id, &peer);) mesh_peer_free(peer);
     map_deinit(&m->peers);
+    mesh_conns_free(m);
     for (struct link *k; (k = list_pop_front(&m->holds)) != NULL;) mem_free(CONTAINER_OF(k, struct mesh_handle, link));
     mesh_local_deinit(m);
     mem_free(m->all);
@@ -145,11 +145,15 @@ void mesh_set_peer(struct mesh *m, uint64_t node_id, const char *address)
     }
 }
 
+uint16_t mesh_endpoint_shard(uint16_t endpoint, uint16_t shard_count)
+{
+    if (endpoint == MESH_NODE) return 0;
+    return (uint16_t)(endpoint >= MESH_SHARD ? endpoint - MESH_SHARD : endpoint % shard_count);
+}
+
 bool mesh_shard_of(const struct mesh *m, uint16_t endpoint, uint16_t *out)
 {
-    if (endpoint == MESH_NODE) *out = 0;
-    else if (endpoint >= MESH_SHARD) *out = endpoint - MESH_SHARD;
-    else *out = endpoint % m->o.shard_count;
+    *out = mesh_endpoint_shard(endpoint, m->o.shard_count);
     return *out < m->o.shard_count;
 }
 
@@ -202,7 +206,7 @@ static enum status send_body(struct mesh *m, uint64_t node_id, uint16_t endpoint
     } else {
         struct mesh_peer *p = map_get(&m->peers, node_id);
         if (p == NULL || m->o.node_id == 0) return ST_NOT_FOUND;
-        st = mesh_link_send(&p->links[lane], endpoint, (uint8_t)kind, head, b);
+        st = mesh_link_send(mesh_link_for(p, lane, endpoint), endpoint, (uint8_t)kind, head, b);
     }
     if (st == ST_OVERLOADED) m->stats.overloaded++;
     return st;
@@ -246,6 +250,10 @@ void mesh_deliver(struct mesh *m, const struct mesh_frame *f)
         mesh_conn_answer(m, conn_id, kind, reader_bytes(&r, reader_left(&r)));
         return;
     }
+    if (f->kind == MESH_TURN) {
+        mesh_turn_answer(m, f);
+        return;
+    }
     ASSERT(f->kind > MESH_PONG && f->kind < MESH_KIND_COUNT);
     m->o.deliver(m->o.ctx, f);
 }
@@ -286,10 +294,20 @@ void mesh_answer(struct mesh *m, void *conn, enum mesh_kind kind, struct bytes b
     mem_free(h);
 }
 
+static size_t peer_queued(const struct mesh_peer *p, enum mesh_lane lane)
+{
+    size_t bytes = mesh_link_queued(&p->links[lane]);
+    uint64_t shard;
+    void *back;
+    for (size_t at = 0; lane == MESH_URGENT && map_each(&p->returns, &at, &shard, &back);)
+        bytes += mesh_link_queued(back);
+    return bytes;
+}
+
 size_t mesh_queued(const struct mesh *m, uint64_t node_id, enum mesh_lane lane)
 {
     struct mesh_peer *p = map_get(&m->peers, node_id);
-    return p != NULL ? mesh_link_queued(&p->links[lane]) : 0;
+    return p != NULL ? peer_queued(p, lane) : 0;
 }
 
 bool mesh_reaches(const struct mesh *m, uint64_t node_id, uint64_t *out_rtt_ns)
@@ -321,7 +339,7 @@ bool mesh_each_peer(const struct mesh *m, size_t *at, struct mesh_peer_stats *ou
     };
     for (enum mesh_lane lane = 0; lane < MESH_LANES; lane++) {
         out->connected[lane] = p->links[lane].state == LINK_READY;
-        out->queued[lane] = mesh_link_queued(&p->links[lane]);
+        out->queued[lane] = peer_queued(p, lane);
     }
     return true;
 }

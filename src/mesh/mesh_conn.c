@@ -12,37 +12,24 @@
 
 enum { MOVE_LEAD = 256 }; /* a connection moves once one shard has got so many messages more than all others */
 
-struct mesh_conn {
-    struct mesh *mesh;
-    struct link link; /* in mesh.conns */
-    uint64_t id;      /* of a call: its key in mesh.conns_by_id; else 0 */
-    struct env_stream *stream;
-    struct env_timer timer; /* no hello, or nothing any more */
-    struct mesh_cutter in;
-    size_t magic_seen; /* bytes of MESH_MAGIC that have come */
-    bool greeted;
-    bool asked;    /* a call: its one frame has come */
-    bool answered; /* a call: so has the answer; the caller closes, else the timer does */
-    struct mesh_hello hello;
-    uint64_t frames, bytes; /* since they were last added to the peer's figures */
-    uint64_t heard_ns;
-    uint16_t favourite;             /* the shard that gets most messages, by Boyer and Moore's majority vote */
-    unsigned lead;                  /* its lead, up to MOVE_LEAD */
-    struct detached_stream *moving; /* in place of `stream`, between two shards */
-};
-
 static void conn_leave(struct mesh_conn *c)
 {
     struct mesh *m = c->mesh;
     env_timer_stop(&c->timer);
     if (c->id != 0) map_remove(&m->conns_by_id, c->id);
     link_remove(&c->link);
+    if (c->lender != NULL) return;
     m->stats.conns--;
     if (m->o.left != NULL) m->o.left(m->o.ctx);
 }
 
-static void conn_end(struct mesh_conn *c)
+void mesh_conn_end(struct mesh_conn *c)
 {
+    if (c->lender != NULL) {
+        mesh_link_fail(c->lender, "the messages that came back on it were refused, or have ceased");
+        return;
+    }
+    if (c->back != NULL) mesh_return_lost(c->back);
     if (c->stream != NULL) env_stream_close(c->stream);
     conn_leave(c);
     mesh_cutter_deinit(&c->in);
@@ -51,17 +38,20 @@ static void conn_end(struct mesh_conn *c)
 
 void mesh_conns_free(struct mesh *m)
 {
-    for (struct link *k; (k = list_first(&m->conns)) != NULL;) conn_end(CONTAINER_OF(k, struct mesh_conn, link));
+    for (struct link *k; (k = list_first(&m->conns)) != NULL;) mesh_conn_end(CONTAINER_OF(k, struct mesh_conn, link));
     map_deinit(&m->conns_by_id);
 }
 
+/* Writes nothing where a link may be in the middle of a frame. The peer then hears a refusal on its next connection. */
 static void conn_write(struct mesh_conn *c, struct buf *b)
 {
-    env_stream_write(c->stream, buf_view(b));
+    bool is_amid_frame = c->back != NULL && c->back->state == LINK_READY && c->back->out_bytes != 0 &&
+                         CONTAINER_OF(list_first(&c->back->out), struct mesh_part, link)->sent != 0;
+    if (c->lender == NULL && !is_amid_frame) env_stream_write(c->stream, buf_view(b));
     buf_deinit(b);
 }
 
-/* Tells the log on both sides, and closes. Returns false, for on_frame. */
+/* Tells the log on both sides, and closes. Returns false, for mesh_conn_on_frame. */
 static bool conn_refuse(struct mesh_conn *c, enum mesh_refusal why, const char *text)
 {
     struct mesh *m = c->mesh;
@@ -71,7 +61,7 @@ static bool conn_refuse(struct mesh_conn *c, enum mesh_refusal why, const char *
     m->stats.refused++;
     mesh_refuse_put(&b, why, text);
     conn_write(c, &b);
-    conn_end(c);
+    mesh_conn_end(c);
     return false;
 }
 
@@ -94,7 +84,7 @@ void mesh_conns_fence(struct mesh *m, uint64_t node_id, struct incarnation known
              m->o.node_id, m->o.shard, node_id, env_stream_peer(c->stream), now.boot, known.boot);
         mesh_refuse_put(&b, MESH_REFUSED_FENCED, why);
         conn_write(c, &b);
-        conn_end(c);
+        mesh_conn_end(c);
     }
 }
 
@@ -155,9 +145,9 @@ static void conn_supersede(struct mesh_conn *c)
         struct mesh_conn *old = CONTAINER_OF(k, struct mesh_conn, link);
         next = list_next(&c->mesh->conns, k);
         if (old != c && old->greeted && old->hello.from_node == c->hello.from_node &&
-            ((old->hello.shard == c->hello.shard && old->hello.lane == c->hello.lane) ||
+            ((old->hello.shard == c->hello.shard && old->hello.lane == c->hello.lane && old->lender == NULL) ||
              lineage_now(&old->hello.lineage).boot < lineage_now(&c->hello.lineage).boot))
-            conn_end(old);
+            mesh_conn_end(old);
     }
 }
 
@@ -191,7 +181,7 @@ static bool on_hello(struct mesh_conn *c, struct mesh_frame *f)
     if (stranger && m->o.stranger != NULL) m->o.stranger(m->o.ctx);
     if (st == ST_OK && m->o.node_id == 0 && c->hello.lane != MESH_LANE_CALL) {
         /* A node that is starting has no identity to compare yet: not a mismatch, which would keep the peer off for long. */
-        conn_end(c);
+        mesh_conn_end(c);
         return false;
     }
     if (st == ST_OK) {
@@ -238,14 +228,26 @@ static bool on_hello(struct mesh_conn *c, struct mesh_frame *f)
 static void on_ping(struct mesh_conn *c, struct mesh_frame *f)
 {
     struct buf b = {0};
+    struct mesh_link *writer = c->back != NULL && c->back->state == LINK_READY ? c->back : c->lender;
+    if (writer != NULL) {
+        if (f->body.n == 8) mesh_link_answer_ping(writer, f->body);
+        return;
+    }
     /* Who does not read its pongs gets no more of them; the pings are bounded by that side's clock, not by ours. */
     if (f->body.n != 8 || env_stream_queued(c->stream) > MESH_GREETING_BODY_MAX) return;
     mesh_frame_put(&b, MESH_PONG, MESH_NODE, f->body, (struct bytes){0}, true);
     conn_write(c, &b);
 }
 
+static void conn_count_frame(struct mesh_conn *c)
+{
+    if (c->lender != NULL) c->lender->peer->received_frames++;
+    else c->frames++;
+}
+
 static void conn_vote(struct mesh_conn *c, uint16_t shard)
 {
+    c->kept += shard == c->mesh->o.shard;
     if (c->lead == 0) c->favourite = shard;
     c->lead = shard == c->favourite ? MIN(c->lead + 1, (unsigned)MOVE_LEAD) : c->lead - 1;
 }
@@ -255,7 +257,7 @@ static bool on_bundle(struct mesh_conn *c, struct bytes body)
 {
     struct mesh_frame f;
     uint16_t shard;
-    c->frames++;
+    conn_count_frame(c);
     for (struct reader in = reader_of(body); reader_left(&in) != 0;) {
         if (!mesh_bundle_next(&in, &f)) return conn_refuse(c, MESH_REFUSED_FAULT, "a bundle that makes no sense");
         f.from_node = c->hello.from_node;
@@ -271,9 +273,9 @@ static bool on_bundle(struct mesh_conn *c, struct bytes body)
 }
 
 /* Returns false if the connection is gone. */
-static bool on_frame(void *ctx, struct mesh_frame *f)
+bool mesh_conn_on_frame(void *conn, struct mesh_frame *f)
 {
-    struct mesh_conn *c = ctx;
+    struct mesh_conn *c = conn;
     struct mesh *m = c->mesh;
     uint16_t shard;
     if (!c->greeted) return on_hello(c, f);
@@ -281,6 +283,12 @@ static bool on_frame(void *ctx, struct mesh_frame *f)
         on_ping(c, f);
         return true;
     }
+    if (f->kind == MESH_PONG && c->back != NULL) {
+        mesh_link_on_pong(c->back, f->body);
+        return true;
+    }
+    if (f->kind == MESH_TURN)
+        return mesh_turn_arrived(c, f) || conn_refuse(c, MESH_REFUSED_FAULT, "a turn that makes no sense");
     if (f->kind <= MESH_PONG || (f->kind >= MESH_ANSWER))
         return conn_refuse(c, MESH_REFUSED_FAULT, "a frame of a kind that only the mesh itself sends");
     bool call = c->id != 0;
@@ -296,7 +304,7 @@ static bool on_frame(void *ctx, struct mesh_frame *f)
     struct mesh_handle handle = {.shard = m->o.shard, .conn_id = c->id};
     conn_vote(c, shard);
     c->asked = call;
-    c->frames++;
+    conn_count_frame(c);
     f->from_node = c->hello.from_node;
     f->from_shard = c->hello.shard;
     f->conn = call ? &handle : NULL;
@@ -315,11 +323,17 @@ static void conn_count(struct mesh *m, uint64_t node_id, uint64_t frames, uint64
 }
 
 /* Only short messages gain from it. For large ones it helps that another thread reads and checks them. */
-static void conn_consider_move(struct mesh_conn *c)
+static bool conn_should_move(const struct mesh_conn *c)
+{
+    return c->lead == MOVE_LEAD && c->favourite != c->mesh->o.shard && c->hello.lane == MESH_URGENT &&
+           c->mesh->mover != NULL;
+}
+
+static void conn_move(struct mesh_conn *c)
 {
     struct mesh *m = c->mesh;
-    if (c->lead < MOVE_LEAD || c->favourite == m->o.shard || c->hello.lane != MESH_URGENT || m->mover == NULL) return;
     c->lead = 0;
+    c->kept = 0;
     if (!m->mover->begin(m->o.ctx)) return;
     c->moving = stream_detach(c->stream);
     if (c->moving == NULL) {
@@ -343,15 +357,17 @@ static void on_data(struct env_stream *s, void *ctx, struct bytes data)
         if (data.p[0] == (uint8_t)MESH_MAGIC[c->magic_seen]) continue;
         diag(DIAG_WARN, "mesh.not_a_peer node=%" PRIu64 " address=%s", m->o.node_id, env_stream_peer(s));
         m->stats.refused++;
-        conn_end(c);
+        mesh_conn_end(c);
         return;
     }
     c->frames = 0;
-    enum status st = mesh_cutter_feed(&c->in, data, on_frame, c, &err);
+    enum status st = mesh_cutter_feed(&c->in, data, mesh_conn_on_frame, c, &err);
     if (st == ST_CLOSED) return; /* c is gone */
     conn_count(m, c->hello.from_node, c->frames, n);
     if (st == ST_OK) {
-        conn_consider_move(c);
+        if (!conn_should_move(c)) mesh_return_consider(c);
+        else if (c->back != NULL) mesh_return_leave(c->back);
+        else conn_move(c);
         return;
     }
     m->stats.corrupt++;
@@ -362,12 +378,18 @@ static void on_data(struct env_stream *s, void *ctx, struct bytes data)
     }
     diag(DIAG_ERROR, "mesh.corrupt node=%" PRIu64 " shard=%u peer=%" PRIu64 " address=%s why=\"%s\"", m->o.node_id,
          m->o.shard, c->hello.from_node, env_stream_peer(s), err.text);
-    conn_end(c);
+    mesh_conn_end(c);
 }
 
-static void on_closed(struct env_stream *s, void *ctx, enum status st, const char *text) { conn_end(ctx); }
+static void on_closed(struct env_stream *s, void *ctx, enum status st, const char *text) { mesh_conn_end(ctx); }
 
-static const struct env_stream_events conn_events = {.data = on_data, .closed = on_closed};
+static void on_drained(struct env_stream *s, void *ctx)
+{
+    struct mesh_conn *c = ctx;
+    if (c->back != NULL) mesh_link_write(c->back);
+}
+
+static const struct env_stream_events conn_events = {.data = on_data, .drained = on_drained, .closed = on_closed};
 
 static void on_timer(struct env_timer *timer)
 {
@@ -381,7 +403,7 @@ static void on_timer(struct env_timer *timer)
     diag(DIAG_INFO, "mesh.quiet node=%" PRIu64 " shard=%u peer=%" PRIu64 " address=%s why=\"%s\"", m->o.node_id,
          m->o.shard, c->hello.from_node, env_stream_peer(c->stream),
          c->greeted ? "nothing was heard of it" : "no hello in time");
-    conn_end(c);
+    mesh_conn_end(c);
 }
 
 static void conn_enter(struct mesh *m, struct mesh_conn *c)
@@ -391,7 +413,30 @@ static void conn_enter(struct mesh *m, struct mesh_conn *c)
     env_timer_init(m->o.loop, &c->timer, on_timer);
     env_timer_start(&c->timer, MESH_CONNECT_NS);
     list_push_back(&m->conns, &c->link);
-    m->stats.conns++;
+    m->stats.conns += c->lender == NULL;
+}
+
+bool mesh_conn_borrow(struct mesh_link *own, uint16_t shard)
+{
+    struct mesh *m = own->peer->mesh;
+    struct mesh_conn c = {.mesh = m, .stream = own->stream, .greeted = true, .hello = own->peer->hello, .lender = own};
+    char why[700];
+    c.hello.shard = shard; /* the connection may have moved since the hello */
+    if (c.hello.semantics_newest < m->cluster_version || conn_rivalled(&c) ||
+        mesh_admit(m, c.hello.from_node, &c.hello.lineage, own->peer->address, why, sizeof why) != MESH_REFUSED_NOT)
+        return false;
+    own->returned = mem_copy(&c, sizeof c);
+    own->in.body_max = m->o.frame_bytes_max;
+    conn_enter(m, own->returned);
+    return true;
+}
+
+void mesh_conn_give_back(struct mesh_conn *c)
+{
+    c->lender->returned = NULL;
+    c->lender->in.body_max = MESH_GREETING_BODY_MAX;
+    conn_leave(c);
+    mem_free(c);
 }
 
 static void conn_take_stream(void *ctx, struct env_stream *s)
@@ -426,7 +471,7 @@ void mesh_adopt(struct mesh *m, struct mesh_conn *moved)
     stream_attach(m->o.loop, moved->moving, conn_take_stream, moved);
     moved->moving = NULL;
     if (moved->stream == NULL) {
-        conn_end(moved);
+        mesh_conn_end(moved);
         return;
     }
     enum mesh_refusal refusal = mesh_admit(m, moved->hello.from_node, &moved->hello.lineage,

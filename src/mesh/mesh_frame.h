@@ -4,8 +4,9 @@
  * Purpose:    encodes and decodes frames, the hello and the refusal; cuts a stream of bytes into frames. It decides; it
  *             never sends.
  * Connection: the connecting side writes MESH_MAGIC and a hello; the other answers with its own hello, or with a
- * refusal and closes. After that frames go from the connecting to the accepting side; only pongs and refusals (and the
- *             answer of a call) come back. All numbers are little-endian.
+ *             refusal and closes. After that frames go from the connecting to the accepting side. Pongs, refusals and the
+ *             answer of a call come back, and from cluster version 7 also messages (mesh_return.c). All numbers are
+ *             little-endian.
  *
  *   frame    offset  size  meaning
  *            0       4     bytes of the body
@@ -53,13 +54,14 @@ enum {
     MESH_HEADER_BYTES = 12,
     MESH_BUNDLED_HEAD_BYTES = 5,
     MESH_HELLO_BYTES = 44,               /* without the lineage */
-    MESH_GREETING_BODY_MAX = 1024,       /* of a frame before the hello was accepted, and of all that come back */
+    MESH_GREETING_BODY_MAX = 1024,       /* of a frame before the hello was accepted, and of one that comes back alone */
     MESH_KEEP_LARGE_BYTES = 1024 * 1024, /* … where large frames are usual */
     MESH_KEEP_BYTES = 256 * 1024,        /* a buffer with more room than this is given back when it is empty */
 };
 
 /* Kinds that never leave the mesh; they are above enum mesh_kind. */
 enum {
+    MESH_TURN = 0xfb,   /* begins or ends messages in a connection's other direction (mesh_return.c) */
     MESH_BUNDLE = 0xfc, /* several messages */
     MESH_ANSWER = 0xfd, /* between shards: take this answer to a connection that you own */
     MESH_REFUSE = 0xfe,

@@ -5,6 +5,7 @@
  * mesh_frame.c  frames as bytes (pure)
  * mesh_peer.c   outgoing connections
  * mesh_conn.c   incoming connections and their moves, answers to calls
+ * mesh_return.c messages that go back on an incoming connection
  * mesh_fate.c   frames that have arrived: delivered, or disturbed by a test
  * mesh_call.c   calls: one frame there, one answer back
  * mesh_local.c  mailboxes between the shards of the process */
@@ -44,8 +45,10 @@ enum {
  *     |                          +------ link_fail -------+-----------------------+
  *     |                                     v
  *     +-- nothing queued, bulk or unused --- WAITING --timer--> CONNECTING
- *     +-- unused --- READY */
-enum link_state { LINK_IDLE, LINK_CONNECTING, LINK_GREETING, LINK_READY, LINK_WAITING };
+ *     +-- unused --- READY
+ *
+ * A return link has only the states GREETING, READY and LEAVING (mesh_return.c). */
+enum link_state { LINK_IDLE, LINK_CONNECTING, LINK_GREETING, LINK_READY, LINK_WAITING, LINK_LEAVING };
 
 /* A body that is sent from where it lies. release is NULL: it has to be copied, or was taken over. */
 struct mesh_body {
@@ -101,6 +104,32 @@ struct mesh_link {
     bool was_refused;     /* by the peer, since it was last READY */
     uint64_t used_ns;     /* last message */
     size_t tick_queued;
+    struct mesh_conn *returned; /* reads the messages that come back on the stream; may be NULL */
+    struct mesh_conn *lender;   /* of a return link: it owns the stream */
+    uint64_t turn;              /* of a return link: the number of its last MESH_TURN */
+};
+
+/* An incoming connection, or the incoming direction of a link's. */
+struct mesh_conn {
+    struct mesh *mesh;
+    struct link link; /* in mesh.conns */
+    uint64_t id;      /* of a call: its key in mesh.conns_by_id; else 0 */
+    struct env_stream *stream;
+    struct env_timer timer; /* no hello, or nothing any more */
+    struct mesh_cutter in;
+    size_t magic_seen; /* bytes of MESH_MAGIC that have come */
+    bool greeted;
+    bool asked;    /* a call: its one frame has come */
+    bool answered; /* a call: so has the answer; the caller closes, else the timer does */
+    struct mesh_hello hello;
+    uint64_t frames, bytes; /* since they were last added to the peer's figures */
+    uint64_t heard_ns;
+    uint16_t favourite;             /* the shard that gets most messages, by Boyer and Moore's majority vote */
+    unsigned lead;                  /* its lead, up to MOVE_LEAD */
+    struct detached_stream *moving; /* in place of `stream`, between two shards */
+    uint64_t kept;                  /* messages for this shard, since a return link was last considered */
+    struct mesh_link *back;         /* the return link that borrows the stream; may be NULL */
+    struct mesh_link *lender;       /* not NULL: that link owns the stream, and gives this the frames that come back */
 };
 
 struct mesh_peer {
@@ -110,6 +139,10 @@ struct mesh_peer {
     char address[MESH_ADDRESS_MAX];
     struct incarnation known; /* the latest that is known of it */
     struct mesh_link links[MESH_LANES];
+    struct mesh_hello hello; /* its answer on the urgent link */
+    struct map returns;      /* its shard → the return link to that shard */
+    uint16_t shard_count;    /* its own, while there are return links */
+    bool has_lost_return;    /* since mended_ns */
     uint64_t starts_until_ns;
     uint64_t rtt_ns, pings, pongs;
     uint64_t shortest_rtt_ns;     /* see mesh_distance.h; 0: not known */
@@ -140,6 +173,7 @@ struct mesh {
     struct list conns;
     struct map conns_by_id; /* those of calls */
     uint64_t conn_id;
+    uint64_t turns; /* numbers each MESH_TURN */
     const struct mesh_mover *mover; /* NULL: connections stay */
     struct list calls;
     size_t calls_count;
@@ -157,6 +191,7 @@ struct mesh {
 
 /* mesh.c */
 void mesh_flush_later(struct mesh *m);
+uint16_t mesh_endpoint_shard(uint16_t endpoint, uint16_t shard_count);
 /* The shard of this process that an endpoint is on; false if there is no such shard. */
 bool mesh_shard_of(const struct mesh *m, uint16_t endpoint, uint16_t *out);
 void mesh_deliver(struct mesh *m, const struct mesh_frame *f); /* on the shard it is for */
@@ -175,6 +210,14 @@ enum status mesh_link_send(struct mesh_link *l, uint16_t endpoint, uint8_t kind,
                            struct mesh_body *body);
 size_t mesh_link_queued(const struct mesh_link *l);
 void mesh_link_write(struct mesh_link *l);
+void mesh_link_init(struct mesh_link *l, struct mesh_peer *p, enum mesh_lane lane);
+void mesh_link_deinit(struct mesh_link *l);
+void mesh_link_use(struct mesh_link *l); /* keeps it open, or opens it */
+void mesh_link_ready(struct mesh_link *l);
+void mesh_link_fail(struct mesh_link *l, const char *why);
+void mesh_link_hand_over(struct mesh_link *from, struct mesh_link *to); /* its queue, of which nothing is sent yet */
+void mesh_link_answer_ping(struct mesh_link *l, struct bytes ping);
+void mesh_link_on_pong(struct mesh_link *l, struct bytes body);
 
 /* Does the peer's lineage continue what the catalog says of it? If not, the text says why, and whether for ever. */
 enum mesh_refusal mesh_admit(struct mesh *m, uint64_t node_id, const struct lineage *l, const char *where, char *why,
@@ -184,6 +227,22 @@ enum mesh_refusal mesh_admit(struct mesh *m, uint64_t node_id, const struct line
 void mesh_conns_fence(struct mesh *m, uint64_t node_id, struct incarnation known);
 void mesh_conns_free(struct mesh *m);
 void mesh_conn_answer(struct mesh *m, uint64_t conn_id, uint8_t kind, struct bytes body);
+void mesh_conn_end(struct mesh_conn *c);                   /* if it borrows its stream, the lender fails too */
+bool mesh_conn_on_frame(void *conn, struct mesh_frame *f); /* false: the connection is gone */
+/* Sets own->returned, for messages from that shard of the peer. False: the peer is no longer admitted. */
+bool mesh_conn_borrow(struct mesh_link *own, uint16_t shard);
+void mesh_conn_give_back(struct mesh_conn *c); /* frees it, and leaves the stream open */
+
+/* mesh_return.c */
+struct mesh_link *mesh_link_for(struct mesh_peer *p, enum mesh_lane lane, uint16_t endpoint);
+void mesh_return_consider(struct mesh_conn *c);   /* after each read */
+void mesh_return_leave(struct mesh_link *back);   /* begins to, unless the stream is full or the link not READY */
+void mesh_return_give_up(struct mesh_link *back); /* frees it; the own link gets what it holds */
+void mesh_return_lost(struct mesh_link *back);    /* frees it, as its connection ends */
+void mesh_turn_answer(struct mesh *m, const struct mesh_frame *ask);
+/* These two return false if the caller must close the connection. */
+bool mesh_turn_arrived(struct mesh_conn *c, struct mesh_frame *f);
+bool mesh_turn_came_back(struct mesh_link *own, struct bytes body);
 
 /* mesh_fate.c */
 void mesh_arrived(struct mesh *m, const struct mesh_frame *f, enum mesh_lane lane); /* its endpoint is known */

@@ -133,16 +133,44 @@ enum status mesh_link_send(struct mesh_link *l, uint16_t endpoint, uint8_t kind,
 {
     size_t max = l->peer->mesh->o.queue_bytes_max[l->lane];
     size_t queued = mesh_link_queued(l);
-    if (l->state != LINK_READY) max = MIN(max, (size_t)MESH_WAIT_BYTES);
+    if (l->state != LINK_READY && l->lender == NULL) max = MIN(max, (size_t)MESH_WAIT_BYTES);
     if (queued > 0 && queued + MESH_HEADER_BYTES + head.n + body->bytes.n > max) {
         l->peer->dropped_frames++;
         return ST_OVERLOADED;
     }
     out_put(l, endpoint, kind, head, body);
+    mesh_link_use(l);
+    return ST_OK;
+}
+
+void mesh_link_use(struct mesh_link *l)
+{
     l->used = true;
     l->used_ns = now_ns(l);
     if (l->state == LINK_IDLE) link_connect(l);
-    return ST_OK;
+}
+
+void mesh_link_hand_over(struct mesh_link *from, struct mesh_link *to)
+{
+    if (from->out_bytes == 0) return;
+    close_frame(from);
+    close_frame(to);
+    for (struct link *k; (k = list_pop_front(&from->out)) != NULL;) {
+        ASSERT(CONTAINER_OF(k, struct mesh_part, link)->sent == 0);
+        list_push_back(&to->out, k);
+    }
+    to->out_bytes += from->out_bytes;
+    to->out_frames += from->out_frames;
+    from->out_bytes = from->out_frames = 0;
+    if (to->state == LINK_READY) link_mark(to);
+    mesh_link_use(to);
+}
+
+/* The pong joins the queue, as the stream may have got only a part of a frame. */
+void mesh_link_answer_ping(struct mesh_link *l, struct bytes ping)
+{
+    if (mesh_link_queued(l) < l->peer->mesh->o.queue_bytes_max[l->lane])
+        out_put(l, MESH_NODE, MESH_PONG, ping, &(struct mesh_body){0});
 }
 
 /* Gives the stream a slice of the first part; returns its bytes. */
@@ -188,7 +216,8 @@ void mesh_link_write(struct mesh_link *l)
 static void link_close(struct mesh_link *l, enum link_state next)
 {
     env_timer_stop(&l->timer);
-    if (l->stream != NULL) env_stream_close(l->stream);
+    if (l->returned != NULL) mesh_conn_give_back(l->returned);
+    if (l->stream != NULL && l->lender == NULL) env_stream_close(l->stream);
     l->stream = NULL;
     if (link_linked(&l->dirty)) link_remove(&l->dirty);
     mesh_cutter_deinit(&l->in);
@@ -202,8 +231,8 @@ static void link_close(struct mesh_link *l, enum link_state next)
 static void link_end(struct mesh_link *l, bool mismatch, bool is_news, const char *why)
 {
     struct mesh *m = l->peer->mesh;
-    bool was_ready = l->state == LINK_READY;
-    ASSERT(l->state == LINK_CONNECTING || l->state == LINK_GREETING || was_ready);
+    bool was_ready = l->state == LINK_READY || l->state == LINK_LEAVING;
+    ASSERT(l->state != LINK_IDLE && l->state != LINK_WAITING);
     bool maybe_stale = mismatch && strstr(why, MESH_OTHER_NODE) != NULL && l->misdirected++ < MESH_MISDIRECTED_MAX;
     if (maybe_stale ? l->misdirected == 1 : mismatch || was_ready || is_news) /* not for each further attempt */
         diag(mismatch ? DIAG_ERROR : DIAG_WARN,
@@ -212,6 +241,10 @@ static void link_end(struct mesh_link *l, bool mismatch, bool is_news, const cha
              : was_ready ? "disconnected"
                          : "unreachable",
              m->o.node_id, m->o.shard, l->peer->node_id, lane_name(l), l->peer->address, why);
+    if (l->lender != NULL) {
+        mesh_conn_end(l->lender);
+        return;
+    }
     l->peer->other_cluster = mismatch && strncmp(why, MESH_OTHER_CLUSTER, strlen(MESH_OTHER_CLUSTER)) == 0;
     if (l->lane == MESH_URGENT) m->broke_ns = l->peer->broke_ns = now_ns(l);
     link_close(l, LINK_WAITING);
@@ -228,6 +261,8 @@ static void link_fail(struct mesh_link *l, bool mismatch, const char *why)
     link_end(l, mismatch, l->failures == 0, why);
 }
 
+void mesh_link_fail(struct mesh_link *l, const char *why) { link_fail(l, false, why); }
+
 /* The peer's own reason is logged even if earlier attempts have failed for another, as while the peer was starting. */
 static void link_refused(struct mesh_link *l, bool mismatch, const char *why)
 {
@@ -237,7 +272,7 @@ static void link_refused(struct mesh_link *l, bool mismatch, const char *why)
 
 /* ---- what comes back ---- */
 
-static void link_ready(struct mesh_link *l)
+void mesh_link_ready(struct mesh_link *l)
 {
     struct mesh *m = l->peer->mesh;
     if (l->failures > 0) {
@@ -257,7 +292,7 @@ static void link_ready(struct mesh_link *l)
     if (l->out_bytes > 0) link_mark(l);
 }
 
-static void on_pong(struct mesh_link *l, struct bytes body)
+void mesh_link_on_pong(struct mesh_link *l, struct bytes body)
 {
     struct mesh_peer *p = l->peer;
     struct reader r = reader_of(body);
@@ -303,9 +338,16 @@ static bool on_frame(void *ctx, struct mesh_frame *f)
             link_fail(l, refusal != MESH_REFUSED_FAULT, why);
             return false;
         }
-        link_ready(l);
+        if (l->lane == MESH_URGENT) l->peer->hello = theirs;
+        mesh_link_ready(l);
     } else if (l->state == LINK_READY && f->kind == MESH_PONG) {
-        on_pong(l, f->body);
+        mesh_link_on_pong(l, f->body);
+    } else if (l->state == LINK_READY && f->kind == MESH_TURN) {
+        if (mesh_turn_came_back(l, f->body)) return true;
+        link_fail(l, false, "it can't send messages back on this connection");
+        return false;
+    } else if (l->returned != NULL) {
+        return mesh_conn_on_frame(l->returned, f);
     } else {
         snprintf(err.text, sizeof err.text, "it sent a frame of kind %u", f->kind);
         link_fail(l, false, err.text);
@@ -318,6 +360,10 @@ static void on_data(struct env_stream *s, void *ctx, struct bytes data)
 {
     struct mesh_link *l = ctx;
     struct error err = {0};
+    if (l->returned != NULL) {
+        l->returned->heard_ns = now_ns(l);
+        l->peer->received_bytes += data.n;
+    }
     enum status st = mesh_cutter_feed(&l->in, data, on_frame, l, &err);
     if (st != ST_OK && st != ST_CLOSED) {
         l->peer->mesh->stats.corrupt++;
@@ -364,7 +410,10 @@ static void link_connect(struct mesh_link *l)
 /* ---- time ---- */
 
 /* In a large cluster most nodes have little to say to each other: connections cost only while they are used. */
-static bool link_forgotten(const struct mesh_link *l, uint64_t now) { return now - l->used_ns >= MESH_UNUSED_NS; }
+static bool link_forgotten(const struct mesh_link *l, uint64_t now)
+{
+    return now - l->used_ns >= MESH_UNUSED_NS && l->returned == NULL;
+}
 
 /* A half-open connection takes bytes until its buffers are full and answers nothing. On the bulk lane a pong waits
  * behind the data, so there a queue that shrinks is a sign of life too. */
@@ -377,6 +426,10 @@ static void link_tick(struct mesh_link *l)
     if (l->lane != MESH_URGENT && l->tick_queued > 0 && queued != l->tick_queued) l->alive_ns = now;
     l->tick_ns = now;
     l->tick_queued = queued;
+    if (l == &l->peer->links[MESH_URGENT] && l->peer->has_lost_return) { /* this link has taken its place */
+        l->peer->has_lost_return = false;
+        m->mended_ns = l->peer->mended_ns = now;
+    }
     if (l->pings_out > 0 && now - MAX(l->ping_ns, l->alive_ns) >= max) {
         char why[96];
         uint64_t silent_ms = (now - MAX(l->ping_ns, l->alive_ns)) / NS_PER_MS;
@@ -386,8 +439,9 @@ static void link_tick(struct mesh_link *l)
     }
     if (l->pings_out == 0 && !l->used) { /* whoever was asked last has answered */
         if (link_forgotten(l, now)) {
-            link_close(l, LINK_IDLE);
-            return;
+            if (l->lender != NULL) mesh_return_leave(l);
+            else link_close(l, LINK_IDLE);
+            if (l->state != LINK_READY) return;
         }
     } else if (l->pings_out == 0 || l->out_bytes == 0) { /* else one waits here already, or will be late anyway */
         uint8_t body[8];
@@ -426,15 +480,23 @@ uint64_t mesh_any_mended_ns(const struct mesh *m) { return m->mended_ns; }
 
 uint64_t mesh_restarted_ns(const struct mesh *m) { return m->restarted_ns; }
 
+static bool link_is_silent(const struct mesh_link *l)
+{
+    uint64_t now = now_ns(l), allowed = 2 * l->peer->mesh->o.ping_ns;
+    if (l->state == LINK_IDLE || (l->state == LINK_GREETING && l->lender != NULL)) return false;
+    if (l->state == LINK_READY) return l->pings_out != 0 && now >= MAX(l->ping_ns, l->alive_ns) + allowed;
+    return l->state == LINK_WAITING || l->failures != 0 || now + MESH_CONNECT_NS >= l->timer.due_ns + allowed;
+}
+
 bool mesh_is_silent(const struct mesh *m, uint64_t node_id)
 {
     const struct mesh_peer *p = map_get(&m->peers, node_id);
+    uint64_t shard;
+    void *back;
     if (p == NULL) return true;
-    const struct mesh_link *l = &p->links[MESH_URGENT];
-    uint64_t now = now_ns(l), allowed = 2 * m->o.ping_ns;
-    if (l->state == LINK_IDLE) return false;
-    if (l->state == LINK_READY) return l->pings_out != 0 && now >= MAX(l->ping_ns, l->alive_ns) + allowed;
-    return l->state == LINK_WAITING || l->failures != 0 || now + MESH_CONNECT_NS >= l->timer.due_ns + allowed;
+    for (size_t at = 0; map_each(&p->returns, &at, &shard, &back);)
+        if (link_is_silent(back)) return true;
+    return link_is_silent(&p->links[MESH_URGENT]);
 }
 
 static void on_timer(struct env_timer *timer)
@@ -443,7 +505,11 @@ static void on_timer(struct env_timer *timer)
     switch (l->state) {
     case LINK_IDLE: break;
     case LINK_CONNECTING: link_fail(l, false, "no connection in time"); break;
-    case LINK_GREETING: link_fail(l, false, "no hello in time"); break;
+    case LINK_GREETING:
+        if (l->lender != NULL) mesh_return_give_up(l);
+        else link_fail(l, false, "no hello in time");
+        break;
+    case LINK_LEAVING: link_fail(l, false, "no answer in time"); break;
     case LINK_READY: link_tick(l); break;
     case LINK_WAITING: /* the urgent lane is kept up while it is used: what comes next need not wait for a connection */
         if ((l->lane == MESH_URGENT && !link_forgotten(l, now_ns(l))) || l->out_bytes > 0) link_connect(l);
@@ -454,25 +520,48 @@ static void on_timer(struct env_timer *timer)
 
 /* ---- peers ---- */
 
+void mesh_link_init(struct mesh_link *l, struct mesh_peer *p, enum mesh_lane lane)
+{
+    l->peer = p;
+    l->lane = lane;
+    l->in.body_max = MESH_GREETING_BODY_MAX;
+    list_init(&l->out);
+    env_timer_init(p->mesh->o.loop, &l->timer, on_timer);
+}
+
+void mesh_link_deinit(struct mesh_link *l)
+{
+    link_close(l, LINK_IDLE);
+    if (l->spare != NULL) buf_deinit(&l->spare->own);
+    mem_free(l->spare);
+}
+
+/* Their queues are dropped first, so that none is handed over and opens the own link again. */
+static void end_returns(struct mesh_peer *p)
+{
+    uint64_t shard;
+    void *value;
+    for (size_t at = 0; map_each(&p->returns, &at, &shard, &value); at = 0) {
+        struct mesh_link *back = value;
+        p->dropped_frames += back->out_frames;
+        out_clear(back);
+        mesh_conn_end(back->lender);
+    }
+}
+
 struct mesh_peer *mesh_peer_new(struct mesh *m, uint64_t node_id, const char *address)
 {
     struct mesh_peer *p = mem_zalloc(sizeof *p);
     p->mesh = m;
     p->node_id = node_id;
     snprintf(p->address, sizeof p->address, "%s", address);
-    for (enum mesh_lane lane = 0; lane < MESH_LANES; lane++) {
-        struct mesh_link *l = &p->links[lane];
-        l->peer = p;
-        l->lane = lane;
-        l->in.body_max = MESH_GREETING_BODY_MAX;
-        list_init(&l->out);
-        env_timer_init(m->o.loop, &l->timer, on_timer);
-    }
+    for (enum mesh_lane lane = 0; lane < MESH_LANES; lane++) mesh_link_init(&p->links[lane], p, lane);
     return p;
 }
 
 void mesh_peer_reset(struct mesh_peer *p, const char *why)
 {
+    end_returns(p);
     for (enum mesh_lane lane = 0; lane < MESH_LANES; lane++) {
         struct mesh_link *l = &p->links[lane];
         if (l->state == LINK_READY)
@@ -493,11 +582,8 @@ void mesh_peer_is_starting(struct mesh_peer *p)
 
 void mesh_peer_free(struct mesh_peer *p)
 {
-    for (enum mesh_lane lane = 0; lane < MESH_LANES; lane++) {
-        link_close(&p->links[lane], LINK_IDLE);
-        struct mesh_part *spare = p->links[lane].spare;
-        if (spare != NULL) buf_deinit(&spare->own);
-        mem_free(spare);
-    }
+    end_returns(p);
+    map_deinit(&p->returns);
+    for (enum mesh_lane lane = 0; lane < MESH_LANES; lane++) mesh_link_deinit(&p->links[lane]);
     mem_free(p);
 }

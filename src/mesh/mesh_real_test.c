@@ -3,15 +3,19 @@
  *
  * Every shard goes on sending numbers until every one has got enough from every one, so that a connection which a busy
  * machine makes time out costs numbers, never the test's end. */
+#include <linux/tcp.h>
+#include <netinet/in.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <sys/socket.h>
 
 #include <cmocka.h>
 
+#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "env/real.h"
 #include "mesh/mesh_move.h"
@@ -109,6 +113,8 @@ static void shard_start(struct world *w, unsigned node, uint16_t i,
     struct mesh_options o = {
         .node_id = node + 1,
         .cluster_id = {1},
+        .semantics_oldest = CLUSTER_VERSION_7,
+        .semantics_newest = CLUSTER_VERSION_7,
         .shard = i,
         .shard_count = SHARDS,
         .deliver = deliver,
@@ -126,6 +132,7 @@ static void shard_start(struct world *w, unsigned node, uint16_t i,
     s->pump.run = pump;
     o.ctx = s;
     s->mesh = mesh_new(&o);
+    mesh_set_cluster_version(s->mesh, CLUSTER_VERSION_7);
     const char *address = i == 0 ? "127.0.0.1:0" : w->address[node];
     assert_int_equal(env_listen(s->loop, address, on_accept, s, &s->listener, &err), ST_OK);
     if (i == 0) snprintf(w->address[node], sizeof w->address[node], "127.0.0.1:%u", env_listener_port(s->listener));
@@ -258,17 +265,24 @@ static void echo(void *ctx, const struct mesh_frame *f)
     }
 }
 
-static void test_a_connection_moves_to_its_receiver_and_keeps_the_order(void **state)
+static struct world *run_with_moves(void (*deliver)(void *ctx, const struct mesh_frame *f),
+                                    void (*begin)(struct env_task *task))
 {
     static const struct mesh_mover mover = {begin_move, cancel_move, post_move};
-    struct world *w = world_new(echo);
+    struct world *w = world_new(deliver);
     for (unsigned n = 0; n < NODES; n++) {
         for (uint16_t i = 0; i < SHARDS; i++) {
             mesh_set_mover(w->shards[n][i].mesh, &mover);
-            w->shards[n][i].pump.run = send_window;
+            w->shards[n][i].pump.run = begin;
         }
     }
     world_run(w);
+    return w;
+}
+
+static void test_a_connection_moves_to_its_receiver_and_keeps_the_order(void **state)
+{
+    struct world *w = run_with_moves(echo, send_window);
     uint64_t passed_on = 0;
     for (unsigned n = 0; n < NODES; n++) {
         for (uint16_t i = 0; i < SHARDS; i++) {
@@ -281,11 +295,58 @@ static void test_a_connection_moves_to_its_receiver_and_keeps_the_order(void **s
     world_free(w);
 }
 
+/* ---- packets ---- */
+
+enum { WARM_TRIPS = 1000, TRIPS = 2000, DESCRIPTORS = 256 };
+
+static uint64_t packets_when_warm;
+
+static uint64_t packets_sent(void)
+{
+    uint64_t packets = 0;
+    for (int fd = 3; fd < DESCRIPTORS; fd++) {
+        struct tcp_info info = {};
+        socklen_t size = sizeof info;
+        if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0) packets += info.tcpi_segs_out;
+    }
+    return packets;
+}
+
+static void ask(struct shard *s) { ASSERT(mesh_send(s->mesh, 2, 0, MESH_URGENT, MESH_REQUEST, BYTES_LIT("?")) == ST_OK); }
+
+static void ask_first(struct env_task *task)
+{
+    struct shard *s = CONTAINER_OF(task, struct shard, pump);
+    if (s == &s->world->shards[0][1]) ask(s);
+}
+
+static void answer_or_ask(void *ctx, const struct mesh_frame *f)
+{
+    struct shard *s = ctx;
+    uint64_t count = ++s->got[0][0][MESH_URGENT];
+    if (s->node == 1) {
+        ASSERT(mesh_send(s->mesh, 1, MESH_SHARD + 1, MESH_URGENT, MESH_REPLY, BYTES_LIT("!")) == ST_OK);
+        return;
+    }
+    if (count == WARM_TRIPS) packets_when_warm = packets_sent();
+    if (count == WARM_TRIPS + TRIPS) stop_all(s->world);
+    else ask(s);
+}
+
+/* On two one-way connections, each message has an acknowledgement of its own. */
+static void test_a_round_trip_takes_two_packets(void **state)
+{
+    struct world *w = run_with_moves(answer_or_ask, ask_first);
+    assert_in_range(packets_sent() - packets_when_warm, 2 * TRIPS, TRIPS * 23 / 10);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_everything_arrives_in_order),
         cmocka_unit_test(test_a_connection_moves_to_its_receiver_and_keeps_the_order),
+        cmocka_unit_test(test_a_round_trip_takes_two_packets),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,6 +11,7 @@
 #include "base/diag.h"
 #include "env/fake_env.h"
 #include "mesh/mesh_internal.h"
+#include "mesh/mesh_silence.h"
 
 enum { NODES = 4, SHARDS = 2, SEEN_MAX = 4096, FRAME_MAX = 1 << 20 };
 #define PING_NS NS_PER_S
@@ -1176,6 +1177,174 @@ static void test_the_catalog_decides(void **state)
     world_free(w);
 }
 
+/* ---- return links ---- */
+
+static struct world *world_at_version(uint16_t version)
+{
+    struct world *w = world_new();
+    for (uint64_t id = 1; id <= 2; id++) node_start(w, id, cluster, id, version);
+    for (uint64_t id = 1; id <= 2; id++) {
+        know(w, id, 3 - id);
+        for (uint16_t i = 0; i < SHARDS; i++) mesh_set_cluster_version(shard(w, id, i)->mesh, version);
+    }
+    return w;
+}
+
+static struct mesh_link *return_link(struct shard *s, uint16_t to_shard)
+{
+    return map_get(&link_of(s, 3 - s->node->id, MESH_URGENT)->peer->returns, to_shard);
+}
+
+static void send_to(struct shard *from, struct shard *to, uint64_t number, size_t size)
+{
+    uint16_t endpoint = (uint16_t)(MESH_SHARD + to->mesh->o.shard);
+    assert_int_equal(send_number(from, to->node->id, endpoint, MESH_URGENT, number, size), ST_OK);
+}
+
+/* Each node's first connection is accepted by the other's shard 0. So shard 1 of node 2 reaches the server directly, but what the server
+ * sends on its own connection is passed on. Returns the server. */
+static struct shard *exchange(struct world *w, uint64_t count)
+{
+    struct shard *client = shard(w, 2, 1), *server = shard(w, 1, 0);
+    for (uint64_t i = 0; i < count; i++) {
+        send_to(client, server, i, 8);
+        fake_run(w->f);
+        send_to(server, client, i, 8);
+        fake_run(w->f);
+    }
+    return server;
+}
+
+static void test_replies_return_on_the_connection_of_their_requests(void **state)
+{
+    for (uint16_t version = CLUSTER_VERSION_7 - 1; version <= CLUSTER_VERSION_7; version++) {
+        struct world *w = world_at_version(version);
+        exchange(w, 1000);
+        struct shard *client = shard(w, 2, 1);
+        assert_int_equal(client->seen_count, 1000);
+        for (uint64_t i = 0; i < 1000; i++) {
+            assert_int_equal(client->seen[i].number, i);
+            assert_int_equal(client->seen[i].from_node, 1);
+            assert_int_equal(client->seen[i].from_shard, 0);
+        }
+        uint64_t passed_on = stats(shard(w, 2, 0)).local_sent;
+        assert_int_equal(passed_on, version == CLUSTER_VERSION_7 ? 256 : 1000);
+        fake_advance(w->f, 3 * MESH_UNUSED_NS);
+        assert_true(list_empty(&w->f->streams)); /* unused, they all end in order */
+        assert_false(logged(w, "mesh."));
+        world_free(w);
+    }
+}
+
+/* All shards talk in bursts, over connections that stall and take little at a time. */
+static void test_return_links_lose_nothing_and_keep_the_order(void **state)
+{
+    for (uint64_t seed = 0; seed < 20; seed++) {
+        struct world *w = world_at_version(CLUSTER_VERSION_7);
+        uint64_t sent[2][SHARDS][SHARDS] = {}, ended = 0;
+        struct rng rng;
+        rng_init(&rng, seed);
+        w->f->read_bytes = 50 + rng_below(&rng, 5000);
+        w->f->window_bytes = 100 + rng_below(&rng, 5000);
+        for (unsigned step = 0; step < 2500; step++) {
+            uint64_t node = rng_below(&rng, 2);
+            uint16_t i = (uint16_t)rng_below(&rng, SHARDS), k = (uint16_t)rng_below(&rng, SHARDS);
+            struct shard *from = shard(w, 1 + node, i);
+            for (uint64_t n = 1 + rng_below(&rng, 6); n > 0; n--)
+                send_to(from, shard(w, 2 - node, k), sent[node][i][k]++, 8 + rng_below(&rng, 100));
+            struct mesh_link *own = link_of(from, 2 - node, MESH_URGENT), *back = return_link(from, k);
+            if (own->state == LINK_READY) ((struct fake_stream *)own->stream)->other->stalled = rng_below(&rng, 4) == 0;
+            if (back != NULL && back->state == LINK_READY && rng_below(&rng, 30) == 0) {
+                mesh_return_leave(back);
+                ended += back->state == LINK_LEAVING;
+            }
+            fake_turn(w->f);
+        }
+        for (struct link *k = list_first(&w->f->streams); k != NULL; k = list_next(&w->f->streams, k))
+            CONTAINER_OF(k, struct fake_stream, link)->stalled = false;
+        fake_run(w->f);
+        for (uint64_t node = 0; node < 2; node++) {
+            for (uint16_t k = 0; k < SHARDS; k++) {
+                const struct shard *to = shard(w, 2 - node, k);
+                uint64_t next[SHARDS] = {};
+                for (size_t i = 0; i < to->seen_count; i++)
+                    assert_int_equal(to->seen[i].number, next[to->seen[i].from_shard]++);
+                for (uint16_t i = 0; i < SHARDS; i++) assert_int_equal(next[i], sent[node][i][k]);
+            }
+        }
+        assert_true(ended > 0);
+        assert_false(logged(w, "mesh."));
+        world_free(w);
+    }
+}
+
+static void test_two_shards_that_both_send_back_keep_one_connection(void **state)
+{
+    struct world *w = world_at_version(CLUSTER_VERSION_7);
+    struct shard *a = shard(w, 1, 0), *b = shard(w, 2, 0);
+    for (uint64_t i = 0; i < 1000; i++) {
+        send_to(a, b, i, 8);
+        send_to(b, a, i, 8);
+        fake_advance(w->f, 2 * NS_PER_MS);
+    }
+    assert_true((return_link(a, 0) == NULL) != (return_link(b, 0) == NULL));
+    assert_int_equal(a->seen_count + b->seen_count, 2000);
+    world_free(w);
+}
+
+static void test_a_lost_return_link_is_reported_and_replaced(void **state)
+{
+    for (int is_told = 0; is_told <= 1; is_told++) {
+        struct world *w = world_at_version(CLUSTER_VERSION_7);
+        struct shard *server = exchange(w, 300), *client = shard(w, 2, 1);
+        (is_told ? fake_reset : fake_cut)(return_link(server, 1)->stream);
+        send_to(server, client, 300, 8);
+        fake_advance(w->f, 3 * PING_NS);
+        assert_int_equal(mesh_is_silent(server->mesh, 2), !is_told);
+        fake_advance(w->f, 4 * PING_NS);
+        assert_false(mesh_is_silent(server->mesh, 2));
+        assert_true(mesh_broke_ns(server->mesh, 2) != 0);
+        assert_true(mesh_mended_ns(server->mesh, 2) >= mesh_broke_ns(server->mesh, 2));
+        send_to(server, client, 301, 8);
+        fake_run(w->f);
+        assert_int_equal(client->seen_count, 301);
+        assert_int_equal(client->seen[300].number, 301);
+        world_free(w);
+    }
+}
+
+static void test_an_unanswered_return_link_only_delays(void **state)
+{
+    struct world *w = world_at_version(CLUSTER_VERSION_7);
+    struct shard *server = exchange(w, 255), *client = shard(w, 2, 1);
+    struct fake_stream *reader = ((struct fake_stream *)link_of(server, 2, MESH_URGENT)->stream)->other;
+    reader->stalled = true;
+    exchange(w, 1);
+    assert_int_equal(return_link(server, 1)->state, LINK_GREETING);
+    fake_advance(w->f, PING_NS);
+    assert_null(return_link(server, 1));
+    reader->stalled = false;
+    fake_run(w->f);
+    assert_int_equal(client->seen_count, 256);
+    assert_int_equal(mesh_broke_ns(server->mesh, 2), 0);
+    world_free(w);
+}
+
+static void test_what_comes_back_is_fenced_too(void **state)
+{
+    struct world *w = world_at_version(CLUSTER_VERSION_7);
+    be(w, 1, 66);
+    struct shard *server = exchange(w, 300), *client = shard(w, 2, 1);
+    struct incarnation other = {6, 67};
+    assert_true(mesh_hears_other(client->mesh, 1, other, NS_PER_S));
+    send_to(server, client, 300, 8);
+    for (uint16_t i = 0; i < SHARDS; i++) mesh_set_incarnation(shard(w, 2, i)->mesh, 1, other);
+    fake_advance(w->f, PING_NS);
+    assert_int_equal(client->seen_count, 300);
+    assert_false(mesh_hears_other(client->mesh, 1, other, NS_PER_S));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1217,6 +1386,12 @@ int main(void)
         cmocka_unit_test(test_a_hello_fences_nobody),
         cmocka_unit_test(test_another_incarnation_is_probed),
         cmocka_unit_test(test_the_catalog_decides),
+        cmocka_unit_test(test_replies_return_on_the_connection_of_their_requests),
+        cmocka_unit_test(test_return_links_lose_nothing_and_keep_the_order),
+        cmocka_unit_test(test_two_shards_that_both_send_back_keep_one_connection),
+        cmocka_unit_test(test_a_lost_return_link_is_reported_and_replaced),
+        cmocka_unit_test(test_an_unanswered_return_link_only_delays),
+        cmocka_unit_test(test_what_comes_back_is_fenced_too),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
