@@ -12,8 +12,7 @@
 #include "base/hex.h"
 #include "base/large.h"
 
-_Static_assert((unsigned)MESH_KIND_COUNT < (unsigned)MESH_TURN,
-               "kinds of the layers above stay below the mesh's own");
+_Static_assert((unsigned)MESH_KIND_COUNT < (unsigned)MESH_TURN, "kinds of the layers above stay below the mesh's own");
 
 void mesh_frame_put(struct buf *out, uint8_t kind, uint16_t endpoint, struct bytes head, struct bytes body,
                     bool with_crc)

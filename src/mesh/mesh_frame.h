@@ -53,8 +53,8 @@ enum {
     MESH_MAGIC_BYTES = 8,
     MESH_HEADER_BYTES = 12,
     MESH_BUNDLED_HEAD_BYTES = 5,
-    MESH_HELLO_BYTES = 44,               /* without the lineage */
-    MESH_GREETING_BODY_MAX = 1024,       /* of a frame before the hello was accepted, and of one that comes back alone */
+    MESH_HELLO_BYTES = 44,         /* without the lineage */
+    MESH_GREETING_BODY_MAX = 1024, /* of a frame before the hello was accepted, and of one that comes back alone */
     MESH_KEEP_LARGE_BYTES = 1024 * 1024, /* … where large frames are usual */
     MESH_KEEP_BYTES = 256 * 1024,        /* a buffer with more room than this is given back when it is empty */
 };

@@ -173,7 +173,7 @@ struct mesh {
     struct list conns;
     struct map conns_by_id; /* those of calls */
     uint64_t conn_id;
-    uint64_t turns; /* numbers each MESH_TURN */
+    uint64_t turns;                 /* numbers each MESH_TURN */
     const struct mesh_mover *mover; /* NULL: connections stay */
     struct list calls;
     size_t calls_count;

@@ -312,7 +312,10 @@ static uint64_t packets_sent(void)
     return packets;
 }
 
-static void ask(struct shard *s) { ASSERT(mesh_send(s->mesh, 2, 0, MESH_URGENT, MESH_REQUEST, BYTES_LIT("?")) == ST_OK); }
+static void ask(struct shard *s)
+{
+    ASSERT(mesh_send(s->mesh, 2, 0, MESH_URGENT, MESH_REQUEST, BYTES_LIT("?")) == ST_OK);
+}
 
 static void ask_first(struct env_task *task)
 {
