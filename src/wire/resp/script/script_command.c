@@ -29,6 +29,7 @@ struct resp_scripts *script_all(struct resp_door *d)
         d->scripts = mem_zalloc(sizeof *d->scripts);
         list_init(&d->scripts->idle);
         list_init(&d->scripts->running);
+        list_init(&d->scripts->fresh);
     }
     return d->scripts;
 }

@@ -24,7 +24,9 @@ struct resp_scripts {
     uint64_t uses;
     struct list idle, running; /* struct script */
     size_t idle_count;
-    size_t memory; /* of all interpreters */
+    size_t memory;      /* of all interpreters */
+    struct list fresh;  /* the batches that no fiber has taken yet (script_batch.c) */
+    uint64_t quick[64]; /* by their hashes: those of scripts whose last run was quick */
 };
 
 enum script_flags {
