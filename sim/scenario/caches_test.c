@@ -158,6 +158,7 @@ static void test_a_node_that_is_cut_off_drops_its_caches(void **state)
 
 static void test_a_writer_hears_of_its_write_with_the_reply(void **state)
 {
+    net_options(bed.world)->split_one_in = 0; /* what the node writes at once also arrives at once */
     say('a', "CLIENT TRACKING ON", 500);
     for (int i = 0; i < 10; i++) {
         say('a', "MGET a b", 500);

@@ -364,12 +364,13 @@ static void bed_init(const struct size *size)
         }
     }
     run_step(&bed.listeners[0], &c->servers[0], &(struct step){REDIS, "SUBSCRIBE news\nSSUBSCRIBE news"});
-    run_step(&bed.listeners[1], &c->servers[0], &(struct step){SQL, "LISTEN news"});
     wait_until_whole();
     run_step(&bed.client, &c->servers[0], &(struct step){HTTP, "POST /api/moves/pause"});
     bed.gateway = cluster_add(c, NULL);
     bed.bystander = cluster_add(c, NULL);
     wait_until_whole();
+    /* On a node with replicas, its reads would be messages or not, depending on who leads. */
+    run_step(&bed.listeners[1], bed.gateway, &(struct step){SQL, "LISTEN news"});
     for (unsigned i = 0; i < c->count; i++) c->servers[i].node->shards[0].mesh->o.fate = count_frame;
     bed.client.number = 100;
 }
