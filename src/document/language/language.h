@@ -8,7 +8,7 @@
 
 #include "document/value/document.h"
 
-enum { PATHS_MAX = 20000 }; /* of an update or a projection, whose time grows with the square of their number */
+enum { PATHS_MAX = 20000 }; /* of an update or a projection */
 
 /* ---- filter.c ---- */
 
