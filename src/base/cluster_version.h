@@ -65,6 +65,8 @@ enum cluster_feature {
     FEATURE_STANDBY_CLONES = CLUSTER_VERSION_7,   /* a standby clones a branch's rows from their relatives */
     FEATURE_TERM_COUNTS = CLUSTER_VERSION_7,      /* the statistics of a column have its common terms */
     FEATURE_BUCKET_POPS = CLUSTER_VERSION_7,      /* SPOP is logged as KV_SPOP_BUCKETS */
+    FEATURE_OLD_ROWS = CLUSTER_VERSION_7,         /* an entry carries rows that its leader has read */
+    FEATURE_RETURN_LINKS = CLUSTER_VERSION_7,     /* messages go back on the connection that their receiver has opened */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */

@@ -136,7 +136,7 @@ void mesh_return_consider(struct mesh_conn *c)
     if (c->kept < RETURN_AFTER_MESSAGES || c->hello.lane != MESH_URGENT) return;
     c->kept = 0;
     struct mesh_peer *p = map_get(&m->peers, c->hello.from_node);
-    if (m->cluster_version < CLUSTER_VERSION_7 || p == NULL || p->shortest_rtt_ns > NEAR_NS) return;
+    if (m->cluster_version < FEATURE_RETURN_LINKS || p == NULL || p->shortest_rtt_ns > NEAR_NS) return;
     struct mesh_link *own = &p->links[MESH_URGENT];
     if (own->state != LINK_READY || is_answered_on_own_link(p, c->hello.shard) ||
         map_get(&p->returns, c->hello.shard) != NULL || c->hello.shard >= c->hello.shard_count ||

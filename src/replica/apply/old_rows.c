@@ -45,7 +45,7 @@ static bool may_carry_rows(const struct replica *r)
 {
     const struct catalog *catalog = r->host->catalog;
     struct raft_view view;
-    if (r->counters.retention_ms == 0 || catalog == NULL || catalog->cluster_version < CLUSTER_VERSION_7) return false;
+    if (r->counters.retention_ms == 0 || catalog == NULL || catalog->cluster_version < FEATURE_OLD_ROWS) return false;
     raft_view(r->raft, &view);
     return view.config->count > 1 && !space_is_full(r->host) && has_rows_of_applied_entry(r);
 }
