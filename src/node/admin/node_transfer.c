@@ -66,12 +66,13 @@ int transfer_read_body(struct http_transfer *t, const char *type, size_t bytes_m
         error_set(err, ST_INVALID, "the body must have the Content-Type %s", type);
         return 415;
     }
-    if (head->has_length) buf_reserve(out, (size_t)MIN(head->length, MIN(bytes_max, RESERVED_BYTES_MAX)));
+    size_t expected = head->has_length ? (size_t)MIN(head->length, bytes_max) : 0;
+    buf_reserve(out, MIN(expected, RESERVED_BYTES_MAX));
     while (out->n <= bytes_max) {
         if (http_transfer_read(t, &piece, err) != ST_OK) return 400;
         if (piece.n == 0) return 200;
         buf_put_bytes(out, piece);
-        http_transfer_hold(t, out->n);
+        http_transfer_hold(t, MAX(out->n, expected));
     }
     error_set(err, ST_TOO_LARGE, "the request is larger than %zu MiB", bytes_max >> 20);
     return 413;

@@ -255,11 +255,12 @@ static void end_transfer_body(struct http_conn *c, enum status st, const char *w
     http_transfer_wake(c->transfer);
 }
 
+/* A transfer leaves half its size free, so that a stream of large ones, such as a restore's, keeps no smaller one out. */
 bool http_conn_has_room(const struct http_conn *c, size_t bytes)
 {
     const struct budget_share *budget = c->door->o.budget;
     size_t others = budget_used(budget) - c->holder.bytes;
-    return others == 0 || others + bytes <= budget_limit(budget) / 2;
+    return others == 0 || others + bytes + bytes / 2 <= budget_limit(budget) / 2;
 }
 
 void http_conn_recount(struct http_conn *c)
