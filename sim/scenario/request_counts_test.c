@@ -7,6 +7,7 @@
  * The client's node and the paused one join last, while moves are paused, so they have no replicas. Every request to a partition is
  * therefore a message, wherever its leader is. `request_counts_test WORD` shows the messages of the rows whose names have that word. */
 #include "mesh/mesh_internal.h"
+#include "model/catalog/catalog_stores.h"
 #include "sim/scenario/data_test_util.h"
 #include "sim/scenario/protocols_test_util.h"
 #include "sim/scenario/splits_test_util.h"
@@ -250,6 +251,7 @@ static struct bed {
     struct scripted_client client, strangers[DATA_NODES_MAX][ARRAY_COUNT(strangers)], listeners[2];
     uint64_t frames[MESH_KIND_COUNT];
     uint32_t table; /* the one that is being split */
+    uint32_t whole_table, files_table;
 } bed;
 
 static void connect_client(struct scripted_client *c, const struct sim_server *server, const struct step *step)
@@ -340,8 +342,21 @@ static void wait_until_whole(void)
     }
 }
 
-static enum mesh_fate count_frame(void *server, const struct mesh_frame *f, uint64_t *out_delay_ns)
+static bool has_replica(const struct shard *shard, uint32_t table)
 {
+    const struct catalog *catalog = cluster_catalog(bed.rig.c);
+    struct catalog_partition p;
+    for (struct catalog_at at = {0}; catalog_each_of(catalog, catalog_table(catalog, table)->rows, &at, &p);)
+        if (catalog_replica_on_node(&p, shard->mesh->o.node_id) != NULL) return true;
+    return false;
+}
+
+/* A long reader pins its database, and the table of files, which it may yet read. That lies on as many nodes as the planner has chosen,
+ * so only pins to other nodes count. */
+static enum mesh_fate count_frame(void *shard, const struct mesh_frame *f, uint64_t *out_delay_ns)
+{
+    if (f->kind == MESH_PINS && (has_replica(shard, bed.whole_table) || has_replica(shard, bed.files_table)))
+        return MESH_PASS;
     bed.frames[f->kind]++;
     return MESH_PASS;
 }
@@ -356,7 +371,9 @@ static void bed_init(const struct size *size)
     world_start(bed.clients_machine = world_node_new(w, "10.9.0.1"), 1, NULL, NULL);
     wait_until_whole();
     for (size_t i = 0; i < ARRAY_COUNT(data); i++) run_step(&bed.client, &c->servers[0], &data[i]);
-    split_tables(size, table_of_database("whole"));
+    bed.whole_table = table_of_database("whole");
+    assert_int_equal(data_internal_table_find(c->servers[0].node->shards[0].data, "files", &bed.files_table), ST_OK);
+    split_tables(size, bed.whole_table);
     for (unsigned i = 0; i < size->strangers; i++) {
         for (size_t k = 0; k < ARRAY_COUNT(strangers); k++) {
             bed.strangers[i][k].number = i;
