@@ -66,7 +66,7 @@ enum cluster_feature {
     FEATURE_TERM_COUNTS = CLUSTER_VERSION_7,      /* the statistics of a column have its common terms */
     FEATURE_BUCKET_POPS = CLUSTER_VERSION_7,      /* SPOP is logged as KV_SPOP_BUCKETS */
     FEATURE_OLD_ROWS = CLUSTER_VERSION_7,         /* an entry carries rows that its leader has read */
-    FEATURE_RETURN_LINKS = CLUSTER_VERSION_7,     /* messages go back on the connection that their receiver has opened */
+    FEATURE_RETURN_LINKS = CLUSTER_VERSION_7,     /* messages go back on their receiver's connection */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */
