@@ -42,7 +42,7 @@
 enum { ACCOUNTS = 12, TELLERS = 4, FILES = 4, BACKUPS = 8, ATTEMPTS_MAX = 30, OBJECTS_MAX = 16384, SEEDS = 6 };
 enum { FIRST_ARCHIVE_SEED = 1001, CHECKED_SECONDS = 16, TABLES_MAX = 8 };
 enum { FIRST_PROJECT_SEED = 2001, COPIES = 4, HEADER_BYTES = 200 };
-enum { FIRST_MULTI_SEED = 3001, MULTI_SEEDS = 2, MULTI_KEYS = 300, MULTI_CHECKS = 8 };
+enum { FIRST_MULTI_SEED = 3001, MULTI_KEYS = 300, MULTI_CHECKS = 8 };
 enum {
     QUICK_BACKUPS = 24
 }; /* before the others: they read at once, while transactions of their moment are still prepared */
@@ -1034,7 +1034,7 @@ static void a_project_is_restored_whole_or_not_at_all(void **state)
 
 static void layers_of_multi_master_tables_equal_their_replicas(void **state)
 {
-    for (uint64_t i = 0; i < CLEAN_SEEDS && i < MULTI_SEEDS; i++) assert_true(run_seed(FIRST_MULTI_SEED + i));
+    for (uint64_t i = 0; i < CLEAN_SEEDS; i++) assert_true(run_seed(FIRST_MULTI_SEED + i));
 }
 
 static void planted_bugs_are_caught(void **state)

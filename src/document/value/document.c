@@ -209,8 +209,7 @@ size_t doc_size(struct doc_context *context, struct bson value, const char *what
 
 struct bson doc_copy(struct doc_context *context, struct bson value)
 {
-    value.data.p = arena_copy(&context->arena, value.data.p, value.data.n);
-    return value;
+    return (struct bson){value.type, bytes_of(arena_copy(&context->arena, value.data.p, value.data.n), value.data.n)};
 }
 
 struct bson doc_wide(struct doc_context *context, enum bson_type type, int64_t number)

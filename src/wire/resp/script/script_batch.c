@@ -253,7 +253,7 @@ static uint64_t group_partition(const struct script_batch *b)
             if (partition == NULL || !point_in(&at, &partition->lo, &partition->hi)) return 0;
         }
     }
-    return partition->partition_id;
+    return partition != NULL ? partition->partition_id : 0;
 }
 
 static bool fits_group(const struct script_group *g, const struct script_batch *b)
