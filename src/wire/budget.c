@@ -25,6 +25,7 @@ struct budget_share {
 
 struct budget {
     _Atomic size_t used, limit;
+    _Atomic unsigned turns[SIZE_WIDTH + 1]; /* how many there are of each class */
     struct admission_counts admission;
     void (*ask)(void *ctx, uint16_t shard);
     void *ctx;
@@ -145,4 +146,26 @@ void budget_hold(struct budget_share *s, struct budget_holder *h, size_t bytes)
     bool grows = bytes > h->bytes;
     count(s, h, bytes);
     if (grows) shed(s);
+}
+
+/* ---- turns ---- */
+
+static unsigned class_of(size_t bytes) { return bytes == 0 ? 0 : SIZE_WIDTH - (unsigned)__builtin_clzl(bytes); }
+
+bool budget_has_turn_for(const struct budget_share *s, const struct budget_holder *h, size_t bytes)
+{
+    size_t others = budget_used(s) - h->bytes, limit = budget_limit(s);
+    if (s == NULL || others == 0 || others + bytes <= limit / 2) return true;
+    for (unsigned class = class_of(bytes); class != 0; class --)
+        if (s->budget->turns[class] != 0) return false;
+    return others + bytes <= limit;
+}
+
+void budget_set_turn(struct budget_share *s, struct budget_holder *h, size_t bytes)
+{
+    unsigned class = class_of(bytes);
+    if (s == NULL || class == h->turn_class) return;
+    if (h->turn_class != 0) s->budget->turns[h->turn_class]--;
+    if (class != 0) s->budget->turns[class]++;
+    h->turn_class = class;
 }

@@ -27,6 +27,7 @@ struct budget_holder {
     /* Of those, about one message that its client can't ask for in parts. A stored row must be readable however far the limit has
      * fallen, so the largest holder is not evicted for a reply that takes more than half of the limit. */
     size_t reply_bytes;
+    unsigned turn_class; /* the bit width of the size of its turn, or 0; written by the budget */
     /* It is counted no longer, and has to free what it holds, now or within the loop's turn; `why` is for its client. Called from inside
      * budget_hold, also that of another holder, so it must not free the connection. */
     void (*evict)(struct budget_holder *h, const char *why);
@@ -47,6 +48,12 @@ void budget_set_limit(struct budget *b, size_t limit);
 void budget_hold(struct budget_share *s, struct budget_holder *h, size_t bytes);
 /* Evicts holders of this shard while the sum is above the limit and the largest is here; if it is elsewhere, asks that shard. */
 void budget_shed(struct budget_share *s);
+
+/* Holders that can wait for their memory take turns, so that they leave half of the limit to those that can't. One that would only
+ * wait for larger turns may use that half, because a larger turn also lasts longer. s may be NULL in both. */
+bool budget_has_turn_for(const struct budget_share *s, const struct budget_holder *h, size_t bytes);
+void budget_set_turn(struct budget_share *s, struct budget_holder *h, size_t bytes); /* 0 ends its turn */
+
 size_t budget_limit(const struct budget_share *s); /* s may be NULL */
 size_t budget_used(const struct budget_share *s);  /* on all shards; s may be NULL */
 void budget_stats(const struct budget_share *s, struct budget_stats *out);

@@ -136,12 +136,43 @@ static void test_one_large_reply_may_exceed_the_limit(void **state)
     bench_deinit(&b);
 }
 
+static bool has_turn(struct bench *b, size_t i, size_t steps)
+{
+    return budget_has_turn_for(budget_share(b->budget, i % SHARDS), &b->clients[i].holder, steps * BUDGET_STEP);
+}
+
+static void set_turn(struct bench *b, size_t i, size_t steps)
+{
+    budget_set_turn(budget_share(b->budget, i % SHARDS), &b->clients[i].holder, steps * BUDGET_STEP);
+    hold(b, i, steps);
+}
+
+static void test_a_turn_does_not_wait_for_larger_ones_alone(void **state)
+{
+    struct bench b;
+    bench_init(&b);
+    assert_true(has_turn(&b, 0, 2 * LIMIT));
+    set_turn(&b, 0, 40);
+    assert_true(has_turn(&b, 1, 10) && has_turn(&b, 1, 20));
+    assert_false(has_turn(&b, 1, 40));
+    set_turn(&b, 1, 20);
+    assert_false(has_turn(&b, 2, 20));
+    assert_true(has_turn(&b, 2, 10));
+    hold(&b, 3, 35);
+    assert_false(has_turn(&b, 2, 10));
+    set_turn(&b, 0, 0);
+    set_turn(&b, 1, 0);
+    assert_true(has_turn(&b, 2, 40)); /* nor for holders that have no turn */
+    bench_deinit(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_largest_goes),
         cmocka_unit_test(test_a_shard_that_is_late),
         cmocka_unit_test(test_one_large_reply_may_exceed_the_limit),
+        cmocka_unit_test(test_a_turn_does_not_wait_for_larger_ones_alone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -19,12 +19,19 @@ def send_all_but_a_byte(connection):
         connection.sendall(HEAD + bytes(BODY_BYTES))
 
 
-with Cluster(sys.argv[1], options=["--value-max", "4MiB", "--client-memory", "48MiB"]) as cluster:
+def stall(node):
+    connection = socket.create_connection((node.host, node.port))
+    threading.Thread(target=send_all_but_a_byte, args=(connection,), daemon=True).start()
+    return connection
+
+
+with Cluster(sys.argv[1], options=["--value-max", "4MiB", "--client-memory", "20MiB"]) as cluster:
     node, = cluster.nodes
     assert request(node, "PUT", "/files")[0] == request(node, "PUT", "/files/a", FILE)[0] == 200
-    stalled = [socket.create_connection((node.host, node.port)) for _ in range(4)]
-    for connection in stalled:
-        threading.Thread(target=send_all_but_a_byte, args=(connection,), daemon=True).start()
-    wait_until(lambda: node.metric("cairn_client_memory_bytes") >= 2 * BODY_BYTES, "two requests hold their bodies")
+    first = stall(node)
+    wait_until(lambda: node.metric("cairn_client_memory_bytes") >= BODY_BYTES, "a request holds its body")
+    second = stall(node)
+    wait_until(lambda: node.metric("cairn_client_memory_bytes") >= 10 * MIB, "the second request has arrived")
     assert request(node, "GET", "/files/a")[2] == FILE
-    assert 2 * BODY_BYTES <= node.metric("cairn_client_memory_bytes") < 24 * MIB, "the others still wait for their turn"
+    held = node.metric("cairn_client_memory_bytes")
+    assert BODY_BYTES <= held < 2 * BODY_BYTES, f"the second request should still wait, but clients hold {held} bytes"

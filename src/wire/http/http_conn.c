@@ -145,6 +145,7 @@ static void conn_end(struct http_conn *c)
     env_timer_stop(&c->timer);
     env_timer_stop(&c->evict_timer);
     budget_hold(d->o.budget, &c->holder, 0);
+    budget_set_turn(d->o.budget, &c->holder, 0);
     intake_free(c->intake);
     env_stream_close(c->stream);
     if (c->state == STREAMING) {
@@ -199,7 +200,9 @@ static void count_memory(struct http_conn *c)
 {
     const struct http_transfer *t = c->transfer;
     size_t held = t != NULL ? t->held + t->received.n + t->piece.n : c->body.n;
-    if (c->evicted_why == NULL) budget_hold(c->door->o.budget, &c->holder, held + env_stream_queued(c->stream));
+    if (c->evicted_why != NULL) return;
+    budget_set_turn(c->door->o.budget, &c->holder, t != NULL && t->held > TRANSFER_SMALL_BYTES ? t->held : 0);
+    budget_hold(c->door->o.budget, &c->holder, held + env_stream_queued(c->stream));
 }
 
 /* ---- transfers ---- */
@@ -255,12 +258,9 @@ static void end_transfer_body(struct http_conn *c, enum status st, const char *w
     http_transfer_wake(c->transfer);
 }
 
-/* A transfer leaves half its size free, so that a stream of large ones, such as a restore's, keeps no smaller one out. */
-bool http_conn_has_room(const struct http_conn *c, size_t bytes)
+bool http_conn_has_turn_for(const struct http_conn *c, size_t bytes)
 {
-    const struct budget_share *budget = c->door->o.budget;
-    size_t others = budget_used(budget) - c->holder.bytes;
-    return others == 0 || others + bytes + bytes / 2 <= budget_limit(budget) / 2;
+    return budget_has_turn_for(c->door->o.budget, &c->holder, bytes);
 }
 
 void http_conn_recount(struct http_conn *c)

@@ -8,6 +8,7 @@
 #include "wire/http/http_transfer.h"
 
 #define TRANSFER_BUFFER_BYTES ((size_t)1 << 20)
+#define TRANSFER_SMALL_BYTES  ((size_t)256 << 10) /* a transfer that holds no more never waits for the budget */
 
 struct http_conn;
 
@@ -44,8 +45,7 @@ struct http_transfer {
 void http_transfer_wake(struct http_transfer *t);
 
 void http_conn_recount(struct http_conn *c); /* the transfer's buffers, or what it holds, have changed */
-bool http_conn_has_room(const struct http_conn *c,
-                        size_t bytes); /* in the budget, with some to spare for other clients */
+bool http_conn_has_turn_for(const struct http_conn *c, size_t bytes);
 /* The transfer is over. `reusable`: its request and its answer were whole, and neither side asked to close. */
 void http_conn_transfer_ended(struct http_conn *c, bool reusable);
 

@@ -11,7 +11,6 @@
 #define DISCARD_BYTES_MAX ((uint64_t)16 << 20)
 #define POLL_NS           (20 * NS_PER_MS) /* a stream whose client has shut down its half reports nothing more */
 
-enum { SMALL_BYTES = 256 * 1024 };   /* a transfer that holds no more never waits for the budget */
 enum { JOIN_BYTES_MAX = 64 * 1024 }; /* a body up to this size leaves in one write with its headers */
 
 const struct http_head *http_transfer_head(const struct http_transfer *t) { return &t->head; }
@@ -189,8 +188,8 @@ void http_transfer_answer(struct http_transfer *t, int status, const char *type,
 void http_transfer_hold(struct http_transfer *t, size_t bytes)
 {
     uint64_t deadline_ns = env_now_ns(t->env) + t->idle_ns / 2;
-    bool admitted = bytes <= SMALL_BYTES || t->held > SMALL_BYTES;
-    while (!admitted && t->conn != NULL && !http_conn_has_room(t->conn, bytes) && env_now_ns(t->env) < deadline_ns)
+    bool admitted = bytes <= TRANSFER_SMALL_BYTES || t->held > TRANSFER_SMALL_BYTES;
+    while (!admitted && t->conn != NULL && !http_conn_has_turn_for(t->conn, bytes) && env_now_ns(t->env) < deadline_ns)
         fiber_sleep(POLL_NS);
     t->held = bytes;
     if (t->conn != NULL) http_conn_recount(t->conn);
