@@ -36,7 +36,7 @@ MISSED_SHARE = 0.02  # of the data, written while a node reboots
 READ_SECONDS_MAX = 1
 STEP_SECONDS_MAX = 3600
 SCRUB_SECONDS = 600  # the default
-CALM = "nothing happens"
+CALM, BACKUP = "nothing happens", "a backup"
 # Ten times the data may cost this many times as much. Less of it is cached, and the engine's tree has one more level,
 # into which each row is written again.
 GROWTH_MAX = {"CPU seconds": 15, "MiB sent": 15, "MiB written": 20}
@@ -273,7 +273,7 @@ class Life:
         self.change_nodes()
         deleted = self.change_rows()
         place = self.cluster.directory / "backup"
-        with self.step("a backup"):
+        with self.step(BACKUP):
             self.cairn("backup", "create", "--to", place)
         backed_up, first_mib = dict(self.counts), folder_mib(place)
         with self.step("a second backup"):
@@ -338,6 +338,9 @@ lives = live(SIZE_MIB // 10), live(SIZE_MIB)
 for step, (cost, most) in itertools.product(lives[0].costs, GROWTH_MAX.items()):
     small, large = (own_cost(life, step, cost) for life in lives)
     print(f"{step}: {cost} grew {large / small:.1f} times, from {small:.0f} to {large:.0f}")
+    if (step, cost) == (BACKUP, "MiB sent"):
+        # It depends on which partitions the client's node happens to lead. At worst, all rows are sent once.
+        small = max(small, SIZE_MIB / most)
     if large > most * small:
         failures.append(f"{step}: {cost} grew over {most} times")
 assert not failures, "\n".join(failures)
