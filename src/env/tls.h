@@ -66,7 +66,13 @@ void tls_start(struct env_stream *s, struct tls_context *context, const char *ho
 /* Starts the server's side of the handshake. `first` holds the bytes that were read from the stream so far. */
 void tls_accept(struct env_stream *s, struct tls_context *context, struct bytes first);
 
-enum tls_state { TLS_PLAIN, TLS_HANDSHAKING, TLS_ENCRYPTED, TLS_FROM_NODE };
+enum tls_state {
+    TLS_PLAIN,
+    TLS_AWAITS_HELLO, /* a server lacks the rest of the client's first message */
+    TLS_HANDSHAKING,
+    TLS_ENCRYPTED,
+    TLS_FROM_NODE,
+};
 enum tls_state tls_stream_state(const struct env_stream *s); /* of any stream, simulated ones too */
 
 /* For channel binding: appends the hashes (RFC 5929, 4.1) of the certificates that the client may have seen, each lp. They are the one

@@ -198,7 +198,12 @@ void tls_session_end(struct tls_session *session, struct buf *wire)
 
 size_t tls_session_waiting(const struct tls_session *session) { return session->waiting.n; }
 const struct tls_user *tls_session_user(const struct tls_session *session) { return session->user; }
-enum tls_state tls_session_state(const struct tls_session *session) { return session->state; }
+
+enum tls_state tls_session_state(const struct tls_session *session)
+{
+    bool awaits_hello = session->state == TLS_HANDSHAKING && BIO_number_written(SSL_get_wbio(session->ssl)) == 0;
+    return awaits_hello ? TLS_AWAITS_HELLO : session->state;
+}
 
 void tls_session_certificate_hashes(const struct tls_session *session, struct buf *out)
 {

@@ -54,7 +54,7 @@ static uint64_t now_ns(const struct port *p) { return env_now_ns(env_loop_env(p-
 
 #define PAUSE_NS NS_PER_S /* the timer comes this often, and if it is later by as much, the node has stood still */
 
-/* A client can't finish its handshake with a node that does not run. */
+/* A node that does not run can't read the rest of a message. */
 static void discount_pause(struct port *p)
 {
     uint64_t now = now_ns(p);
@@ -126,9 +126,11 @@ static bool room_for_client(struct port *p)
     return (has_place && descriptors_allow(DESCRIPTOR_CLIENT)) || port_close_silent(p);
 }
 
+/* Whether it has sent a part of a message. A client may rest between the messages of a handshake: Kafka's for Python goes on with one
+ * only when its program polls. */
 static bool has_begun(const struct unidentified *u)
 {
-    return u->first.n != 0 || tls_stream_state(u->stream) == TLS_HANDSHAKING;
+    return u->first.n != 0 || tls_stream_state(u->stream) == TLS_AWAITS_HELLO;
 }
 
 /* Its time is over, or others need its place. */

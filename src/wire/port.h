@@ -10,7 +10,8 @@
  * Origin:     a listed proxy may send a PROXY header before all else. The port also listens for each client network that has a port of
  *             its own (networks.h). It notes the client's address and network in the stream (env/stream_origin.h).
  * Silence:    a connection that has not said a byte in time is kept: a pool of clients may have made it for later. It has a
- *             place that no client needs. One that has begun a line and does not end it is closed.
+ *             place that no client needs. So has one that rests in a handshake. One that has begun its first line or its
+ *             TLS hello, and does not end it, is closed.
  * Bounds:     connections not yet identified have a small pool (unidentified_max), where the oldest makes room for others.
  *             Clients have clients_max; peers and HTTP have reserved slots outside of it. Beyond: an error in the protocol's
  *             words ("-ERR max number of clients reached"), then closed. Clients are also refused when descriptors are short (env/descriptors.h).

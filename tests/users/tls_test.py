@@ -39,12 +39,25 @@ def issue_for_later(directory, seconds):
     os.replace("later.crt", f"{directory}/tls.crt")
 
 
-def connect(node, identity=None):
+def connect(node, identity=None, **options):
     context = ssl.create_default_context(cafile="certs/ca.crt")
     if identity:
         context.load_cert_chain(f"{identity}/tls.crt", f"{identity}/tls.key")
     plain = socket.create_connection((node.host, node.port), PATIENCE_SECONDS)
-    return context.wrap_socket(plain, server_hostname="localhost")
+    return context.wrap_socket(plain, server_hostname="localhost", **options)
+
+
+def begin_handshake(node):
+    """Sends the hello, and no more. If the node's answer comes at once, it tries again."""
+    while True:
+        connection = connect(node, do_handshake_on_connect=False)
+        connection.setblocking(False)
+        try:
+            connection.do_handshake()
+        except ssl.SSLWantReadError:
+            connection.settimeout(PATIENCE_SECONDS)
+            return connection
+        connection.close()
 
 
 def serial(node):
@@ -139,7 +152,8 @@ def main():
     bad_files_stop_the_start()
     with Cluster(CAIRN, nodes=3, options=["--tls", "certs/node"]) as cluster:
         node = cluster.nodes[0]
-        with socket.create_connection((node.host, node.port), PATIENCE_SECONDS) as unfinished:
+        with (begin_handshake(node) as resting,
+              socket.create_connection((node.host, node.port), PATIENCE_SECONDS) as unfinished):
             unfinished.sendall(b"\x16\x03\x01\x02\x00\x01")
             clients_are_served(cluster)
             a_statement_is_cancelled(node)
@@ -147,7 +161,10 @@ def main():
             strangers_do_not_join(cluster)
             expect("expired", CAIRN, "status", "--tls", "expired", "--address", node.address)
             certificates_are_renewed(node)
-            assert unfinished.recv(100) == b"", "a handshake that never ends is closed"
+            assert unfinished.recv(100) == b"", "a hello that never ends is closed"
+            resting.do_handshake()
+            resting.sendall(b"PING\r\n")
+            assert resting.recv(100) == b"+PONG\r\n"
         cluster.nodes[2].stop()
 
 
