@@ -58,7 +58,6 @@ enum {
     BRIEF_VALUE_MIN = 64 << 10, /* a cold row so large is a piece of a long value, whose front is of no use */
     SPILL_KEEP = 2 << 20,
     SWEEPS_UNHURRIED = 16,
-    TAIL_GROWTH_ROWS = 256, /* at a time. That costs less than the misses that have led to it */
 };
 
 /* ---- the table ---- */
@@ -104,7 +103,7 @@ static void free_row(struct rows *r, struct row *w)
 {
     ASSERT(!w->dirty);
     overtake(w);
-    if (w->kind != ROW_ABSENT) tails_forget_row(&r->tails, key_of(w));
+    if (w->kind != ROW_ABSENT) rows_note_uncached(r, key_of(w));
     r->stats.bytes -= cost(w);
     r->stats.count--;
     r->absent -= w->kind == ROW_ABSENT;
@@ -433,7 +432,7 @@ void rows_write_past(struct rows *r, struct bytes key, const struct bytes *value
     }
     if (w != NULL) drop(r, w);
     range_cache_forget_row(r->scanned, key);
-    tails_forget_row(&r->tails, key);
+    rows_note_uncached(r, key);
     buf_put_lp(&r->past, key);
     buf_put_u8(&r->past, value == NULL);
     buf_put_lp(&r->past, value != NULL ? *value : (struct bytes){0});
@@ -537,45 +536,6 @@ static struct bytes keep(struct rows *r, struct bytes key, uint32_t hash, struct
     return kept;
 }
 
-/* Rows that the engine does not have yet are dirty, and so in the table. */
-static void look_for_tail(struct rows *r, struct bytes key)
-{
-    uint8_t end[TAIL_GROUP_BYTES];
-    enum engine_read mode = rows_read_mode(r);
-    struct engine_iter *it = engine_iter_new(r->e, NULL, key, tails_group_end(key, end), mode);
-    engine_iter_first(it);
-    enum status st = engine_iter_valid(it) ? ST_EXISTS : engine_iter_status(it, NULL);
-    if (mode == ENGINE_PAGE_CACHE) rows_count_page_reads(r, engine_iter_blocks_read(it), st);
-    if (st == ST_OK) tails_begin(&r->tails, key);
-    engine_iter_free(it);
-}
-
-/* Moves the start of the group's tail down, over some of the engine's rows, as long as the table has them too. */
-static void grow_tail(struct rows *r, struct bytes key)
-{
-    uint8_t space[TAIL_KEY_BYTES_MAX + 1] = {0};
-    struct bytes group = bytes_of(key.p, TAIL_GROUP_BYTES), start = tails_start(&r->tails, key);
-    if (start.n != 0) memcpy(space, start.p, start.n);
-    struct bytes end = start.n != 0 ? bytes_of(space, start.n + 1) : tails_group_end(key, space);
-    struct engine_iter *it = engine_iter_new(r->e, NULL, group, end, ENGINE_MEMORY);
-    unsigned passed = 0;
-    for (engine_iter_last(it); engine_iter_valid(it); engine_iter_prev(it)) {
-        struct bytes row = engine_iter_key(it);
-        if (row.n > TAIL_KEY_BYTES_MAX || rows_find(r, row, hash_of(r, row)) == NULL) break;
-        tails_begin(&r->tails, row);
-        if (++passed == TAIL_GROWTH_ROWS) break;
-    }
-    if (!engine_iter_valid(it) && engine_iter_status(it, NULL) == ST_OK) tails_begin(&r->tails, group);
-    engine_iter_free(it);
-}
-
-static void note_absent(struct rows *r, struct bytes key)
-{
-    enum tail_hint hint = tails_note_absent(&r->tails, key);
-    if (hint == TAIL_MAY_BEGIN) look_for_tail(r, key);
-    else if (hint == TAIL_MAY_GROW) grow_tail(r, key);
-}
-
 static enum status get(struct rows *r, struct bytes key, bool whole, struct bytes *out)
 {
     rows_take_in_past(r);
@@ -593,7 +553,7 @@ static enum status get(struct rows *r, struct bytes key, bool whole, struct byte
         if (w->kind == ROW_VALUE) *out = value_of(w);
         return w->kind == ROW_VALUE ? ST_OK : w->kind == ROW_ABSENT ? ST_NOT_FOUND : (enum status)w->status;
     }
-    if (w == NULL && tails_cover(&r->tails, key)) {
+    if (w == NULL && rows_has_all_around(r, key)) {
         r->stats.hits++;
         (void)keep(r, key, hash, NULL, ROW_ABSENT, (struct bytes){0}, FROM_ELSEWHERE);
         return ST_NOT_FOUND;
@@ -611,7 +571,7 @@ static enum status get(struct rows *r, struct bytes key, bool whole, struct byte
     st = ask_engine(r, key, hash, &v);
     if (st != ST_OK && st != ST_NOT_FOUND) return st;
     if (st == ST_OK) read_ahead_note_miss(r, key, false);
-    else note_absent(r, key);
+    else rows_note_absent(r, key);
     struct bytes kept = keep(r, key, hash, w, st == ST_OK ? ROW_VALUE : ROW_ABSENT, v.bytes, FROM_ENGINE);
     if (st != ST_OK) return st;
     engine_value_release(&v);
@@ -698,7 +658,7 @@ void rows_through_put(struct rows *r, struct bytes key, struct bytes value)
     struct row *w = rows_find(r, key, hash_of(r, key));
     if (w != NULL) drop(r, w);
     range_cache_forget_row(r->scanned, key);
-    tails_forget_row(&r->tails, key);
+    rows_note_uncached(r, key);
     engine_batch_put(r->batch, key, value);
 }
 
@@ -755,6 +715,7 @@ static void drop_range(struct rows *r, struct bytes lo, struct bytes hi, bool di
     rows_end_preloads(r, lo, hi);
     read_ahead_end_runs(r, lo, hi);
     tails_forget(&r->tails, lo, hi);
+    whole_slots_forget(&r->whole_slots, lo, hi);
     if (dirty_too || !MUTATION("range_complete_after_ingest"))
         range_cache_forget(r->scanned, (struct key_range){lo, hi});
     if (r->written != NULL && bytes_compare(lo, bytes_of(r->watched[1], 4)) < 0 &&

@@ -15,6 +15,7 @@
 #include "store/rows/row_index.h"
 #include "store/rows/rows.h"
 #include "store/rows/tails.h"
+#include "store/rows/whole_slots.h"
 
 enum {
     NOT_READY_SLOTS = 1024,
@@ -185,6 +186,7 @@ struct rows {
     struct read_ahead ahead;
     struct rows_stats stats;
     struct tails tails;
+    struct whole_slots whole_slots;
 };
 
 static inline struct row_index *index_to_change(struct rows *r)
@@ -247,6 +249,19 @@ static inline struct bytes dirty_value(const struct rows *r, const struct dirty 
     return d->row->cut ? bytes_of(r->spill.p + d->spill_at, d->spill_n) : value_of(d->row);
 }
 
+/* Whether the table has every row of a range with this key, so that the key does not exist unless it is there. */
+static inline bool rows_has_all_around(const struct rows *r, struct bytes key)
+{
+    return tails_cover(&r->tails, key) || whole_slots_cover(&r->whole_slots, key);
+}
+
+/* The row leaves the table, or reaches the engine without passing through it. */
+static inline void rows_note_uncached(struct rows *r, struct bytes key)
+{
+    tails_forget_row(&r->tails, key);
+    whole_slots_forget_row(&r->whole_slots, key);
+}
+
 /* rows.c. Any of these may move or evict clean rows, except for the first four. */
 bool rows_is_swept(const struct rows *r, const struct row *w);
 const struct range *rows_deleted_range(const struct rows *r, struct bytes key);
@@ -264,6 +279,9 @@ const struct row *rows_end_fetch(struct rows *r, struct fetch *f); /* NULL: it w
 void rows_count_page_reads(struct rows *r, unsigned reads, enum status st);
 void rows_queue_task(struct rows *r);
 void rows_leave(struct rows *r); /* see rows.users */
+
+/* rows_absent.c */
+void rows_note_absent(struct rows *r, struct bytes key); /* the engine has answered so */
 
 /* fetch_set.c */
 void fetcher_init(struct fetcher *f, struct read_pool *pool);

@@ -1291,8 +1291,13 @@ static void a_range_without_rows_is_found_absent_at_once(void **state)
     assert_row(f, "d", "stored");
 }
 
+static bool events_are_hashed;
+
+/* A hashed one is a head of the table "some", in one of 1,000 slots. */
 static struct bytes event_key(unsigned id, char key[32])
 {
+    if (events_are_hashed)
+        return bytes_of(key, (size_t)snprintf(key, 32, "some%c%c\1%06u", 1 + id % 50, 1 + id / 50 % 20, id));
     return bytes_of(key, (size_t)snprintf(key, 32, "some events/%06u", id));
 }
 
@@ -1361,7 +1366,8 @@ static void write_event(struct fixture *f, struct rng *rng, struct bytes key)
         engine_batch_put(batch, key, value);
         while (engine_write(f->e, batch, NULL) != ST_OK) continue;
         engine_batch_free(batch);
-        rows_forget(f->r, key, s("some events0"));
+        char end[32] = {0};
+        rows_forget(f->r, key, bytes_of(memcpy(end, key.p, key.n), key.n + 1));
     }
     (void)!rows_flush(f->r, NULL);
 }
@@ -1396,7 +1402,7 @@ static void a_row_among_scattered_keys_is_found_however_it_was_written(void **st
     for (uint64_t bytes_max = 20000; bytes_max < 1000000; bytes_max *= 4) {
         bool exists[IDS] = {0};
         reopen(f, bytes_max, bytes_max, bytes_max / 2);
-        rows_delete_range(f->r, s("some events/"), s("some events0"));
+        rows_delete_range(f->r, s("some"), s("somf"));
         while (rows_flush(f->r, NULL) != ST_OK) continue;
         for (unsigned step = 0; step < 3 * IDS; step++) {
             unsigned id = (unsigned)rng_below(&rng, IDS);
@@ -1406,6 +1412,20 @@ static void a_row_among_scattered_keys_is_found_however_it_was_written(void **st
             exists[id] = true;
         }
     }
+}
+
+static void new_keys_of_a_cached_hashed_table_are_absent_without_a_read(void **state)
+{
+    events_are_hashed = true;
+    scattered_keys_of_a_cached_group_are_absent_without_a_read(state);
+    events_are_hashed = false;
+}
+
+static void a_row_of_a_hashed_table_is_found_however_it_was_written(void **state)
+{
+    events_are_hashed = true;
+    a_row_among_scattered_keys_is_found_however_it_was_written(state);
+    events_are_hashed = false;
 }
 
 static void page_cache_reads_are_bounded_in_each_loop_iteration(void **state)
@@ -1540,6 +1560,8 @@ int main(void)
         TEST(rising_keys_are_absent_without_a_read),
         TEST(scattered_keys_of_a_cached_group_are_absent_without_a_read),
         TEST(a_row_among_scattered_keys_is_found_however_it_was_written),
+        TEST(new_keys_of_a_cached_hashed_table_are_absent_without_a_read),
+        TEST(a_row_of_a_hashed_table_is_found_however_it_was_written),
         TEST(a_row_among_rising_keys_is_found_however_it_was_written),
         TEST(values_grow_and_shrink_in_place),
         TEST(many_rows_are_found),
