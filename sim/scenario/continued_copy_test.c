@@ -94,6 +94,7 @@ static void begin(uint64_t seed, unsigned keys, struct sim_cluster_options optio
     options.partitions = 1;
     desk_init_with(&run.desk, seed, options);
     desk_fill_with_noise(&run.desk, keys);
+    desk_run(&run.desk, 1); /* or a follower that lacks the last entries would get a copy */
     shrink(&run.desk.g.c->base.limits);
     for (unsigned i = 0; i < NODES; i++)
         for (size_t k = 0; k < server(i)->node->shards[0].host_count; k++)
@@ -102,6 +103,7 @@ static void begin(uint64_t seed, unsigned keys, struct sim_cluster_options optio
     catalog_op_setting(&op, MOVE_RATE, rate);
     assert_int_equal(propose(run.desk.g.c, server(0), CATALOG_SETTING, &op), 'i');
     desk_run(&run.desk, 5);
+    assert_int_equal(sent(), 0);
     while (replica(run.leader) != leader()) run.leader++;
     run.desk.g.c->left_alone = true;
 }
