@@ -21,6 +21,7 @@
  * Bounds: NAMED_MAX rows that an entry names are looked at; PLANS_MAX plans and PLANNED_BYTES_MAX bytes of entries held for them. An
  * entry gets no plan while the rows that are fetched ahead would fill a quarter of the row cache, unless it is the next. */
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "model/txn/txn.h"
 #include "replica/apply/old_rows.h"
 #include "replica/fetch/cold_rows.h"
@@ -229,6 +230,7 @@ static void plan_old_rows(struct plan *p)
     if (r->counters.retention_ms == 0 || replica_leads(r)) return;
     struct old_rows old = old_rows_of(p->e);
     if (old.index == 0 || old.index < r->applied || p->index - old.index > OLD_ROWS_LAG_MAX) return;
+    if (MUTATION("old_rows_cached_early")) old.index = r->applied;
     if (old.index == r->applied) {
         old_rows_cache(r, old);
     } else {
