@@ -61,6 +61,8 @@ static void survey_slots(struct rows *r, struct whole_table *t)
         if (!engine_iter_valid(it) && engine_iter_status(it, NULL) != ST_OK) break;
         struct bytes row = engine_iter_valid(it) ? engine_iter_key(it) : bytes_of(hi, sizeof hi);
         if (row.n < SLOT_PREFIX_BYTES) break;
+        ASSERT(get_be32(row.p) == t->table);
+        ASSERT(slot_of_row(row) >= slot);
         whole_table_add(t, slot, slot_of_row(row));
         gained += slot_of_row(row) - slot;
         slot = slot_of_row(row);
@@ -80,6 +82,7 @@ static void survey_slots(struct rows *r, struct whole_table *t)
 
 void rows_note_absent(struct rows *r, struct bytes key)
 {
+    ASSERT(r->past.n == 0); /* such rows are neither in the table nor in the engine */
     struct whole_table *table = whole_slots_note_absent(&r->whole_slots, key);
     if (table != NULL) survey_slots(r, table);
     enum tail_hint hint = tails_note_absent(&r->tails, key);
