@@ -248,12 +248,18 @@ static inline void redis(struct client *client, const char *text)
     ASSERT(reply.p[0] != '-');
 }
 
+/* The answer may come in pieces. It has one entry, and so 13 lines. */
 static inline void read_streams(struct client *client)
 {
-    char text[100], last_id[32] = "0";
+    char last_id[32] = "0";
     for (;;) {
-        snprintf(text, sizeof text, "XREAD COUNT 1 BLOCK 0 STREAMS a b c d e f g news 0 0 0 0 0 0 0 %s", last_id);
-        redis(client, text);
+        struct buf out = {0};
+        size_t size = 0;
+        buf_printf(&out, "XREAD COUNT 1 BLOCK 0 STREAMS a b c d e f g news 0 0 0 0 0 0 0 %s\r\n", last_id);
+        send_bytes(client, &out);
+        ASSERT(peek(client, 1)[0] != '-');
+        for (unsigned lines = 0; lines < 13; size++) lines += peek(client, size + 1)[size] == '\n';
+        take_frame(client, size);
         buf_put_u8(&client->frame, 0);
         int found = sscanf((const char *)client->frame.p, "*1 *2 $4 news *1 *2 %*s %31s", last_id);
         ASSERT(found == 1);
