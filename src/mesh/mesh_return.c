@@ -186,11 +186,20 @@ void mesh_turn_answer(struct mesh *m, const struct mesh_frame *ask)
         send_turn(&p->links[MESH_URGENT], MESH_NODE, TURN_DONE, turn.number);
 }
 
+/* If this shard has begun a return link too, no more messages come on that link's connection. So it is considered now. */
+static bool begin_reading(struct mesh_link *own, uint16_t shard)
+{
+    if (!mesh_conn_borrow(own, shard)) return false;
+    struct mesh_link *back = map_get(&own->peer->returns, shard);
+    if (back != NULL) mesh_return_consider(back->lender);
+    return true;
+}
+
 bool mesh_turn_came_back(struct mesh_link *own, struct bytes body)
 {
     struct turn turn;
     if (!turn_decode(body, &turn) || own->lane != MESH_URGENT) return false;
-    if (turn.step == TURN_BEGIN && own->returned == NULL) return mesh_conn_borrow(own, turn.shard);
+    if (turn.step == TURN_BEGIN && own->returned == NULL) return begin_reading(own, turn.shard);
     if (turn.step != TURN_END || own->returned == NULL) return false;
     mesh_conn_give_back(own->returned);
     return send_turn(own, MESH_NODE, TURN_DONE, turn.number) == ST_OK;
