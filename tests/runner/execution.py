@@ -5,6 +5,7 @@ import math
 import os
 import queue
 import re
+import select
 import signal
 import subprocess
 import threading
@@ -64,6 +65,18 @@ def end_process_group(process: subprocess.Popen[bytes]) -> None:
         os.killpg(process.pid, signal.SIGKILL)
 
 
+def wait_for(process: subprocess.Popen[bytes], timeout: float | None) -> tuple[int, float]:
+    """Returns the exit code, and the CPU time of the process and of all that it has waited for."""
+    try:
+        with open(os.pidfd_open(process.pid), "rb", buffering=0) as ended:
+            if not select.select([ended], [], [], timeout)[0]:
+                raise TimeoutError
+        _, status, usage = os.wait4(process.pid, 0)
+    except (ProcessLookupError, ChildProcessError):  # an interrupted run has ended it
+        return 1, 0
+    return os.waitstatus_to_exitcode(status), usage.ru_utime + usage.ru_stime
+
+
 def excerpt(lines: list[str]) -> list[str]:
     """The lines of a failed log that usually tell the cause, and its end."""
     tail = 60
@@ -92,6 +105,7 @@ class Runner:
         self.running: set[subprocess.Popen[bytes]] = set()
         self.stopping = False
         self.passed: list[Test] = []
+        self.cpu_seconds: dict[str, float] = {}  # by label; a shared cluster's time is not in it
         self.skipped = 0
         self.failed: list[str] = []  # the labels of tests, and the names of other steps
         self.remarks: list[str] = []  # on second tries
@@ -133,10 +147,10 @@ class Runner:
                 with contextlib.ExitStack() as stack:
                     if test and test.pause_seed is not None and not stops_nodes_itself(test):
                         stack.enter_context(pausing(process.pid, test.pause_seed, lambda s: log.write(s.encode())))
-                    code = process.wait(timeout)
+                    code, self.cpu_seconds[name] = wait_for(process, timeout)
                 if code in CRASH_CODES:
                     log.write(f"\nCRASH: the test ended with {code}\n".encode())
-            except subprocess.TimeoutExpired:
+            except TimeoutError:
                 log.write(f"\nFAILED: still running after {timeout} s\n".encode())
                 code = 1
             finally:
@@ -159,7 +173,8 @@ class Runner:
             else:
                 word, details = "FAILED", [*excerpt(lines), f"(all of it: {os.path.relpath(log_of(name), ROOT)})"]
                 self.failed.append(name)
-            print(f"{word:8}{name:60}{seconds:6.0f} s", *details, sep="\n        ", flush=True)
+            print(f"{word:8}{name:60}{seconds:6.0f} s{self.cpu_seconds.get(name, 0):6.0f} s of CPU", *details,
+                  sep="\n        ", flush=True)
 
     def build(self, tests: list[Test]) -> list[Test]:
         """Returns those whose programs are built. No test runs meanwhile, as a compiler would starve its nodes."""
@@ -222,7 +237,9 @@ class Runner:
                 self.passed.append(test)
             if code == 0 and test.label == test.name:
                 passed_mark(test).touch()
-                self.history.add(test.name, QUICK if test.quick else FULL, seconds, self.commit)
+                # At the lowest priority, a test's duration tells more of its neighbours than of itself.
+                needed = min(seconds, self.cpu_seconds[test.label]) if test.kind == COMPUTE else seconds
+                self.history.add(test.name, QUICK if test.quick else FULL, needed, self.commit)
         return seconds
 
     def stop(self) -> None:
