@@ -61,6 +61,7 @@ class Test:
     is_storm: bool = False  # it simulates clusters under random faults or load, and takes a seed from its environment
     crashes: bool = False  # it crashes a process on purpose
     is_distributed: bool = False  # its clients ask for every query to run on workers
+    variant_of: str | None = None  # the test that it repeats, with AddressSanitizer or on workers
     # The rest describes one run of the test.
     quick: bool = False  # it does the quick tier's amount of work
     seed: int | None = None
@@ -136,7 +137,8 @@ def is_storm(source: Path, directives: dict[str, str]) -> bool:
 
 def with_sanitizer(test: Test, tiers: frozenset[str]) -> Test:
     name = "asan/" + test.name.removeprefix("unit/")
-    return replace(test, name=name, tiers=tiers, preset="asan", cluster=test.cluster and aged(test.cluster))
+    return replace(test, name=name, tiers=tiers, preset="asan", cluster=test.cluster and aged(test.cluster),
+                   variant_of=test.name)
 
 
 def check_of_recording(test: Test) -> Test:
@@ -148,7 +150,7 @@ def check_of_recording(test: Test) -> Test:
 def distributed(test: Test) -> Test:
     cluster = "aged" if test.cluster == "node" else test.cluster
     return replace(test, name=f"distributed/{test.name}", tiers=FROM_TIER[CI], cluster=cluster, is_distributed=True,
-                   seed_arguments=(), replaces=())
+                   seed_arguments=(), replaces=(), variant_of=test.name)
 
 
 def unit_tests() -> Iterator[Test]:

@@ -16,8 +16,9 @@ from pathlib import Path
 from unittest.mock import patch
 
 import hunt
-from discover import BINARY, CI, COMPUTE, FULL, PLAIN, REAL_TIME, ROOT, Test, all_tests
+from discover import BINARY, CI, COMPUTE, FULL, PLAIN, QUICK, REAL_TIME, ROOT, Test, all_tests
 from execution import Runner
+from gate import short_tests_of_gate
 from history import REPEATED, History
 from schedule import schedule_for
 
@@ -97,6 +98,23 @@ class Gate(Planted):
             runner = self.gate(test)
             self.assertEqual((runner.failed, self.runs(test.name)), ([test.name], 1))
             self.assertIn(f"no second try for {test.name}", runner.summary())
+
+    def test_a_slow_variant_is_left_out_and_its_test_still_runs(self):
+        def forms():
+            return {test.name for test in short_tests_of_gate(tests, self.history) if test.name.endswith("sql/types")}
+
+        tests = all_tests()
+        self.assertEqual(forms(), {"asan/sql/types", "distributed/sql/types"})
+        self.history.add("distributed/sql/types", QUICK, 31, "c1")
+        self.assertEqual(forms(), {"asan/sql/types"})
+        self.history.add("asan/sql/types", QUICK, 31, "c1")
+        self.assertEqual(forms(), {"sql/types"})
+
+    def test_a_test_that_computes_is_recorded_without_its_waits(self):
+        waits = "import time; time.sleep(2)"
+        self.gate(computes := self.planted("a", waits, kind=COMPUTE), real := self.planted("b", waits))
+        self.assertLess(self.history.seconds(computes, FULL), 2)
+        self.assertGreater(self.history.seconds(real, FULL), 2)
 
     def test_tests_with_a_peer_or_a_model_are_recognised(self):
         final = {test.name for test in all_tests() if test.final}

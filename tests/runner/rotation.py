@@ -11,8 +11,8 @@ from discover import ALONE, FULL, Test
 from history import History
 
 HEADER = "# The long tests that CI runs, newest first. `./dev test --stalest` rewrites this list.\n"
-TOTAL_SECONDS = 1200  # ten minutes, as they run two at a time
-TEST_SECONDS_MAX = 240
+TOTAL_SECONDS = 600  # five minutes, as they run two at a time
+TEST_SECONDS_MAX = 120
 PRESETS_OF_CI = ("none", "release", "mutations", "asan", "tsan")
 
 

@@ -18,6 +18,7 @@ from background import start_in_background  # noqa: E402
 from discover import (CI, FULL, PLAIN, QUICK, RECORDING, ROOT, WRITE, Test, all_tests, select,  # noqa: E402
                       with_packaged_build)
 from execution import Runner, head_commit, passed_mark  # noqa: E402
+from gate import short_tests_of_gate  # noqa: E402
 from history import History  # noqa: E402
 from rotation import rotate, rotation_of  # noqa: E402
 from schedule import schedule_for  # noqa: E402
@@ -70,8 +71,8 @@ def choose(arguments: argparse.Namespace, everything: list[Test], history: Histo
     """The tests in their order."""
     tier, hunts = tier_of(arguments), arguments.stalest is not None
     tests = [test for test in everything if tier is None or hunts or tier in test.tiers]
-    if tier == CI:
-        tests += rotation_of(ROOT, everything)
+    if tier == CI:  # a named variant runs however slow it was, which renews its record
+        tests = (tests if arguments.names else short_tests_of_gate(everything, history)) + rotation_of(ROOT, everything)
     if arguments.record:
         tests = [replace(test, recording=WRITE) for test in tests if test.recording]
     elif tier is None and not any(name.startswith(RECORDING) for name in arguments.names):

@@ -190,7 +190,7 @@ class Records(unittest.TestCase):
                   fake("short", tiers=frozenset({CI, FULL}))]
         everything = [*listed, *passed, fake("failed")]
         for test in [*listed, *passed]:
-            history.add(test.name, FULL, 1000 if test.name == "slow" else 200, "c1")
+            history.add(test.name, FULL, 1000 if test.name == "slow" else 100, "c1")
         (self.root / "tests" / "rotation.txt").write_text("gone\n" + "".join(f"{test.name}\n" for test in listed))
         self.assertRaisesRegex(SystemExit, "names 'gone'", rotation_of, self.root, everything)
         self.assertEqual(rotate(self.root, everything, passed, history), passed[:1])
