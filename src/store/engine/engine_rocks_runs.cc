@@ -5,6 +5,9 @@
  * last row to the replicas' own rows, and so over all that a load is about to add. While the last level is the only one in use, each
  * run would go to level 0, and every dozen of them would have the whole table rewritten.
  *
+ * Rows that are appended by ordinary writes, such as a topic's records or the old rows of a large DELETE, need the same gap. So a file
+ * also ends after a long *stretch* of keys that begin alike. The later ones then move down to the last level without being rewritten.
+ *
  * They also end them before and after shared tables and their sources, which a file that reached over them would have rewritten on its way down. */
 #include <rocksdb/db.h>
 #include <rocksdb/metadata.h>
@@ -16,6 +19,7 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "store/engine/engine_rocks_merge.h"
@@ -25,6 +29,8 @@ namespace
 {
 /* More than level 0 can hold, so a compaction knows the ends of all runs that it takes from there. */
 constexpr size_t ENDS_MAX = 64;
+constexpr size_t STRETCH_PREFIX_BYTES = 13;      /* the keys of one SQL table or topic share at least so many */
+constexpr uint64_t STRETCH_BYTES_MIN = 16 << 20; /* so these cuts add at most one file for so many bytes */
 
 std::vector<std::string> shared_bounds(rocks_directory *directory, const rocksdb::Slice &first,
                                        const rocksdb::Slice &last)
@@ -57,13 +63,25 @@ class CutsAfterRuns : public rocksdb::SstPartitioner
         bool cuts = false;
         for (; next < ends.size() && request.current_user_key->compare(ends[next]) >= 0; next++)
             cuts = request.prev_user_key->compare(ends[next]) < 0;
-        return cuts ? rocksdb::kRequired : rocksdb::kNotRequired;
+        return ends_long_stretch(request) || cuts ? rocksdb::kRequired : rocksdb::kNotRequired;
     }
 
   private:
+    bool ends_long_stretch(const rocksdb::PartitionerRequest &request)
+    {
+        const uint64_t size = request.current_output_file_size;
+        stretch_bytes += size >= file_bytes ? size - file_bytes : size; /* or another file has begun */
+        file_bytes = size;
+        const rocksdb::Slice &last = *request.prev_user_key;
+        if (request.current_user_key->starts_with({last.data(), std::min(last.size(), STRETCH_PREFIX_BYTES)}))
+            return false;
+        return std::exchange(stretch_bytes, 0) >= STRETCH_BYTES_MIN && rocks_thread_merging() == ROCKS_NOT_MERGING;
+    }
+
     std::vector<std::string> ends;
     rocks_directory *directory;
     size_t next = 0;
+    uint64_t stretch_bytes = 0, file_bytes = 0;
 };
 
 class RunEnds : public rocksdb::SstPartitionerFactory
@@ -87,7 +105,6 @@ class RunEnds : public rocksdb::SstPartitionerFactory
         if (rocks_thread_merging() == ROCKS_NOT_MERGING) sorted.insert(sorted.end(), ends.begin(), ends.end());
         /* The replicas' own rows begin there, and all future tables lie just below. */
         if (context.output_level == ROCKS_LAST_LEVEL) sorted.emplace_back("\xff");
-        if (sorted.empty()) return nullptr;
         std::sort(sorted.begin(), sorted.end());
         return std::make_unique<CutsAfterRuns>(std::move(sorted), directory);
     }

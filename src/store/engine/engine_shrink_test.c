@@ -44,14 +44,14 @@ static uint64_t file_bytes(void)
 }
 
 struct key {
-    uint8_t bytes[5];
+    uint8_t bytes[17]; /* as in a store, the keys of a table begin with the same 13 */
 };
 #define KEY(space, row) bytes_of((struct key[]){key_of(space, row)}, sizeof(struct key))
 
 static struct key key_of(uint8_t space, uint32_t row)
 {
     struct key key = {{space}};
-    put_be32(key.bytes + 1, row);
+    put_be32(key.bytes + 13, row);
     return key;
 }
 
@@ -93,10 +93,12 @@ static void load(uint8_t space, uint32_t rows)
     }
 }
 
+static bool has_clients(void *unused) { return false; } /* so nothing rests */
+
 static void begin(unsigned mib)
 {
     struct engine_options options = {
-        .cache_bytes = 8 << 20, .write_buffer_bytes = 40 << 20, .compacts_deletions = true};
+        .cache_bytes = 8 << 20, .write_buffer_bytes = 40 << 20, .compacts_deletions = true, .has_clients = has_clients};
     strcpy(dir, "/tmp/cairn-shrink-XXXXXX");
     assert_non_null(mkdtemp(dir));
     assert_int_equal(engine_open(env, dir, &options, &engine, NULL), ST_OK);
@@ -243,6 +245,46 @@ static void only_a_large_dropped_range_starts_a_compaction(void **unused)
     end();
 }
 
+/* ---- appends ---- */
+
+static uint64_t written_bytes(void)
+{
+    char line[64];
+    FILE *counts = fopen("/proc/self/io", "r");
+    while (fgets(line, sizeof line, counts) != NULL && strncmp(line, "wchar: ", 7) != 0) {
+    }
+    fclose(counts);
+    return strtoull(line + 7, NULL, 10);
+}
+
+/* They are flushed, and merged into the base level, where some wait for the next flushes. From there they only move. */
+static void appended_rows_do_not_have_their_neighbours_rewritten(void **unused)
+{
+    enum { FLUSH_MIB = 12, FLUSHES = 48, TOPIC = 2 };
+    if (by_tier(true, false)) return; /* a smaller engine has one level */
+    begin(128);
+    for (uint32_t flush = 0; flush < 12; flush++) {
+        struct engine_batch *b = engine_batch_new();
+        for (uint32_t row = flush; row < 96 * ROWS_A_MIB; row += 12)
+            engine_batch_put(b, KEY(HISTORY, row), value_of(row));
+        engine_batch_put(b, KEY(TOPIC, 0), value_of(0));
+        write_batch(b);
+        settle();
+    }
+    uint64_t before = written_bytes();
+    for (uint32_t flush = 0, row = 0; flush < FLUSHES; flush++) {
+        struct engine_batch *b = engine_batch_new();
+        for (uint32_t i = 0; i < FLUSH_MIB * ROWS_A_MIB; i++, row++)
+            engine_batch_put(b, KEY(TOPIC, row), value_of(row));
+        write_batch(b);
+        settle();
+    }
+    uint64_t written_mib = (written_bytes() - before) >> 20;
+    printf("%d MiB were appended, and %llu written\n", FLUSHES * FLUSH_MIB, (unsigned long long)written_mib);
+    assert_in_range(written_mib, 0, FLUSHES * FLUSH_MIB * 28 / 10);
+    end();
+}
+
 /* ---- the peak ---- */
 
 static atomic_bool is_watched;
@@ -297,6 +339,7 @@ int main(void)
         cmocka_unit_test(an_older_snapshot_keeps_its_rows),
         cmocka_unit_test(tombstones_are_compacted_once_scans_meet_mostly_dead_rows),
         cmocka_unit_test(only_a_large_dropped_range_starts_a_compaction),
+        cmocka_unit_test(appended_rows_do_not_have_their_neighbours_rewritten),
         cmocka_unit_test(a_compaction_takes_under_three_tenths),
     };
     env = env_real_new();
