@@ -280,17 +280,17 @@ bool kv_history_may_go(const struct op_view *v, const struct row_parts *p)
 struct history_pass {
     struct kv_run *run;
     struct buf *found, *next;
-    uint64_t count, seen, seen_max, count_max;
+    uint64_t count, seen, seen_max, count_max, kept_bytes;
     bool jump, full, corrupt;
 };
 
 #define FOUND_BYTES_MAX (64u << 10)
+#define KEPT_BYTES_MAX  (16u << 20) /* of rows that stay. One row may be a block with hundreds of old values */
 
 static bool history_each(void *ctx, struct bytes row, struct bytes value)
 {
     struct history_pass *h = ctx;
     struct row_parts p;
-    (void)value;
     if (!row_parse(row, &p)) {
         h->corrupt = true;
         return false;
@@ -304,7 +304,8 @@ static bool history_each(void *ctx, struct bytes row, struct bytes value)
         return false;
     }
     buf_put_bytes(h->next, row);
-    if (h->seen == h->seen_max || h->count == h->count_max || h->found->n > FOUND_BYTES_MAX) {
+    if (h->seen == h->seen_max || h->count == h->count_max || h->found->n > FOUND_BYTES_MAX ||
+        h->kept_bytes > KEPT_BYTES_MAX) {
         h->full = true;
         return false;
     }
@@ -318,6 +319,8 @@ static bool history_each(void *ctx, struct bytes row, struct bytes value)
         buf_put_be64(h->next, UINT64_MAX);
         h->jump = true;
         return false;
+    } else {
+        h->kept_bytes += value.n;
     }
     return true;
 }

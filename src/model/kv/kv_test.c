@@ -655,6 +655,42 @@ static void test_history(void **state)
     bench_deinit(&b);
 }
 
+/* Returns how many looks a round of the history takes. */
+static unsigned looks_of_round(struct kv_bench *b, int64_t rows)
+{
+    struct buf at = {0};
+    struct result list, next, seen;
+    unsigned looks = 0;
+    for (; looks == 0 || at.n != 0; looks++, rows -= seen.number) {
+        kv_build_history_find(&b->body, buf_view(&at), 4096, 2048);
+        bench_run(b, KV_HISTORY_FIND, OP_READ);
+        struct reader in = reader_of(buf_view(&b->result));
+        assert_true(result_next(&in, &list) && result_next(&in, &next) && result_next(&in, &seen));
+        buf_clear(&at);
+        buf_put_bytes(&at, next.bytes);
+    }
+    assert_true(rows <= 0);
+    buf_deinit(&at);
+    return looks;
+}
+
+static void test_a_look_reads_a_bounded_amount_of_history_that_stays(void **state)
+{
+    enum { VERSIONS = 700 };
+    static char value[60000];
+    struct kv_bench b;
+    bench_init(&b, 0, SLOTS);
+    kv_build_retention(&b.body, 1000, 0);
+    bench_run(&b, KV_RETENTION, 0);
+    memset(value, 'v', sizeof value - 1);
+    for (int i = 0; i <= VERSIONS; i++) bench_set(&b, "k", value);
+    assert_int_equal(looks_of_round(&b, VERSIONS), 3);
+    kv_build_retention(&b.body, 1000, UINT64_MAX);
+    bench_run(&b, KV_RETENTION, 0);
+    assert_int_equal(looks_of_round(&b, VERSIONS), 1);
+    bench_deinit(&b);
+}
+
 static void test_elements_that_the_past_needs_are_not_cleaned(void **state)
 {
     struct kv_bench b;
@@ -1127,6 +1163,7 @@ int main(void)
         cmocka_unit_test(test_flush_in_parts),
         cmocka_unit_test(test_incarnations_differ_within_an_op),
         cmocka_unit_test(test_history),
+        cmocka_unit_test(test_a_look_reads_a_bounded_amount_of_history_that_stays),
         cmocka_unit_test(test_elements_that_the_past_needs_are_not_cleaned),
         cmocka_unit_test(test_counters_are_as_before_when_nothing_was_decided),
         cmocka_unit_test(test_glob),
