@@ -264,6 +264,7 @@ static const struct store_value store_values[] = {
     {"cairn_engine_disk_bytes", GAUGE, IN(engine.disk_bytes), "files of the engine"},
     {"cairn_engine_flushes_total", COUNTER, IN(engine.flushes), "flushes that Cairn asked for"},
     {"cairn_engine_compactions_running", GAUGE, IN(engine.compactions_running), "compactions running"},
+    {"cairn_engine_unchecked_bytes", GAUGE, IN(unchecked_bytes), "written since the last search for dead rows"},
     {"cairn_rows_bytes", GAUGE, IN(rows.bytes), "rows kept in memory"},
     {"cairn_rows_dirty_bytes", GAUGE, IN(rows.dirty_bytes), "of these, not yet written to the engine"},
     {"cairn_rows_hits_total", COUNTER, IN(rows.hits), "rows found in memory"},

@@ -14,6 +14,7 @@
 #include "replica/fetch/write_fetch.h"
 #include "replica/host/host_check.h"
 #include "replica/host/host_internal.h"
+#include "replica/host/host_shrink.h"
 #include "replica/host/host_stall.h"
 #include "replica/repair/takeover.h"
 #include "replica/shared/permits.h"
@@ -837,6 +838,7 @@ void host_stats(struct host *h, struct host_stats *out)
     if (h->closing) return;
     out->replicas = h->replicas.count;
     out->backlog_bytes = backlog_stats(h->backlog.files).bytes;
+    out->unchecked_bytes = shrink_unchecked_bytes(h);
     log_stats(h->log, &out->log);
     engine_stats(h->engine, &out->engine);
     rows_stats(h->rows, &out->rows);

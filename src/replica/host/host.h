@@ -278,7 +278,7 @@ struct host_stats {
         engines_set_aside, takeovers, passed_over, engine_busy, releases, stalls, prefetches, prefetches_skipped,
         backlog_bytes, apply_waits, apply_fetches, applied_slowly, splits, merges, handed_over, applied_off,
         copied_bytes, reads_near, nears_asked, lost_entries, weak_writes, weak_in_doubt, lock_waits, lock_requests,
-        leftovers;
+        unchecked_bytes, leftovers;
 };
 void host_stats(struct host *h, struct host_stats *out);
 

@@ -20,6 +20,7 @@
 #define SETTLE_NS            (5 * NS_PER_S)
 #define RETRY_NS             (100 * NS_PER_MS)
 #define ENGINE_BYTES_MIN     (UINT64_C(8) << 20) /* a smaller one gets no pass */
+#define BUSY_BYTES_A_SECOND  (UINT64_C(1) << 20)
 enum { ORDERS_MAX = 64 };
 
 struct order {
@@ -39,7 +40,8 @@ struct host_shrinker {
     size_t order_count;
     uint64_t due_ns, ended_ns;           /* of passes */
     uint64_t passed_bytes, passed_files; /* of the engine, when the last whole pass began */
-    uint64_t looked_ns, logged_bytes;    /* when it last judged how busy the store is */
+    uint64_t looked_ns, written_bytes;   /* when it last judged how busy the store is */
+    uint64_t checked_bytes;              /* of the store's written bytes, those that a whole pass has followed */
     atomic_bool gives_way, is_stopping;
 
     /* The run under way. */
@@ -158,7 +160,8 @@ static void run_done(struct env_job *job)
     } else {
         s->ended_ns = now_ns;
         s->due_ns = now_ns + PASSES_APART_NS;
-        if (st != ST_OK) s->passed_bytes = 0;
+        if (st == ST_OK) s->checked_bytes = s->written_bytes;
+        else s->passed_bytes = 0;
     }
     start_next(s, now_ns);
 }
@@ -285,20 +288,25 @@ struct shrink_outcome host_shrink(struct host *h, const struct shrink_order *ask
     return order->outcome;
 }
 
-/* Under writes that would replace the whole engine within minutes, its own compactions meet the dead rows first. */
+/* A busy store's own compactions bring tombstones down, and would rewrite the files that a pass has just rewritten. So they go first. */
 static bool is_pass_due(struct host_shrinker *s, uint64_t now_ns)
 {
     const struct host_space *space = &s->host->space;
     if (now_ns < s->due_ns) return false;
-    double written_share = (double)(space->logged_bytes - s->logged_bytes) / (double)MAX(space->engine.disk_bytes, 1);
-    bool is_busy = written_share * (double)BUSY_PASSES_APART_NS > (double)(now_ns - s->looked_ns);
-    s->logged_bytes = space->logged_bytes;
+    bool is_busy = space->written_bytes - s->written_bytes > (now_ns - s->looked_ns) / NS_PER_S * BUSY_BYTES_A_SECOND ||
+                   space->engine.compactions_running != 0;
+    s->written_bytes = space->written_bytes;
     s->looked_ns = now_ns;
     s->due_ns = now_ns + PASSES_APART_NS;
     bool has_changed = space->engine.disk_bytes != s->passed_bytes || space->engine.files != s->passed_files;
-    return has_changed && space->engine.disk_bytes >= ENGINE_BYTES_MIN && !space_is_full(s->host) &&
-           (!is_busy || now_ns >= s->ended_ns + BUSY_PASSES_APART_NS);
+    if (!has_changed || space->engine.disk_bytes < ENGINE_BYTES_MIN) {
+        s->checked_bytes = s->written_bytes;
+        return false;
+    }
+    return !space_is_full(s->host) && (!is_busy || now_ns >= s->ended_ns + BUSY_PASSES_APART_NS);
 }
+
+uint64_t shrink_unchecked_bytes(struct host *h) { return h->space.written_bytes - shrinker_of(h)->checked_bytes; }
 
 void shrink_tick(struct host *h, uint64_t now_ns)
 {

@@ -54,7 +54,8 @@ struct shrink_outcome host_shrink(struct host *h, const struct shrink_order *ask
 /* ---- for the store ---- */
 
 void shrink_tick(struct host *h, uint64_t now_ns);
-void shrink_stop(struct host *h); /* blocks for the file under way */
+uint64_t shrink_unchecked_bytes(struct host *h); /* written since its last whole search for dead rows began */
+void shrink_stop(struct host *h);                /* blocks for the file under way */
 void shrink_deinit(struct host *h);
 
 #endif

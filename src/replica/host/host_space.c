@@ -57,6 +57,7 @@ static void measure(struct host *h, const struct log_stats *log, uint64_t now_ns
     /* The entries that resolve a large commit are tiny, and write many rows. */
     uint64_t written_bytes = MAX(log->synced_bytes - space->logged_bytes, space->flushed_bytes);
     space->write_rate = MAX(faded, written_bytes * 1000 / elapsed_ms);
+    space->written_bytes += written_bytes;
     space->flushed_bytes = 0;
     space->logged_bytes = log->synced_bytes;
     space->measured_ns = now_ns;

@@ -50,6 +50,7 @@ struct host_space {
     bool has_ingested;                /* a snapshot since then, so a compaction may no longer fit */
     uint64_t logged_bytes;            /* until then */
     uint64_t flushed_bytes;           /* since then */
+    uint64_t written_bytes;           /* the larger of the two, summed over all measurements */
     uint64_t write_rate;              /* the recent peak of either, in bytes a second */
     uint64_t flush_bytes, keep_bytes; /* host_limits.flush_bytes and keep_entries_bytes, or less */
     uint64_t unflushed_log_bytes;     /* of entries since the last flush, at which the next is due */

@@ -36,6 +36,7 @@ MISSED_SHARE = 0.02  # of the data, written while a node reboots
 READ_SECONDS_MAX = 1
 STEP_SECONDS_MAX = 3600
 SCRUB_SECONDS = 600  # the default
+UNCHECKED_MIB_MAX = 64  # more than the application writes between two searches for dead rows
 CALM, BACKUP = "nothing happens", "a backup"
 # Ten times the data may cost this many times as much. Less of it is cached, and the engine's tree has one more level,
 # into which each row is written again.
@@ -181,7 +182,7 @@ class Life:
         return rows.run(statement)
 
     def settle(self):
-        """Waits until, for some seconds, nothing is missing, moving or being compacted."""
+        """Waits until, for some seconds, nothing is missing, moving, being compacted, or to be searched for dead rows."""
         def is_calm():
             status = self.cluster.nodes[0].status()
             problems = ("leaderless", "under_replicated", "replicas_stopped", "catching_up")
@@ -189,6 +190,7 @@ class Life:
                         or any(partition.get("joins") for partition in status["partitions"])
                         or json.loads(self.cairn("moves", "--json"))["moves"]
                         or any(any(node.metrics("cairn_file_chunks_degraded", "cairn_engine_compactions_running"))
+                               or node.metric("cairn_engine_unchecked_bytes") > UNCHECKED_MIB_MAX << 20
                                for node in self.cluster.nodes))
 
         began = calm_since = time.monotonic()
