@@ -17,22 +17,19 @@ from statements import ONE_SHARD, connect, run
 TABLE_BYTES = 40 << 20
 READ_SHARE_MAX = 0.15
 NULL_EVERY = 10
-
-
-def read_by(task):
-    return int((task / "io").read_text().split()[1])
+read_by_thread = {}
 
 
 def read_bytes():
-    """Of all nodes, as a query may read on any. The threads that compact the engine's files are left out."""
-    total = 0
+    """Of all nodes, as a query may read on any. The threads that compact the engine's files are left out.
+
+    A process's own count can't be used: it keeps the reads of such a thread after that has ended."""
     for each in cluster.nodes:
-        process = Path(f"/proc/{each.process.pid}")
-        total += read_by(process)
-        for thread in (process / "task").iterdir():
-            with suppress(FileNotFoundError, ProcessLookupError):  # a worker's thread has ended
-                total -= read_by(thread) if (thread / "comm").read_text().startswith(("rocksdb:", "store")) else 0
-    return total
+        for thread in Path(f"/proc/{each.process.pid}/task").iterdir():
+            with suppress(FileNotFoundError, ProcessLookupError):  # it has just ended
+                if not (thread / "comm").read_text().startswith(("rocksdb:", "store", "shrink")):
+                    read_by_thread[thread] = int((thread / "io").read_text().split()[1])
+    return sum(read_by_thread.values())
 
 
 def share_read(statement):
@@ -99,7 +96,8 @@ def check_deletions(table, rows):
     run(sql, "BEGIN")
     check(table, "DELETE FROM {} WHERE id % 4 = 0 RETURNING title")
     check(table, "DELETE FROM kinds WHERE kind = 1")
-    run(sql, f"ROLLBACK; CREATE INDEX ON {table} (md5(body))")
+    run(sql, "ROLLBACK")
+    assert share_read(f"CREATE INDEX ON {table} (md5(body))")[0] > 0.5  # so the count sees what a build reads
     run(sql, f"BEGIN; DELETE FROM {table} WHERE id < 4; INSERT INTO {table} VALUES (1, 1, 'back', repeat('b', 9000));"
         "COMMIT")
     assert run(sql, f"SELECT id, body FROM {table} WHERE id < 4") == [(1, "b" * 9000)]
