@@ -182,7 +182,7 @@ class Life:
         return rows.run(statement)
 
     def settle(self):
-        """Waits until, for some seconds, nothing is missing, moving, being compacted, or to be searched for dead rows."""
+        """Waits until, for some seconds, nothing is missing, moving, being compacted or due for shrinking."""
         def is_calm():
             status = self.cluster.nodes[0].status()
             problems = ("leaderless", "under_replicated", "replicas_stopped", "catching_up")
