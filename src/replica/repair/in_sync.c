@@ -7,9 +7,10 @@
 #include "replica/host/host_internal.h"
 #include "replica/repair/takeover.h"
 
-#define ASK_NS  (250 * NS_PER_MS) /* between two proposals */
-#define LATE_NS NS_PER_S
-#define REST_NS (5 * NS_PER_S) /* a slow copy does not come and go with each write: each time the catalog changes */
+#define ASK_NS     (250 * NS_PER_MS) /* between two proposals */
+#define LATE_NS    NS_PER_S
+#define RENEWAL_NS (200 * NS_PER_MS) /* for a lapsed promise, as the leader itself may have been paused */
+#define REST_NS    (5 * NS_PER_S) /* a slow copy does not come and go with each write: each time the catalog changes */
 
 struct follower {
     uint64_t id;   /* 0: none */
@@ -36,7 +37,8 @@ static bool is_member(const struct raft_config *c, uint64_t id)
 }
 
 /* When it has to be looked at again, if nothing happens. */
-static uint64_t look(struct follower *f, const struct raft_progress *p, const struct raft_view *view, uint64_t now)
+static uint64_t look(struct follower *f, const struct raft_progress *p, const struct raft_view *view, uint64_t heard_ns,
+                     uint64_t now)
 {
     bool caught_up = p->fortified && p->match >= view->commit;
     if (!f->awaited || (p->fortified && p->match >= f->goal)) {
@@ -44,14 +46,17 @@ static uint64_t look(struct follower *f, const struct raft_progress *p, const st
         f->since_ns = now;
     }
     f->awaited = !p->fortified || p->match < f->goal;
-    if (f->awaited && now >= f->since_ns + LATE_NS) {
+    uint64_t due_ns = f->since_ns + LATE_NS;
+    /* A promise lapses only after a silence, which counts too. Reads wait from the lapse on. */
+    if (!p->fortified) due_ns = MIN(due_ns, MAX(heard_ns + LATE_NS, f->since_ns + RENEWAL_NS));
+    if (f->awaited && now >= due_ns) {
         f->late_ns = now;
         f->behind = true;
     } else if (f->behind && caught_up && now >= f->late_ns + REST_NS) {
         f->behind = false;
     }
     if (f->behind) return caught_up ? MAX(f->late_ns + REST_NS, now + NS_PER_MS) : UINT64_MAX;
-    return f->awaited ? f->since_ns + LATE_NS : UINT64_MAX;
+    return f->awaited ? due_ns : UINT64_MAX;
 }
 
 void in_sync_watch(struct replica *r)
@@ -82,7 +87,9 @@ void in_sync_watch(struct replica *r)
             *f = (struct follower){.id = m->replica_id};
             f->behind = (m->roles & RAFT_BEHIND) != 0;
         }
-        r->members.acks_due_ns = MIN(r->members.acks_due_ns, look(f, &p, &view, now));
+        const struct liveness_peer *store = liveness_peer(&r->host->liveness, m->store);
+        uint64_t heard_ns = store != NULL && store->last_heard_ns != 0 ? store->last_heard_ns : now;
+        r->members.acks_due_ns = MIN(r->members.acks_due_ns, look(f, &p, &view, heard_ns, now));
         r->members.behind |= (uint16_t)(f->behind << (f - r->members.followers));
     }
 }

@@ -4,7 +4,7 @@
  * Purpose:   the leader finds out who is behind and proposes that to the catalog. Only what the catalog then says goes into the
  *            group's configuration; until then commits and reads wait for that replica.
  *
- *              in sync --(a second late with an entry or its promise)--> behind --(caught up, and not late for five)--> in sync
+ *              in sync --(a second late with an entry, or as long silent)--> behind --(caught up, and not late for five)--> in sync
  *
  * Threading: the replica's shard. */
 #ifndef CAIRN_REPLICA_IN_SYNC_H
