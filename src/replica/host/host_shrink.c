@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A *pass* looks at all files of the engine. One is due when the files have changed, since rows die only by writes, and so also after a
- * start. It remembers nothing about rows, so a restart, a split or a move can't make it miss any. */
+ * start. It remembers nothing about rows, so a restart, a split or a move can't make it miss any. The rest after it grows with
+ * the files, or a large store with few writes would do little else. */
 #include "replica/host/host_shrink.h"
 
 #include "base/buf_array.h"
@@ -14,6 +15,7 @@
 #include "store/engine/engine_shrink.h"
 
 #define PASSES_APART_NS      (30 * NS_PER_S)
+#define REST_A_FILE_NS       (200 * NS_PER_MS) /* about 50 times as long as a pass needs for it */
 #define BUSY_PASSES_APART_NS (600 * NS_PER_S)
 #define UNASKED_NS           (10 * NS_PER_S)
 #define LAG_PATIENCE_NS      (10 * NS_PER_S)
@@ -159,7 +161,7 @@ static void run_done(struct env_job *job)
         order->due_ns = now_ns + RETRY_NS;
     } else {
         s->ended_ns = now_ns;
-        s->due_ns = now_ns + PASSES_APART_NS;
+        s->due_ns = now_ns + MAX(PASSES_APART_NS, h->space.engine.files * REST_A_FILE_NS);
         if (st == ST_OK) s->checked_bytes = s->written_bytes;
         else s->passed_bytes = 0;
     }
