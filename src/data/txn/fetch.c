@@ -871,8 +871,8 @@ enum status data_await_pieces(struct data_session *s, uint32_t table_id, const s
     struct buf list = {0};
     struct lock_wait wait = {0};
     if (!gate_has_feature(s->data->gate, FEATURE_PUSHED_COMMITS)) return ST_OK;
-    enum status st = session_table(s, table_id, TABLE_WRITE, &table, err);
-    if (st == ST_OK) cut_into_parts(s, &table, ranges, count, &list);
+    enum status st = table_ref_of(s->data, table_id, &table, err);
+    if (st == ST_OK && place_ordered(table.by)) cut_into_parts(s, &table, ranges, count, &list);
     for (unsigned round = 0; st == ST_OK && list.n != 0; round++) {
         uint64_t asked_ns = env_now_ns(s->data->env);
         bool waits;

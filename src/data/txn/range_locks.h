@@ -17,7 +17,7 @@ enum status data_lock_ranges(struct data_session *s, uint32_t table, const struc
 
 /* A large commit writes its pieces after its decision, which can take minutes, and a lock on their range waits for them. This waits for
  * those of the commits so far without taking anything, so it holds up nobody. It heeds the lock timeout. It is no barrier: it may miss
- * a commit after a split. */
+ * a commit after a split, and passes over a hashed table. It needs no grant. */
 enum status data_await_pieces(struct data_session *s, uint32_t table, const struct data_range *ranges, size_t count,
                               struct error *err);
 

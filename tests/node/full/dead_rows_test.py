@@ -65,6 +65,15 @@ def tables():
     assert [digest(table) for table in kinds] == kept
 
 
+def a_large_commit_is_awaited():
+    """Its rows are still being written when it returns."""
+    load("short", row_bytes=200)
+    before = sizes()
+    run(session, "DELETE FROM short WHERE id % 2 = 0")
+    run(session, "VACUUM FULL short")
+    assert has_a_third_back(before), (before, sizes())
+
+
 def a_snapshot_keeps_its_rows():
     reader = connect(cluster.nodes[1].port)
     count = run(reader, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(data) FROM plain")
@@ -105,6 +114,7 @@ def keys():
 
 def on_request():
     tables()
+    a_large_commit_is_awaited()
     a_snapshot_keeps_its_rows()
     documents()
     keys()

@@ -10,6 +10,7 @@
 #include "data/changes/project_holds.h"
 #include "data/clock.h"
 #include "data/projects.h"
+#include "data/txn/range_locks.h"
 #include "model/catalog/catalog.h"
 #include "replica/host/host_shrink.h"
 #include "router/gate/gate.h"
@@ -179,17 +180,21 @@ enum status compaction_run(struct data_session *s, uint32_t table_id, const stru
                            struct compaction *compaction, struct error *err)
 {
     struct data *d = data_of(s);
-    const struct catalog_table *table = gate_table(data_gate(d), table_id);
     struct catalog_partition first;
     if (!gate_has_feature(data_gate(d), FEATURE_RECLAIMED_SPACE))
         return error_set(err, ST_UNSUPPORTED, "tables can be compacted only once the cluster's upgrade is complete");
+    /* The rows of a large DELETE are dead only once its pieces are written. */
+    const struct data_range all = {0};
+    enum status st = data_await_pieces(s, table_id, count != 0 ? ranges : &all, MAX(count, 1), err);
+    const struct catalog_table *table = gate_table(data_gate(d), table_id);
     if (table == NULL || !catalog_each_of(data_holds(d), table->rows, &(struct catalog_at){0}, &first))
         return ST_OK; /* it has been dropped */
+    if (st != ST_OK) return st;
     struct asking a = {s, table_id, (unsigned)MAX(first.count, 1), {.rows = table->rows}, .err = err};
     for (size_t i = 0; i < count && count <= RANGES_MAX; i++) add_range(table, ranges[i], &a.question.ranges);
     if (a.question.ranges.n == 0) add_range(table, (struct data_range){0}, &a.question.ranges);
     if (compaction->time == 0) compaction->time = hlc_from_ms(MAX(data_wall_ms(d), hlc_ms(data_token(s))) + 1);
-    enum status st = sweep_and_rewrite(&a, 0, compaction);
+    st = sweep_and_rewrite(&a, 0, compaction);
     uint64_t bytes_before = a.sum.bytes_before;
     if (st == ST_OK && a.sum.history_bytes / a.replicas >= HISTORY_BYTES_MIN) {
         data_advance_windows(d, table_id);
