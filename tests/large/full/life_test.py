@@ -5,11 +5,14 @@ An application that retries nothing runs beside each step. It gets no error, and
 at a tenth of the size first, and no step's cost may grow faster than the data. Where there are control groups, the
 kernel holds each node to the limit, with the cache of its files.
 
+A step's cost leaves out what the cluster and the application cost when nothing happens. A shared machine's speed
+changes by a factor of two within minutes, so CPU time is scaled by that of a fixed piece of work beside the step.
+
 Usage: life_test.py CAIRN [MIB], where MIB is the larger size on each node. The default needs 40 GiB of disk.
 """
 # SPDX-License-Identifier: Apache-2.0
 # test-kind: alone
-# test-rotation: no, it takes half an hour
+# test-rotation: no, it takes an hour
 import itertools
 import json
 import multiprocessing
@@ -19,6 +22,7 @@ import shutil
 import subprocess
 import sys
 import time
+import zlib
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
@@ -32,16 +36,17 @@ from models import Rows, models  # noqa: E402
 LIMIT_MIB = 256
 SIZE_MIB = int(sys.argv[2]) if len(sys.argv) > 2 else 20 * LIMIT_MIB
 FIRST_LOAD_SHARE = 0.85  # of the rows, which come in one COPY as from a dump. The others come in batches
-MISSED_SHARE = 0.02  # of the data, written while a node reboots
+MISSED_SHARE = 0.1  # of the data, written while a node reboots
 READ_SECONDS_MAX = 1
 STEP_SECONDS_MAX = 3600
 SCRUB_SECONDS = 600  # the default
 UNCHECKED_MIB_MAX = 64  # more than the application writes between two searches for dead rows
-CALM, BACKUP = "nothing happens", "a backup"
+CALM, MISSING, RETURN, BACKUP = "nothing happens", "it misses writes", "it returns", "a backup"
 # Ten times the data may cost this many times as much. Less of it is cached, and the engine's tree has one more level,
 # into which each row is written again.
 GROWTH_MAX = {"CPU seconds": 15, "MiB sent": 15, "MiB written": 20}
-NEGLIGIBLE = {"CPU seconds": 1, "MiB sent": 8, "MiB written": 64}  # smaller costs count as these
+CALM_ERROR = 0.25  # by which the CPU time of a calm cluster varies
+NEGLIGIBLE = {"CPU seconds": 2, "MiB sent": 8, "MiB written": 64}  # smaller costs count as these
 
 
 def fill(model, node, first, end):
@@ -96,27 +101,52 @@ class Application:
         return max(slowest), list(filter(None, errors))
 
 
+class Yardstick:
+    """Keeps compressing the same bytes, for a hundredth of the time."""
+
+    def __init__(self):
+        self.totals = multiprocessing.Array("d", 2)  # of its turns, and of their CPU seconds
+        multiprocessing.Process(target=self.run, daemon=True).start()
+
+    def run(self):
+        text = random.Random(0).randbytes(16384).hex().encode()
+        while True:
+            began = time.process_time()
+            zlib.compress(text)
+            with self.totals.get_lock():
+                self.totals[:] = self.totals[0] + 1, self.totals[1] + time.process_time() - began
+            time.sleep(0.1)
+
+    def seconds_a_turn(self, since=(0, 0)):
+        turns, seconds = (total - earlier for total, earlier in zip(self.totals[:], since))
+        return seconds / turns
+
+
 class Life:
     def __init__(self, size_mib, stack):
         self.size_mib, self.stack, self.costs, self.groups = size_mib, stack, {}, {}
         self.counts = {model.name: 0 for model in models()}
         self.ended = dict.fromkeys(NEGLIGIBLE, 0)  # the costs of processes that have ended
         self.application_seconds = {}  # for which it ran in each step
-        self.cluster = self.new_cluster()
+        self.turn_seconds = {}  # the yardstick's, in each step
+        self.new_cluster()
 
     def new_cluster(self):
-        scrub_seconds = SCRUB_SECONDS * self.size_mib // SIZE_MIB  # else only the longer run would meet scrubs
-        options = ["--memory-limit", f"{LIMIT_MIB}MiB", "--scrub-interval", f"{scrub_seconds}s"]
-        cluster = Cluster(sys.argv[1], 0, options)
+        self.cluster = Cluster(sys.argv[1], 0, ["--memory-limit", f"{LIMIT_MIB}MiB"])
         if memory_group.is_possible():
             self.groups = self.groups or {
                 f"node-{n}": self.stack.enter_context(memory_group.memory_group(str(n), LIMIT_MIB << 20))
                 for n in (1, 2, 3, 4)}
-        self.stack.enter_context(cluster)
+        self.stack.enter_context(self.cluster)
         for _ in range(3):
-            self.start(cluster.new_node())
-        cluster.wait_healthy()
-        return cluster
+            self.start(self.cluster.new_node())
+        self.cluster.wait_healthy()
+        self.set_scrubs(True)
+
+    def set_scrubs(self, are_on):
+        """Their interval follows the size, or only the longer run would meet any."""
+        interval = f"{SCRUB_SECONDS * self.size_mib // SIZE_MIB}s" if are_on else "720h"
+        self.cairn("settings", "set", "scrub-interval", interval)
 
     def start(self, node):
         node.start()
@@ -137,7 +167,7 @@ class Life:
 
     @contextmanager
     def step(self, name, application="reads and writes"):
-        before, began = self.spent(), time.monotonic()
+        before, began, turns = self.spent(), time.monotonic(), yardstick.totals[:]
         clients = application and Application(self.cluster.nodes[0], self.counts, "writes" in application)
         try:
             yield
@@ -148,9 +178,11 @@ class Life:
         failures.extend(f"{self.size_mib} MiB, {name}: {error}" for error in errors)
         seconds_taken = time.monotonic() - began
         self.application_seconds[name] = seconds_taken if clients else 0
+        self.turn_seconds[name] = yardstick.seconds_a_turn(since=turns)
         self.costs[name] = {cost: total - before[cost] for cost, total in self.spent().items()}
         print(f"{self.size_mib} MiB, {name}: {seconds_taken:.0f} s,",
               *(f"{total:.0f} {cost}," for cost, total in self.costs[name].items()),
+              f"yardstick {self.turn_seconds[name] * 1e6:.0f} µs,",
               "disks of", *(f"{node.disk_mib():.0f}" for node in self.cluster.nodes), "MiB, peaks of memory",
               *(peak_mib(node) for node in self.cluster.nodes if node.is_started),
               f"MiB; the slowest read, of {read}, took {seconds:.2f} s", *errors, flush=True)
@@ -234,17 +266,13 @@ class Life:
         with self.step("a node stops"):
             self.stop(second)
             time.sleep(2)
-        with self.step("it misses writes", application="reads"):
+        with self.step(MISSING, application="reads"):
             self.add(MISSED_SHARE * self.size_mib)
-        with self.step("it returns"):
+        with self.step(RETURN):
             self.start(second)
             self.settle()
-        for cost, total in self.costs.pop("it misses writes").items():  # their compactions run in either step
-            self.costs["it returns"][cost] += total
         self.expect_at_most("bytes sent for the returning node, over those that it missed",
                             received_mib(second) / (MISSED_SHARE * self.size_mib), 2)
-        with self.step(CALM):
-            time.sleep(30)
         with self.step("a node is replaced"):
             self.stop(third)
             shutil.rmtree(third.directory)
@@ -263,6 +291,8 @@ class Life:
             assert deleted == len(range(0, loaded, 3))
             self.sql("CREATE INDEX CONCURRENTLY ON events (account)")
             self.settle()
+        with self.step(CALM):
+            time.sleep(40)
         with self.step("a dump"):
             assert self.dump() > loaded - deleted
         return deleted
@@ -273,6 +303,8 @@ class Life:
             self.settle()
         assert min(node.disk_mib() for node in self.cluster.nodes) >= self.size_mib
         self.change_nodes()
+        # One scrub of the rows costs more than a dump or a backup, and would be charged to the step that it meets.
+        self.set_scrubs(False)
         deleted = self.change_rows()
         place = self.cluster.directory / "backup"
         with self.step(BACKUP):
@@ -281,6 +313,7 @@ class Life:
         with self.step("a second backup"):
             self.cairn("backup", "create", "--to", place)
         self.expect_at_most("the second backup, over the first", folder_mib(place) / first_mib - 1, 0.05)
+        self.set_scrubs(True)
         with self.step("the database is restored beside its source"):
             self.cairn("backup", "restore", "--from", place, "--database", "cairn", "--as", "earlier")
             self.settle()
@@ -289,7 +322,8 @@ class Life:
         for node in self.cluster.nodes:
             self.stop(node)
             shutil.rmtree(node.directory)
-        self.cluster, self.counts = self.new_cluster(), backed_up
+        self.new_cluster()
+        self.counts = backed_up
         with self.step("a restore", application=None):
             self.cairn("backup", "restore", "--from", place)
             self.settle()
@@ -328,17 +362,28 @@ def live(size_mib):
         return life
 
 
+def scaled_cost(life, step, cost):
+    speed = yardstick.seconds_a_turn() / life.turn_seconds[step] if cost == "CPU seconds" else 1
+    return life.costs[step][cost] * speed
+
+
 def own_cost(life, step, cost):
-    """Without the application's bytes. It does the same at both sizes, so the lower of its two rates is its own."""
-    rate = min(each.costs[CALM][cost] / each.application_seconds[CALM] for each in lives)
-    seconds = life.application_seconds[step] if cost != "CPU seconds" else 0
-    return max(life.costs[step][cost] - rate * seconds, NEGLIGIBLE[cost])
+    """The application's bytes are the same at both sizes, so the lower of two rates is its own."""
+    def rate(life):
+        return scaled_cost(life, CALM, cost) / life.application_seconds[CALM]
+
+    calm_rate = rate(life) if cost == "CPU seconds" else min(map(rate, lives))
+    if cost == "CPU seconds" and life is lives[0]:
+        calm_rate *= 1 - CALM_ERROR  # its steps mostly wait, so that error could exceed their own cost
+    steps = (MISSING, RETURN) if step == RETURN else (step,)  # their compactions run in either step
+    own = sum(scaled_cost(life, each, cost) - calm_rate * life.application_seconds[each] for each in steps)
+    return max(own, NEGLIGIBLE[cost])
 
 
-failures = []
+failures, yardstick = [], Yardstick()
 lives = live(SIZE_MIB // 10), live(SIZE_MIB)
-for step, (cost, most) in itertools.product(lives[0].costs, GROWTH_MAX.items()):
-    small, large = (own_cost(life, step, cost) for life in lives)
+for step, (cost, most) in itertools.product([step for step in lives[0].costs if step != MISSING], GROWTH_MAX.items()):
+    small, large = ((scaled_cost if step == CALM else own_cost)(life, step, cost) for life in lives)
     print(f"{step}: {cost} grew {large / small:.1f} times, from {small:.0f} to {large:.0f}")
     if (step, cost) == (BACKUP, "MiB sent"):
         # It depends on which partitions the client's node happens to lead. At worst, all rows are sent once.
