@@ -101,6 +101,22 @@ def check_first_groups(postgres, cairn):
     rows(cairn, "RESET ALL")
 
 
+def check_first_phase_without_hashing(cairn):
+    """After many rows that are each a group, it passes rows on as they are. Before, it merges them."""
+    rows(cairn, "CREATE TABLE hit (id int PRIMARY KEY, page text);"
+                "INSERT INTO hit SELECT g, CASE WHEN g < 40000 THEN g ELSE nullif(g % 3, 0) END "
+                "FROM generate_series(0, 49999) g; SET cairn.distribute = always")
+    for low, passed_on in ((30000, 10003), (0, 50000)):
+        sql = (f"SELECT lower(page), count(*), min(id), sum(id) FROM hit WHERE id >= {low} "
+               "GROUP BY 1 ORDER BY 2 DESC, 3 LIMIT 3")
+        first, = (step for step in operators(cairn, sql) if step["Node Type"].startswith("Partial"))
+        assert first["Actual Rows"] == passed_on, first
+        ids = {page: [g for g in range(low, 50000) if (g if g < 40000 else g % 3 or None) == page]
+               for page in (None, 1, 2)}
+        assert set(rows(cairn, sql)) == {(page and str(page), str(len(own)), str(own[0]), str(sum(own)))
+                                         for page, own in ids.items()}
+
+
 def check_spilling(postgres, cairn):
     for distribute in ("never", "auto"):
         rows(cairn, f"SET cairn.statement_memory = '64kB'; SET cairn.distribute = {distribute}")
@@ -212,6 +228,8 @@ def main():
         check_write_skew(*connections[1:])
         check_cancel(connections)
         check_definitions(connections)
+    with Cluster(sys.argv[1], 1, ["--shards", "1"], aged=False) as cluster:  # so one worker has all rows
+        check_first_phase_without_hashing(connect(cluster.port))
 
 
 if __name__ == "__main__":

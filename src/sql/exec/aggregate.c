@@ -5,6 +5,7 @@
  * An aggregate with DISTINCT or ORDER BY first collects its arguments, and takes them in when the input has ended.
  * Once the table is full, the rows of other groups are put aside, each with the number of its set, for a later pass.
  * The first of two phases gives its groups instead, and starts anew. It also does so if a large table saves it few rows.
+ * If nearly every row was a group of its own, it then passes many rows on as such, without a search, before it tries a table again.
  * While the only key is an integer that never falls, as in a scan by the primary key, groups need no index.
  * If the scan is known to have that order, they are also given a few thousand at a time, so the table stays in the processor's cache.
  * Groups are given in the order of their first rows, so those of a presorted input keep its order. */
@@ -17,6 +18,7 @@
 #include "sql/exec/spill.h"
 
 enum { RUNS_MAX = 32, CACHED_GROUPS_MAX = 1 << 15, FOUND_ONE_IN = 8, ARGUMENT_COLUMNS = 12, RISING_GROUPS_MAX = 2048 };
+enum { UNSEARCHED_ROWS = 16 * CACHED_GROUPS_MAX };
 
 struct running_aggregate {
     const struct plan_call *plan;
@@ -36,6 +38,8 @@ struct aggregate_state {
     struct key_repeats repeats;
     struct sort_bound bound;
     size_t searches, finds; /* of groups, in the last batch */
+    size_t taken_rows;      /* by the present table */
+    size_t unsearched_rows; /* that are still to become groups of their own */
     bool full;
     bool key_rises;      /* the only key is an integer, and the input has its order */
     bool has_input_left; /* it gives its groups early */
@@ -406,7 +410,7 @@ static bool find_rising_groups(struct aggregate_state *state, const struct batch
     if (rises == SIZE_MAX || (groups->count == 0 && rises <= RUNS_MAX)) return false;
     for (size_t r = 0; r < in->count; r++) {
         if (groups->count == 0 || keys[r].i != groups->rows[groups->count - 1]->i)
-            row_table_add_unindexed(groups, keys[r]);
+            row_table_add_unindexed(groups, &keys, r);
         out_numbers[r] = (uint32_t)groups->count - 1;
     }
     state->searches = in->count;
@@ -426,8 +430,17 @@ static bool index_rising_groups(struct aggregate_state *state)
     return true;
 }
 
+static bool make_single_groups(struct aggregate_state *state, const struct batch *in, uint32_t *out_numbers)
+{
+    const struct value **keys = key_columns(state, 0, in);
+    for (size_t r = 0; r < in->count; r++) out_numbers[r] = row_table_add_unindexed(state->groups, keys, r);
+    return evaluator_work(exec_evaluator(&state->base), in->count);
+}
+
 static bool search_groups(struct aggregate_state *state, const struct batch *in, struct batch_groups *out)
 {
+    state->taken_rows += in->count;
+    if (state->unsearched_rows != 0) return make_single_groups(state, in, out->numbers);
     if (find_rising_groups(state, in, out->numbers)) return true;
     if (!index_rising_groups(state)) return false;
     if (find_repeating_groups(state, in, out)) return true;
@@ -466,12 +479,20 @@ static bool consume(struct aggregate_state *state, const struct batch *in)
     return true;
 }
 
-static bool gives_groups_early(const struct aggregate_state *state)
+/* Decides that, and whether the next rows are searched for. */
+static bool gives_groups_early(struct aggregate_state *state)
 {
     const struct plan *plan = state->base.plan;
-    return plan->phase == AGGREGATE_PARTIAL && plan->presorted.count == 0 &&
-           (state->full ||
-            (state->groups->count >= CACHED_GROUPS_MAX && state->finds * FOUND_ONE_IN < state->searches));
+    size_t count = state->groups->count;
+    if (plan->phase != AGGREGATE_PARTIAL || plan->presorted.count != 0) return false;
+    if (state->unsearched_rows != 0) {
+        state->unsearched_rows -= MIN(state->unsearched_rows, count);
+        return true;
+    }
+    if (count < CACHED_GROUPS_MAX || state->finds * FOUND_ONE_IN >= state->searches) return state->full;
+    if (plan->grouping_sets == NULL && (state->taken_rows - count) * FOUND_ONE_IN < state->taken_rows)
+        state->unsearched_rows = UNSEARCHED_ROWS;
+    return true;
 }
 
 /* If the table has enough groups and the last one ends in this batch, gives the later rows back to the input, and returns true. */
@@ -516,7 +537,7 @@ static bool run_pass(struct aggregate_state *state)
 static void forget_groups(struct aggregate_state *state)
 {
     row_table_clear(state->groups);
-    state->position = 0;
+    state->position = state->taken_rows = 0;
     state->full = false;
 }
 
@@ -536,6 +557,7 @@ static bool aggregate_start(struct exec_operator *op)
     aggregate_close(op);
     forget_groups(state);
     state->bound = (struct sort_bound){0};
+    state->unsearched_rows = 0;
     state->context = exec_context(op, &op->scratch);
     struct value *row = ARENA_ARRAY(&op->scratch, struct value, state->groups->width);
     /* A set without keys has its group even if there are no rows. */

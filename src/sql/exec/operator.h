@@ -184,8 +184,8 @@ const uint32_t *row_table_find_all(const struct row_table *table, const struct v
 struct value *row_table_intern(struct row_table *table, const struct value *row, bool *out_added);
 /* The number of the row with the keys keys[key][row]. If there is none, it is added, with zeros in its other columns. */
 uint32_t row_table_intern_keys(struct row_table *table, const struct value *const *keys, size_t row, uint32_t hash);
-/* As that, for one key that the table does not have. The caller adds such rows to the index before anything else uses it. */
-void row_table_add_unindexed(struct row_table *table, struct value key);
+/* As that, without a search. The caller adds such rows to the index before anything else uses it. */
+uint32_t row_table_add_unindexed(struct row_table *table, const struct value *const *keys, size_t row);
 /* Gives up to BATCH_ROWS rows from *position on, with their first `width` columns, and advances it. */
 void row_table_give(const struct row_table *table, size_t width, size_t *position, size_t wanted, struct arena *arena,
                     struct batch *out);

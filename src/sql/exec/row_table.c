@@ -96,25 +96,21 @@ struct value *row_table_intern(struct row_table *table, const struct value *row,
     return found != NO_ROW ? table->rows[found] : row_table_add(table, row, hash);
 }
 
-uint32_t row_table_intern_keys(struct row_table *table, const struct value *const *keys, size_t row, uint32_t hash)
+uint32_t row_table_add_unindexed(struct row_table *table, const struct value *const *keys, size_t row)
 {
     size_t key_count = table->index.key_count;
-    uint32_t number = key_index_intern(&table->index, (struct stored_keys){table->rows}, keys, row, hash,
-                                       (uint32_t)table->count);
-    if (number != table->count) return number;
     if (table->count == table->capacity) grow(table);
-    struct value *copy = table->rows[table->count++] = arena_alloc(&table->arena, table->width * sizeof *copy);
+    struct value *copy = table->rows[table->count] = arena_alloc(&table->arena, table->width * sizeof *copy);
     for (size_t c = 0; c < table->width; c++)
         copy[c] = c < key_count ? keep_value(table, keys[c][row]) : (struct value){0};
-    return number;
+    return (uint32_t)table->count++;
 }
 
-void row_table_add_unindexed(struct row_table *table, struct value key)
+uint32_t row_table_intern_keys(struct row_table *table, const struct value *const *keys, size_t row, uint32_t hash)
 {
-    ASSERT(table->index.key_count == 1 && table->index.used_count == 0 && key.n == 0);
-    if (table->count == table->capacity) grow(table);
-    struct value *row = table->rows[table->count++] = arena_alloc(&table->arena, table->width * sizeof *row);
-    for (size_t c = 0; c < table->width; c++) row[c] = c == 0 ? key : (struct value){0};
+    uint32_t number = key_index_intern(&table->index, (struct stored_keys){table->rows}, keys, row, hash,
+                                       (uint32_t)table->count);
+    return number != table->count ? number : row_table_add_unindexed(table, keys, row);
 }
 
 void row_table_give(const struct row_table *table, size_t width, size_t *position, size_t wanted, struct arena *arena,
