@@ -110,9 +110,20 @@ void intents_condense(struct bytes encoded, size_t count_max, struct buf *out)
 
 static bool writes(enum intent_mode mode) { return mode == INTENT_WRITE || mode == INTENT_DELETE; }
 
+/* As those of a large commit's pieces are. */
+static bool are_on_ascending_rows(struct bytes encoded)
+{
+    struct reader in = reader_of(encoded);
+    struct intent last, next;
+    for (bool has_one = intent_get(&in, &last); has_one && intent_get(&in, &next); last = next)
+        if (intent_compare_rows(&last, &next) >= 0) return false;
+    return true;
+}
+
 void intents_simplify(struct intents *set)
 {
     size_t count;
+    if (are_on_ascending_rows(buf_view(&set->encoded))) return;
     struct intent *all = intents_decode_sorted(buf_view(&set->encoded), &count);
     struct intents kept = {0};
     buf_reserve(&kept.encoded, set->encoded.n);
