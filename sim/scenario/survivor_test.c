@@ -116,6 +116,21 @@ static void test_minimum_holds(void **state)
     assert_true(end());
 }
 
+/* Reads wait from the lapse of its promise until it is out of sync. */
+static void test_a_silent_replica_holds_reads_up_briefly(void **state)
+{
+    uint64_t longest_ns = 0;
+    begin(1, "primary:sync:2");
+    kill_node(THIRD);
+    for (uint64_t end_ns = world_now_ns(t.g.w) + 3 * NS_PER_S; world_now_ns(t.g.w) < end_ns;) {
+        uint64_t asked_ns = world_now_ns(t.g.w);
+        expect("GET n", "1");
+        longest_ns = MAX(longest_ns, world_now_ns(t.g.w) - asked_ns);
+    }
+    assert_in_range(longest_ns / NS_PER_MS, 100, 750);
+    assert_true(end());
+}
+
 /* By its own log it is still in sync. */
 static bool replica_behind_waits(uint64_t seed)
 {
@@ -190,6 +205,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_any_one_survives),
                                        cmocka_unit_test(test_one_after_another), cmocka_unit_test(test_minimum_holds),
+                                       cmocka_unit_test(test_a_silent_replica_holds_reads_up_briefly),
                                        cmocka_unit_test(test_survivor_is_lost_for_good),
                                        cmocka_unit_test(test_only_one_side_serves)};
     return cmocka_run_group_tests(tests, NULL, NULL);
