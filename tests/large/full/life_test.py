@@ -368,13 +368,13 @@ def scaled_cost(life, step, cost):
 
 
 def own_cost(life, step, cost):
-    """The application's bytes are the same at both sizes, so the lower of two rates is its own."""
+    """The calm cost is not exact, and the smaller run's steps mostly wait. So the least that it may be is taken there."""
     def rate(life):
         return scaled_cost(life, CALM, cost) / life.application_seconds[CALM]
 
-    calm_rate = rate(life) if cost == "CPU seconds" else min(map(rate, lives))
-    if cost == "CPU seconds" and life is lives[0]:
-        calm_rate *= 1 - CALM_ERROR  # its steps mostly wait, so that error could exceed their own cost
+    calm_rate = rate(life)
+    if life is lives[0]:
+        calm_rate = calm_rate * (1 - CALM_ERROR) if cost == "CPU seconds" else min(map(rate, lives))
     steps = (MISSING, RETURN) if step == RETURN else (step,)  # their compactions run in either step
     own = sum(scaled_cost(life, each, cost) - calm_rate * life.application_seconds[each] for each in steps)
     return max(own, NEGLIGIBLE[cost])
