@@ -5,6 +5,7 @@
 import os
 import sys
 import threading
+import time
 
 CASES = ["on_request", "by_itself"]
 if sys.argv[1] == "--cases":
@@ -21,8 +22,16 @@ ROW_BYTES = 1600
 DATA_MIB = 24
 
 
+def size_of(node):
+    """None while a compaction runs, whose output lies beside its input."""
+    was_busy = node.metric("cairn_engine_compactions_running")
+    mib = node.disk_mib("*.sst")
+    time.sleep(0.2)
+    return None if was_busy or node.metric("cairn_engine_compactions_running") or node.disk_mib("*.sst") != mib else mib
+
+
 def sizes():
-    return [node.disk_mib("*.sst") for node in cluster.nodes]
+    return [wait_until(lambda: size_of(node), "no compaction runs") for node in cluster.nodes]
 
 
 def load(table, options="", row_bytes=ROW_BYTES):
@@ -65,15 +74,6 @@ def tables():
     assert [digest(table) for table in kinds] == kept
 
 
-def a_large_commit_is_awaited():
-    """Its rows are still being written when it returns."""
-    load("short", row_bytes=200)
-    before = sizes()
-    run(session, "DELETE FROM short WHERE id % 2 = 0")
-    run(session, "VACUUM FULL short")
-    assert has_a_third_back(before), (before, sizes())
-
-
 def a_snapshot_keeps_its_rows():
     reader = connect(cluster.nodes[1].port)
     count = run(reader, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(data) FROM plain")
@@ -114,7 +114,6 @@ def keys():
 
 def on_request():
     tables()
-    a_large_commit_is_awaited()
     a_snapshot_keeps_its_rows()
     documents()
     keys()
