@@ -204,7 +204,8 @@ static void test_only_one_side_serves(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_any_one_survives),
-                                       cmocka_unit_test(test_one_after_another), cmocka_unit_test(test_minimum_holds),
+                                       cmocka_unit_test(test_one_after_another),
+                                       cmocka_unit_test(test_minimum_holds),
                                        cmocka_unit_test(test_a_silent_replica_holds_reads_up_briefly),
                                        cmocka_unit_test(test_survivor_is_lost_for_good),
                                        cmocka_unit_test(test_only_one_side_serves)};

@@ -157,6 +157,25 @@ static void test_an_update_of_many_paths_copies_its_document_a_few_times(void **
     }
 }
 
+static struct bson upsert(struct bson query, const char *change)
+{
+    return update_make_upsert(&context, update_parse(&context, parse(change), BSON_NONE),
+                              filter_parse(&context, query));
+}
+
+static void test_an_upsert_takes_each_equality_once(void **state)
+{
+    enum { PATHS = 4000, BYTES_FOR_A_PATH = 2000 };
+    struct bson many = wide("f", PATHS, doc_integer(&context, 1));
+    allocated_bytes = 0;
+    assert_int_equal(bson_count(upsert(many, "{'$set': {'z': 1}}")), PATHS + 1);
+    assert_in_range(allocated_bytes, 1, PATHS * BYTES_FOR_A_PATH);
+    struct bson twice = parse("{'_id': 1, 'a': 1, '$and': [{'a': 2}]}");
+    expect(upsert(twice, "{'z': 1}"), "{'z': 1, '_id': 1}");
+    upsert(twice, "{'$set': {'z': 1}}");
+    assert_int_equal(context.code, DOC_NOT_SINGLE_VALUE);
+}
+
 static void test_a_projection_of_many_paths(void **state)
 {
     struct bson few = wide("f", 50, doc_integer(&context, 1)), many = wide("f", 100, doc_integer(&context, 1));
@@ -213,6 +232,7 @@ int main(void)
         cmocka_unit_test_teardown(test_updates, clear),
         cmocka_unit_test_teardown(test_paths_that_share_their_beginning, clear),
         cmocka_unit_test_teardown(test_an_update_of_many_paths_copies_its_document_a_few_times, clear),
+        cmocka_unit_test_teardown(test_an_upsert_takes_each_equality_once, clear),
         cmocka_unit_test_teardown(test_a_projection_of_many_paths, clear),
         cmocka_unit_test_teardown(test_pipelines, clear),
     };

@@ -115,7 +115,8 @@ static struct bytes path_key(struct doc_context *context, const char *path)
     return bytes_of(key, strlen(path) + 1);
 }
 
-static void order_changes(struct doc_context *context, struct update *update)
+/* Returns the first part of a path that is, or contains, another; NULL if there is none. */
+static const char *order_changes(struct doc_context *context, struct update *update)
 {
     struct doc_list *order = &update->order;
     for (size_t i = 0; i < update->change_count; i++)
@@ -135,10 +136,9 @@ static void order_changes(struct doc_context *context, struct update *update)
     }
     for (size_t i = 1; i < order->count; i++) {
         struct bytes outer = order->entries[i - 1].key, inner = order->entries[i].key;
-        if (inner.n >= outer.n && memcmp(inner.p, outer.p, outer.n) == 0)
-            doc_fail(context, DOC_CONFLICTING_UPDATE, "Updating two paths would create a conflict in '%s'",
-                     (const char *)outer.p);
+        if (inner.n >= outer.n && memcmp(inner.p, outer.p, outer.n) == 0) return (const char *)outer.p;
     }
+    return NULL;
 }
 
 static bool names_only(const struct filter *filter, struct bytes name)
@@ -199,7 +199,9 @@ static void parse_operators(struct doc_context *context, struct update *update)
             check_operand(context, &update->changes[update->change_count++]);
         }
     }
-    order_changes(context, update);
+    const char *twice = order_changes(context, update);
+    if (twice != NULL)
+        doc_fail(context, DOC_CONFLICTING_UPDATE, "Updating two paths would create a conflict in '%s'", twice);
 }
 
 struct update *update_parse(struct doc_context *context, struct bson change, struct bson array_filters)
@@ -632,26 +634,36 @@ struct bson update_replaced_paths(struct doc_context *context, const struct upda
     return doc_end(&walk.replaced);
 }
 
+/* What an upsert takes from its query: a $set of each equality. */
 struct seed {
     struct doc_context *context;
-    struct bson document;
+    struct update update;
+    bool takes_only_id;
 };
 
 static void seed_equality(void *ctx, const struct filter *condition)
 {
     struct seed *seed = ctx;
+    struct update *update = &seed->update;
     if (condition->kind == FILTER_OR && condition->children != NULL && condition->children->next == NULL)
         filter_each_conjunct(condition->children, seed_equality, seed);
     struct bson value = condition->kind == FILTER_EQ ? condition->operand : BSON_NONE;
     if (condition->kind == FILTER_IN && condition->set.count == 1 && condition->children == NULL)
         value = condition->set.entries[0].value;
-    if (value.type != BSON_MISSING && doc_check_path(seed->context, condition->path))
-        seed->document = doc_path_set(seed->context, seed->document, condition->path, value);
+    if (value.type == BSON_MISSING ||
+        (seed->takes_only_id && !bytes_equal(doc_path_head(condition->path), BYTES_LIT("_id"))) ||
+        !doc_check_path(seed->context, condition->path))
+        return;
+    update->changes = arena_grow(&seed->context->arena, update->changes, update->change_count, sizeof(struct change));
+    update->changes[update->change_count++] = (struct change){"$set", condition->path, value};
 }
 
 struct bson update_make_upsert(struct doc_context *context, const struct update *update, const struct filter *filter)
 {
-    struct seed seed = {context, BSON_EMPTY};
+    struct seed seed = {context, .takes_only_id = update_is_replacement(update)};
     filter_each_conjunct(filter, seed_equality, &seed);
-    return update_apply(context, update, NULL, seed.document);
+    const char *twice = order_changes(context, &seed.update);
+    if (twice != NULL)
+        doc_fail(context, DOC_NOT_SINGLE_VALUE, "cannot infer query fields to set, path '%s' is matched twice", twice);
+    return update_apply(context, update, NULL, apply_changes(context, &seed.update, BSON_EMPTY, NULL));
 }

@@ -95,6 +95,7 @@ const char *doc_code_name(enum doc_code code)
     case DOC_NAMESPACE_NOT_FOUND: return "NamespaceNotFound";
     case DOC_INDEX_NOT_FOUND: return "IndexNotFound";
     case DOC_PATH_NOT_VIABLE: return "PathNotViable";
+    case DOC_NOT_SINGLE_VALUE: return "NotSingleValueField";
     case DOC_CONFLICTING_UPDATE: return "ConflictingUpdateOperators";
     case DOC_CURSOR_NOT_FOUND: return "CursorNotFound";
     case DOC_NAMESPACE_EXISTS: return "NamespaceExists";
