@@ -90,9 +90,12 @@ static void batch_free(struct log_batch *b)
     mem_free(b);
 }
 
+/* A buffer is kept while recent batches need its size. Otherwise one load would leave megabytes with every store for good. */
 static void batch_give(struct log *l, struct log_batch *b)
 {
-    if (l->pool_count >= LOG_POOL_MAX || b->buf.cap > LOG_BUFFER_KEEP || b->large != NULL) {
+    l->recent_batch_bytes = MAX(b->buf.n, l->recent_batch_bytes - l->recent_batch_bytes / 16);
+    size_t kept_bytes = MIN(MAX(4 * l->recent_batch_bytes, (size_t)LOG_BUFFER_KEEP_MIN), (size_t)LOG_BUFFER_KEEP);
+    if (l->pool_count >= LOG_POOL_MAX || b->buf.cap > kept_bytes || b->large != NULL) {
         batch_free(b);
         return;
     }

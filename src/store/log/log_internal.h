@@ -16,16 +16,17 @@
 #define LOG_PATH_MAX 1024
 
 enum {
-    LOG_SCAN_BYTES = 1 << 20,       /* read at once when looking for a valid header */
-    LOG_TAIL_BYTES_MIN = 4 << 20,   /* zeros looked at behind the end, at least */
-    LOG_FILL_BYTES = 512 << 10,     /* zero-filled between two syncs: the log's wait for one of these at most */
-    LOG_FIRST_FILL_BYTES = 1 << 20, /* of the first segment, while log_open waits */
-    LOG_POOL_MAX = 3,               /* batches kept for reuse */
-    LOG_HOLD_TRIES = 4096,          /* some microseconds */
-    LOG_BUFFER_KEEP = 8 << 20,      /* a kept batch's buffer is at most this */
-    LOG_STATES_PER_STEP = 512,      /* replica records rewritten in one step of reclaiming */
-    LOG_RECLAIM_BYTES = 1 << 20,    /* read from the oldest segment in one step */
-    LOG_READ_GAP = 64 << 10,        /* entries no further apart are read together */
+    LOG_SCAN_BYTES = 1 << 20,        /* read at once when looking for a valid header */
+    LOG_TAIL_BYTES_MIN = 4 << 20,    /* zeros looked at behind the end, at least */
+    LOG_FILL_BYTES = 512 << 10,      /* zero-filled between two syncs: the log's wait for one of these at most */
+    LOG_FIRST_FILL_BYTES = 1 << 20,  /* of the first segment, while log_open waits */
+    LOG_POOL_MAX = 3,                /* batches kept for reuse */
+    LOG_HOLD_TRIES = 4096,           /* some microseconds */
+    LOG_BUFFER_KEEP = 8 << 20,       /* a kept batch's buffer is at most this */
+    LOG_BUFFER_KEEP_MIN = 256 << 10, /* one up to this is kept however small the batches are */
+    LOG_STATES_PER_STEP = 512,       /* replica records rewritten in one step of reclaiming */
+    LOG_RECLAIM_BYTES = 1 << 20,     /* read from the oldest segment in one step */
+    LOG_READ_GAP = 64 << 10,         /* entries no further apart are read together */
     LOG_READ_RUN = 1 << 20,
     LOG_SUMMARY_LEVELS = 3,
     LOG_DIAG_REPLICAS = 32, /* suspects named one by one */
@@ -148,6 +149,7 @@ struct log {
     uint64_t writer_synced;     /* the writer's: end of the last batch that it made durable */
     struct list pool_batches;
     unsigned pool_count;
+    size_t recent_batch_bytes; /* of the largest, faded by each later one */
     uint64_t batch_ids;
     unsigned summary_level;
     uint64_t gather_number, gather_offset; /* where the next batch begins */

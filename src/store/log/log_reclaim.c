@@ -121,7 +121,7 @@ static void read_done(struct env_job *job)
     if (l->failed) return;
     if (rc->batches.n != 0) {
         copy_batches(l, rc);
-        buf_clear_keep(&rc->batches, LOG_BUFFER_KEEP);
+        buf_clear_keep(&rc->batches, 2 * (size_t)LOG_RECLAIM_BYTES);
         rc->wait_for = log_position(l);
     } else { /* the end, and still something is needed: it can't be read, so its segment has to stay */
         struct log_segment *s = rc->victim;

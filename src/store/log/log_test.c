@@ -1,6 +1,7 @@
 /* log_test.c - the log as its users see it: append, read, cut, compact, reopen, bounds, failures.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mutation.h"
+#include "store/log/log_internal.h"
 #include "store/log/log_test_util.h"
 
 static void test_open_empty(void **state)
@@ -352,6 +353,34 @@ static void test_large_record(void **state)
     assert_true(entry_is(r.q.entries[1], 1, 4, 1, size));
     assert_true(entry_is(r.q.entries[2], 1, 5, 1, size));
     log_read_release(&r.q);
+    rig_deinit(&g);
+}
+
+static size_t pooled_bytes(const struct log *l)
+{
+    size_t bytes = 0;
+    for (struct link *k = list_first(&l->pool_batches); k != NULL; k = list_next(&l->pool_batches, k))
+        bytes += CONTAINER_OF(k, struct log_batch, link)->buf.cap;
+    return bytes;
+}
+
+static void test_large_buffers_go_after_a_load(void **state)
+{
+    enum { LOADED = 20, SIZE = 50000 };
+    struct rig g;
+    rig_init(&g, NULL);
+    g.limits.batch_bytes_max = 2 << 20;
+    g.limits.segment_bytes = g.limits.first_segment_bytes = 4 << 20;
+    g.limits.bytes_max = 16 << 20;
+    rig_open(&g);
+    rig_append(&g, 1, 1, LOADED, 1, SIZE);
+    fake_run(g.fake);
+    assert_true(pooled_bytes(g.log) >= LOADED * SIZE / 2);
+    for (uint64_t index = LOADED + 1; index <= LOADED + 60; index++) {
+        rig_append(&g, 1, index, 1, 1, 100);
+        fake_run(g.fake);
+    }
+    assert_true(pooled_bytes(g.log) < SIZE);
     rig_deinit(&g);
 }
 
@@ -732,6 +761,7 @@ int main(void)
         cmocka_unit_test(test_batches_bounded),
         cmocka_unit_test(test_many_replicas),
         cmocka_unit_test(test_large_record),
+        cmocka_unit_test(test_large_buffers_go_after_a_load),
         cmocka_unit_test(test_large_not_copied),
         cmocka_unit_test(test_reclaim),
 
