@@ -27,3 +27,8 @@ void mem_trim(size_t kept_bytes_max)
     if (mallctl == NULL) malloc_trim(0);
     else if (kept_bytes() > kept_bytes_max) mallctl("arena." ALL_ARENAS ".purge", NULL, NULL, NULL, 0);
 }
+
+void mem_trim_thread(void)
+{
+    if (mallctl != NULL) mallctl("thread.tcache.flush", NULL, NULL, NULL, 0);
+}

@@ -9,5 +9,7 @@
 
 /* Does nothing if the allocator is known to keep no more than that: pages that were returned cost faults when they are used again. */
 void mem_trim(size_t kept_bytes_max);
+/* Gives up the blocks that the allocator keeps for the calling thread alone. */
+void mem_trim_thread(void);
 
 #endif

@@ -3,24 +3,35 @@
  *
  * A thread is started when a job finds none free, and stays: most workers of most stores never have anything to do. If the system
  * gives no more threads, jobs wait for those that the worker has. If it has none, the submitter runs the job, and the next job tries again:
- * the loop is held up as by a slow disk, but nothing is lost. */
+ * the loop is held up as by a slow disk, but nothing is lost.
+ *
+ * A job goes to the thread that has worked last. So those that only a burst needed stay idle, and give back what the allocator caches
+ * for them: a quarter of a MiB each, which no budget counts. */
+#include <errno.h>
 #include <stdio.h>
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "base/mem_trim.h"
 #include "env/real_internal.h"
 #include "env/yielding.h"
+
+#define TRIM_AFTER_SECONDS 1
+
+struct sleeper {
+    struct link link; /* in real_worker.idle until it is woken */
+    pthread_cond_t woken;
+};
 
 struct real_worker {
     struct env_worker base;
     pthread_mutex_t mutex;
-    pthread_cond_t more;
     char name[16];
     unsigned threads_max;
     bool yields;
     _Atomic size_t jobs; /* queued or running */
     struct list queue;   /* under mutex, as all below */
-    unsigned idle;       /* threads that wait */
+    struct list idle;    /* struct sleeper, the latest first */
     bool ending;
     bool warned; /* that it has no thread */
     unsigned n_threads;
@@ -33,9 +44,35 @@ static void job_back(struct env_task *task)
     job->done(job); /* may free it */
 }
 
+/* Under the mutex. A worker's only thread is spared the timer. */
+static void sleep_until_woken(struct real_worker *w, struct sleeper *self)
+{
+    struct timespec until;
+    bool may_trim = w->n_threads > 1 && clock_gettime(CLOCK_MONOTONIC, &until) == 0;
+    if (may_trim) until.tv_sec += TRIM_AFTER_SECONDS;
+    list_push_front(&w->idle, &self->link);
+    while (link_linked(&self->link)) {
+        if (!may_trim) {
+            pthread_cond_wait(&self->woken, &w->mutex);
+        } else if (pthread_cond_clockwait(&self->woken, &w->mutex, CLOCK_MONOTONIC, &until) == ETIMEDOUT) {
+            may_trim = false;
+            pthread_mutex_unlock(&w->mutex);
+            mem_trim_thread();
+            pthread_mutex_lock(&w->mutex);
+        }
+    }
+}
+
+static struct sleeper *take_sleeper(struct real_worker *w)
+{
+    struct link *k = list_pop_front(&w->idle);
+    return k != NULL ? CONTAINER_OF(k, struct sleeper, link) : NULL;
+}
+
 static void worker_main(void *arg)
 {
     struct real_worker *w = arg;
+    struct sleeper self = {.woken = PTHREAD_COND_INITIALIZER};
     if (w->yields) real_thread_give_way();
     pthread_mutex_lock(&w->mutex);
     for (;;) {
@@ -50,12 +87,11 @@ static void worker_main(void *arg)
         } else if (w->ending) {
             break;
         } else {
-            w->idle++;
-            pthread_cond_wait(&w->more, &w->mutex);
-            w->idle--;
+            sleep_until_woken(w, &self);
         }
     }
     pthread_mutex_unlock(&w->mutex);
+    pthread_cond_destroy(&self.woken);
 }
 
 struct env_worker *real_worker_new(struct env *env, const char *name, unsigned threads)
@@ -64,7 +100,7 @@ struct env_worker *real_worker_new(struct env *env, const char *name, unsigned t
     struct real_worker *w = mem_zalloc(sizeof *w + threads * sizeof w->threads[0]);
     w->base.env = env;
     pthread_mutex_init(&w->mutex, NULL);
-    pthread_cond_init(&w->more, NULL);
+    list_init(&w->idle);
     list_init(&w->queue);
     snprintf(w->name, sizeof w->name, "%s", name);
     w->threads_max = threads;
@@ -111,9 +147,9 @@ void real_worker_submit(struct env_worker *worker, struct env_loop *loop, struct
     if (++w->jobs > w->n_threads && w->n_threads < w->threads_max) add_thread(w);
     if (w->n_threads != 0) list_push_back(&w->queue, &job->link);
     else run_here(w, job);
-    bool wake = w->idle > 0;
+    struct sleeper *sleeper = take_sleeper(w);
     pthread_mutex_unlock(&w->mutex);
-    if (wake) pthread_cond_signal(&w->more);
+    if (sleeper != NULL) pthread_cond_signal(&sleeper->woken); /* its thread lasts as long as the worker */
 }
 
 void real_worker_free(struct env_worker *worker)
@@ -124,14 +160,13 @@ void real_worker_free(struct env_worker *worker)
     pthread_mutex_lock(&w->mutex);
     w->ending = true;
     for (struct link *k; (k = list_pop_front(&w->queue)) != NULL;) list_push_back(&undone, k);
+    for (struct sleeper *sleeper; (sleeper = take_sleeper(w)) != NULL;) pthread_cond_signal(&sleeper->woken);
     pthread_mutex_unlock(&w->mutex);
-    pthread_cond_broadcast(&w->more);
     for (unsigned i = 0; i < w->n_threads; i++) env_real_thread_join(w->threads[i]);
     for (struct link *k; (k = list_pop_front(&undone)) != NULL;) {
         struct env_job *job = CONTAINER_OF(k, struct env_job, link);
         env_post(job->loop, &job->task);
     }
-    pthread_cond_destroy(&w->more);
     pthread_mutex_destroy(&w->mutex);
     mem_free(w);
 }
