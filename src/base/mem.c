@@ -46,6 +46,7 @@ static void large_release(void *p)
 {
     size_t size = malloc_usable_size(p);
     return_pages(p, size - size % HUGE_PAGE);
+    madvise(p, size, MADV_NOHUGEPAGE); /* or a small block that comes to lie here would take a huge page */
     free(p);
 }
 
