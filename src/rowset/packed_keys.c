@@ -9,6 +9,7 @@
  * stays as it is. */
 #include "rowset/packed_keys.h"
 
+#include "base/common_prefix.h"
 #include "base/mem.h"
 #include "base/status.h"
 
@@ -31,13 +32,6 @@ typedef struct block *block_pointer;
 
 static block_pointer *blocks_of(const struct packed_keys *set) { return BUF_ITEMS(set->blocks, block_pointer); }
 static size_t block_count(const struct packed_keys *set) { return BUF_COUNT(set->blocks, block_pointer); }
-
-static size_t shared_bytes(struct bytes a, struct bytes b)
-{
-    size_t n = 0;
-    while (n < a.n && n < b.n && a.p[n] == b.p[n]) n++;
-    return n;
-}
 
 void packed_keys_deinit(struct packed_keys *set)
 {
@@ -156,7 +150,7 @@ static void append_key(struct packed_keys *set, struct bytes key)
     size_t count = block_count(set);
     if (count == 0 || blocks_of(set)[count - 1]->size >= FILLED_BYTES) insert_block(set, count++);
     size_t end = blocks_of(set)[count - 1]->size;
-    insert_code(set, count - 1, end, key, end != 0 ? shared_bytes(buf_view(&set->last), key) : 0);
+    insert_code(set, count - 1, end, key, end != 0 ? bytes_common_prefix(buf_view(&set->last), key) : 0);
     buf_clear(&set->last);
     buf_put_bytes(&set->last, key);
     set->count++;
@@ -175,7 +169,7 @@ static void insert_key(struct packed_keys *set, struct bytes key)
             blocks_of(set)[position]->codes[at] |= REPEATED;
             return;
         }
-        shared = shared_bytes(key_reader_peek(&reader), key);
+        shared = bytes_common_prefix(key_reader_peek(&reader), key);
     }
     insert_code(set, position, at, key, shared);
     set->count++;

@@ -16,6 +16,7 @@
 #include <stdlib.h>
 
 #include "base/buf_array.h"
+#include "base/common_prefix.h"
 
 #define KEY_BYTES_MAX (32u << 20) /* that one sample keeps */
 
@@ -46,13 +47,6 @@ struct data_range sample_block_range(struct arena *arena, struct bytes first, st
     return (struct data_range){first, bytes_of(after, last.n + 1)};
 }
 
-static size_t common_prefix(struct bytes a, struct bytes b)
-{
-    size_t n = 0;
-    while (n < a.n && n < b.n && a.p[n] == b.p[n]) n++;
-    return n;
-}
-
 /* Seven bytes of the key as a number; a short key is filled with zeros. */
 static uint64_t digits_at(struct bytes key, size_t from)
 {
@@ -64,7 +58,7 @@ static uint64_t digits_at(struct bytes key, size_t from)
 /* The logarithm of the distance between two keys. */
 static double distance(struct bytes a, struct bytes b)
 {
-    size_t common = common_prefix(a, b);
+    size_t common = bytes_common_prefix(a, b);
     return log2(fabs((double)digits_at(a, common) - (double)digits_at(b, common)) + 1) - 8 * (double)common;
 }
 
@@ -77,7 +71,7 @@ static double guess_size(const struct part *part)
 /* Above the first key, and not above the last. */
 static struct bytes middle_of(struct arena *arena, const struct part *part)
 {
-    size_t common = common_prefix(part->first.key, part->last.key);
+    size_t common = bytes_common_prefix(part->first.key, part->last.key);
     uint64_t low = digits_at(part->first.key, common), high = digits_at(part->last.key, common);
     if (high - low < 2) return part->last.key;
     uint8_t *middle = arena_alloc(arena, common + 8);

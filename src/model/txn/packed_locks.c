@@ -17,6 +17,7 @@
 
 #include "base/arena.h"
 #include "base/buf_array.h"
+#include "base/common_prefix.h"
 #include "base/mem.h"
 
 #define BLOCK_BYTES     464u /* so that a full block mostly fits an allocation of 512 */
@@ -49,13 +50,6 @@ struct packed_lock packed_lock_of(struct bytes key, enum lock_mode mode, hlc_t s
 
 /* ---- series ---- */
 
-static size_t shared_bytes(struct bytes a, struct bytes b)
-{
-    size_t n = 0;
-    while (n < a.n && n < b.n && a.p[n] == b.p[n]) n++;
-    return n;
-}
-
 static bool have_same_grant(const struct packed_lock *a, const struct packed_lock *b)
 {
     return a->mode == b->mode && a->since == b->since &&
@@ -66,7 +60,7 @@ static bool have_same_grant(const struct packed_lock *a, const struct packed_loc
 void packed_series_put(struct packed_series *series, const struct packed_lock *lock, struct buf *out)
 {
     ASSERT(lock_mode_is_valid(lock->mode));
-    size_t shared = shared_bytes(buf_view(&series->key), lock->key);
+    size_t shared = bytes_common_prefix(buf_view(&series->key), lock->key);
     struct bytes rest = shared != 0 ? bytes_of(lock->key.p + shared, lock->key.n - shared) : lock->key;
     bool has_grant = !have_same_grant(&series->lock, lock);
     buf_put_varint(out,
@@ -307,7 +301,7 @@ static int compare_sizes(const void *left, const void *right)
 
 static size_t closeness(const struct packed_lock *lock, const struct packed_lock *next)
 {
-    return shared_bytes(packed_lock_last(lock), next->key);
+    return bytes_common_prefix(packed_lock_last(lock), next->key);
 }
 
 /* Closes at least half of the gaps. Keys of two SQL tables share the shortest prefixes, so those gaps go last. */
@@ -374,7 +368,7 @@ static bool add_in_place(struct packed_locks *set, struct packed_lock lock)
     written->lock.mode = LOCK_NONE;
     while ((has_next = packed_series_get(&read, &in)) && bytes_compare(packed_lock_last(&read.lock), lock.key) < 0) {
         written->lock = read.lock;
-        shared = shared_bytes(read.lock.key, lock.key);
+        shared = bytes_common_prefix(read.lock.key, lock.key);
         at = b->series.n - reader_left(&in);
     }
     written->lock.key = written->lock.last = (struct bytes){0}; /* they were borrowed */

@@ -5,6 +5,7 @@
 #ifndef CAIRN_MODEL_TXN_INTENTS_H
 #define CAIRN_MODEL_TXN_INTENTS_H
 
+#include "base/common_prefix.h"
 #include "model/op.h"
 #include "model/txn/lock_modes.h"
 
@@ -60,13 +61,6 @@ static inline bool intent_ends_after(const struct intent *intent, struct bytes r
 {
     return intent->hi.n != 0 ? bytes_compare(row, intent->hi) < 0 : bytes_compare(row, intent->lo) <= 0;
 }
-static inline size_t bytes_common_prefix(struct bytes a, struct bytes b)
-{
-    size_t n = 0;
-    while (n < a.n && n < b.n && a.p[n] == b.p[n]) n++;
-    return n;
-}
-
 struct intents {
     struct buf encoded; /* intent_put, to the end */
     size_t count;

@@ -13,6 +13,7 @@
 
 #include <lz4.h>
 
+#include "base/common_prefix.h"
 #include "base/compression_trials.h"
 #include "base/mem.h"
 #include "store/engine/table_block.h"
@@ -214,14 +215,6 @@ static void end_block(struct table_file *f, struct bytes bound)
     f->block_rows = 0;
 }
 
-static size_t common_prefix(struct bytes a, struct bytes b)
-{
-    size_t n = 0, most = MIN(a.n, b.n);
-    while (n + 8 <= most && get_u64(a.p + n) == get_u64(b.p + n)) n += 8;
-    while (n < most && a.p[n] == b.p[n]) n++;
-    return n;
-}
-
 static void put_row(struct table_file *f, struct bytes key, size_t shared, struct bytes value)
 {
     enum { HEAD_MAX = 30 };
@@ -260,7 +253,7 @@ static inline void count_row(struct table_file *f, struct bytes key, size_t shar
 enum status table_file_add(struct table_file *f, struct bytes key, struct bytes value, struct error *err)
 {
     struct bytes last = buf_view(&f->last_key);
-    size_t shared = common_prefix(last, key);
+    size_t shared = bytes_common_prefix(last, key);
     if (!rises(f, key, shared)) return error_set(err, ST_INVALID, "the keys of a table file must rise");
     if (f->rows.entries.n + key.n - shared + value.n >= BLOCK_BYTES)
         end_block(f, shared + 1 < MIN(key.n, last.n) ? bytes_of(key.p, shared + 1) : last);
@@ -275,7 +268,7 @@ enum status table_file_leave_out(struct table_file *f, struct bytes block, struc
     bool in_order = true;
     end_block(f, buf_view(&f->last_key));
     for (block_cursor_begin(&rows, block, BLOCK_OF_ROWS); in_order && block_cursor_next(&rows);) {
-        size_t shared = common_prefix(buf_view(&f->last_key), block_row_key(&rows));
+        size_t shared = bytes_common_prefix(buf_view(&f->last_key), block_row_key(&rows));
         in_order = rises(f, block_row_key(&rows), shared);
         ASSERT(block_row_tag(&rows) == KIND_VALUE);
         count_row(f, block_row_key(&rows), shared, rows.value);
