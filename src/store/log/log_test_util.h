@@ -133,7 +133,9 @@ static inline void rig_step(struct rig *g, uint64_t id)
 {
     if (g->step_count == g->step_cap) {
         g->step_cap = g->step_cap != 0 ? g->step_cap * 2 : 64;
-        g->steps = realloc(g->steps, g->step_cap * sizeof *g->steps); /* outlives a simulated process */
+        struct step *steps = realloc(g->steps, g->step_cap * sizeof *steps); /* outlives a simulated process */
+        assert_non_null(steps);
+        g->steps = steps;
     }
     g->steps[g->step_count++] = (struct step){log_position(g->log), 1u << id, g->model};
 }

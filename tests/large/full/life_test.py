@@ -368,7 +368,7 @@ def scaled_cost(life, step, cost):
 
 
 def own_cost(life, step, cost):
-    """The calm cost is not exact, and the smaller run's steps mostly wait. So the least that it may be is taken there."""
+    """The calm cost is not exact, and the smaller run's steps mostly wait. So that run takes its lowest estimate."""
     def rate(life):
         return scaled_cost(life, CALM, cost) / life.application_seconds[CALM]
 
