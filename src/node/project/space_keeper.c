@@ -22,7 +22,7 @@
 /* Near the lines, a writer must be stopped before it has crossed the margin. Measuring takes a bounded share of the time. */
 #define PAUSE_NS      NS_PER_S
 #define NEAR_PAUSE_NS (50 * NS_PER_MS)
-enum { REST = 50, NEAR_REST = 5, NEAR_MARGINS = 4 };
+enum { REST = 50, NEAR_REST = 5, NEAR_MARGINS = 4, FAST_WRITER_BYTES_PER_MS = 1 << 20 };
 enum { VALID_MS = 30000, RENEW_MS = 10000, ARCHIVE_BEHIND_MS = 60000 };
 
 struct keeper {
@@ -184,6 +184,17 @@ static bool is_needed(const struct shard *s)
            disk_is_short(&n->disk) && sweeper_may_run(s->data) && !MUTATION("project_fills_disk");
 }
 
+/* A pause ends before a fast writer could come near the lines, also while there is no project to blame yet. */
+static uint64_t next_pause_ns(const struct disk_space *disk, uint64_t took_ns)
+{
+    uint64_t far_ns = MIN(MAX(PAUSE_NS, REST * took_ns), RENEW_MS * NS_PER_MS);
+    uint64_t near_ns = MIN(MAX(NEAR_PAUSE_NS, NEAR_REST * took_ns), PAUSE_NS);
+    if (disk->free_bytes == 0) return far_ns;
+    uint64_t bytes = disk_available(disk, disk->free_bytes);
+    uint64_t room = bytes - MIN(bytes, disk_project_spills_above(disk) + NEAR_MARGINS * disk_margin(disk));
+    return MAX(near_ns, MIN(room / FAST_WRITER_BYTES_PER_MS, far_ns / NS_PER_MS) * NS_PER_MS);
+}
+
 static void run(void *shard)
 {
     struct shard *s = shard;
@@ -198,9 +209,7 @@ static void run(void *shard)
         else k.policy = (struct space_policy){.spares_when_short = !disk_is_short(disk)}; /* until it has looked */
         data_spare_neighbours(s->data, k.policy.spares_when_short, k.policy.spares_when_full);
         publish(&k);
-        bool is_near = works && disk->free_bytes < disk_project_spills_above(disk) + NEAR_MARGINS * disk_margin(disk);
-        pause_ns = is_near ? MIN(MAX(NEAR_PAUSE_NS, NEAR_REST * took_ns), PAUSE_NS)
-                           : MIN(MAX(PAUSE_NS, REST * took_ns), RENEW_MS * NS_PER_MS);
+        pause_ns = next_pause_ns(disk, took_ns);
     }
     data_session_close(k.session);
     buf_deinit(&k.tables);
