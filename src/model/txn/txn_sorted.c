@@ -124,36 +124,39 @@ enum status txn_probe_listed_keys(struct txn_run *run, struct reader keys, size_
     return st;
 }
 
-/* Whether the history shows that all keys that a piece has read under a lock are unchanged. False says nothing. */
-static enum status probe_piece(struct txn_run *run, struct bytes items, bool *out_unchanged)
+/* A plain write can only fail on a salted key, and these tables have none. */
+static bool is_validated(const struct txn_item *item) { return item->kind != ITEM_PUT && item->kind != ITEM_DELETE; }
+
+static void put_to_read(struct txn_item item, struct buf *out)
+{
+    if (item.kind == ITEM_INSERT) item.value.n = 0; /* only its key is validated */
+    txn_item_put(&item, out);
+}
+
+/* Each replica asks this several times for a piece. So it expects the probe to succeed, and then goes through the items only once. */
+enum status txn_sorted_items_to_read(struct txn_run *run, struct bytes items, struct buf *out)
 {
     hlc_t since = UINT64_MAX;
-    size_t count = 0;
+    size_t count = 0, out_at = out->n;
     struct bytes first = {0}, last = {0};
     struct txn_item item;
     struct txn_held held;
-    *out_unchanged = false;
+    bool ascends = true, unchanged = false;
     for (struct reader in = reader_of(items); txn_item_get(&in, &item);) {
-        if (!read_under_lock(&item, &held)) continue;
+        if (!read_under_lock(&item, &held)) {
+            if (is_validated(&item)) put_to_read(item, out);
+            continue;
+        }
         if (count++ == 0) first = item.key;
-        else if (bytes_compare(item.key, last) < 0) return ST_OK;
+        else ascends = ascends && bytes_compare(item.key, last) >= 0;
         last = item.key;
         since = MIN(since, held.since);
     }
-    return txn_probe_keys(run, first, last, count, since, out_unchanged);
-}
-
-/* A plain write can only fail on a salted key, and these tables have none. */
-enum status txn_sorted_items_to_read(struct txn_run *run, struct bytes items, struct buf *out)
-{
-    struct txn_item item;
-    bool unchanged;
-    enum status st = probe_piece(run, items, &unchanged);
-    for (struct reader in = reader_of(items); txn_item_get(&in, &item);) {
-        if (item.kind == ITEM_INSERT) item.value.n = 0; /* only its key is validated */
-        bool is_covered = unchanged && read_under_lock(&item, &(struct txn_held){0});
-        if (item.kind != ITEM_PUT && item.kind != ITEM_DELETE && !is_covered) txn_item_put(&item, out);
-    }
+    enum status st = ascends ? txn_probe_keys(run, first, last, count, since, &unchanged) : ST_OK;
+    if (unchanged || count == 0) return st;
+    out->n = out_at;
+    for (struct reader in = reader_of(items); txn_item_get(&in, &item);)
+        if (is_validated(&item)) put_to_read(item, out);
     return st;
 }
 

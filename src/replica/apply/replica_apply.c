@@ -489,6 +489,7 @@ static void long_worked(struct env_job *job)
     struct long_run *o = CONTAINER_OF(job, struct long_run, job);
     struct replica *r = o->a.r;
     struct host *h = r->host;
+    if (!h->closing) rows_worker_has_read(h->rows); /* so the store does not count as idle, and read ahead */
     if (r->dropped || r->stopped || h->closing) {
         undo(&o->a);
         long_free(o);
