@@ -282,7 +282,11 @@ class Cluster:
             return bool(health.get("ready")) and knows_all and not any(health[name] for name in problems)
 
         running = [node for node in self.nodes if node.is_started]
-        wait_until(lambda: all(healthy(node) for node in running), "the cluster is healthy")
+        try:
+            wait_until(lambda: all(healthy(node) for node in running), "the cluster is healthy")
+        except AssertionError as error:
+            error.add_note("\n".join(f"{node.address}: {node.status().get('health')}" for node in running))
+            raise
 
     def start(self) -> None:
         try:
