@@ -458,6 +458,7 @@ void log_set_size(struct log *l, uint64_t bytes)
     if (l->failed) return;
     bool is_idle = l->open == NULL && list_empty(&l->closed_batches);
     if (is_idle && l->next != NULL && log_head_is_oversized(l)) log_batch_needed(l); /* which ends that segment */
+    if (is_idle) log_reclaim_step(l); /* as no batch ends, after which it would notice a log_compact */
     if (MIN(bytes, l->limits.bytes_max) == l->size_bytes) return;
     take_size(l, bytes);
     if (l->pool != NULL && l->pool->bytes != l->segment_bytes) {

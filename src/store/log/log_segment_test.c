@@ -106,11 +106,34 @@ static void an_idle_log_gives_up_a_large_segment_that_it_made_ahead(void **state
     rig_deinit(&g);
 }
 
+static void an_idle_log_shrinks_after_a_late_compaction(void **state)
+{
+    enum { SMALL_LOG_BYTES = 512 << 10 };
+    rig_init(&g, NULL);
+    g.limits.segment_bytes = g.limits.first_segment_bytes = 64 << 10;
+    g.limits.bytes_max = 16 * SMALL_LOG_BYTES;
+    rig_open(&g);
+    log_set_size(g.log, SMALL_LOG_BYTES);
+    while (log_total_bytes(g.log) < 3 * SMALL_LOG_BYTES) {
+        rig_append(&g, 1, g.model.r[1].last + 1, 4, 1, 6000);
+        fake_run(g.fake);
+    }
+    rig_compact(&g, 1, g.model.r[1].last);
+    for (int tick = 0; tick < 10; tick++) {
+        log_set_size(g.log, SMALL_LOG_BYTES);
+        fake_run(g.fake);
+    }
+    assert_true(log_total_bytes(g.log) <= SMALL_LOG_BYTES);
+    assert_log_is_model(&g);
+    rig_deinit(&g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(rests_after_each_part_while_there_is_time),
                                        cmocka_unit_test(rests_no_more_once_half_a_segment_is_written),
                                        cmocka_unit_test(a_log_at_its_bound_recycles_every_segment),
-                                       cmocka_unit_test(an_idle_log_gives_up_a_large_segment_that_it_made_ahead)};
+                                       cmocka_unit_test(an_idle_log_gives_up_a_large_segment_that_it_made_ahead),
+                                       cmocka_unit_test(an_idle_log_shrinks_after_a_late_compaction)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
