@@ -68,7 +68,9 @@ def one_database_fills_the_cache():
 
 
 def stores_do_not_multiply_memory():
-    with Cluster(sys.argv[1], 1, [*SIXTEEN_STORES, "--partitions", "16", "--memory", "64MiB"], aged=False) as cluster:
+    """Far below its limit, a node keeps freed pages for ten seconds. Here it returns them at once."""
+    with Cluster(sys.argv[1], 1, [*SIXTEEN_STORES, "--partitions", "16", "--memory", "64MiB"], aged=False,
+                 variables=lambda: {"MALLOC_CONF": "dirty_decay_ms:0"}) as cluster:
         node = cluster.nodes[0]
         idle = node.resident_mib()
         write_and_read_keys(node, 160)
