@@ -33,6 +33,8 @@
 #define GET_ADVISORY  (1u << 31) /* beside enum data_read_flags */
 #define GET_AHEAD     (1u << 30)
 #define REQUEST_BYTES (1u << 20)
+#define RENEWAL_POLLS 4u /* after which a waiter gives its probe a new number */
+#define STALE_POLLS   8u /* in which another has heard the same number */
 
 _Static_assert((int)DATA_KEY_SHARE == (int)LOCK_KEY_SHARE && (int)DATA_EXCLUSIVE == (int)LOCK_EXCLUSIVE,
                "enum data_lock is sent as enum lock_mode");
@@ -51,13 +53,21 @@ void results_keep(struct buf *results, struct buf *result)
 
 /* ---- waiting for locks ---- */
 
+struct heard_probe {
+    struct txn_probe probe;
+    uint64_t first_poll;
+};
+
 struct lock_wait {
-    uint64_t waited_ns; /* toward the lock timeout */
-    bool queued;        /* a leader may have it in a queue */
-    uint64_t queued_ns; /* since about when */
-    bool suspects;      /* it has had a probe of its own back, and has sent a new one */
-    uint64_t node_id;   /* that answered last, as in struct receipt */
-    uint64_t reclaims;  /* reclaim_count before the last request */
+    uint64_t waited_ns;   /* toward the lock timeout */
+    bool queued;          /* a leader may have it in a queue */
+    uint64_t queued_ns;   /* since about when */
+    bool suspects;        /* it has had a probe of its own back, and has sent a new one */
+    uint64_t counts_from; /* the lowest number of its own probe that shows a cycle */
+    uint64_t polls;       /* answers that the lock is still held */
+    struct buf crowd;     /* struct heard_probe, one for each owner that a full list has named */
+    uint64_t node_id;     /* that answered last, as in struct receipt */
+    uint64_t reclaims;    /* reclaim_count before the last request */
 };
 
 static void begin_wait(struct txn *t)
@@ -71,9 +81,10 @@ static void tell_observer(const struct data_session *s, const struct lock_wait *
     if (s->observer != NULL) s->observer->notify(s->observer, progress, env_now_ns(s->data->env) - wait->queued_ns);
 }
 
-static void end_wait(struct data_session *s, const struct lock_wait *wait, enum status st)
+static void end_wait(struct data_session *s, struct lock_wait *wait, enum status st)
 {
     struct txn *t = s->txn;
+    buf_deinit(&wait->crowd);
     if (wait->queued) tell_observer(s, wait, st == ST_OK ? WAIT_GRANTED : WAIT_FAILED);
     t->beat.waiter.wait = 0;
     t->beat.queued = false;
@@ -98,6 +109,22 @@ static enum status still_blocked(struct data_session *s, const struct call *c, s
     return check_lock_timeout(s, wait, asked_ns, err);
 }
 
+/* The probe of a wait that has ended goes round a cycle of lower ids for ever, and a list that is full of such probes has no room for
+ * the cycle's own. A wait that goes on renews its probe, so one that keeps its number is dropped from full lists. Then each cycle
+ * either loses those probes, or has room beside them. */
+static bool is_stale(struct lock_wait *wait, struct txn_probe probe)
+{
+    struct heard_probe now = {probe, wait->polls};
+    for (size_t i = 0; i < BUF_COUNT(wait->crowd, struct heard_probe); i++) {
+        struct heard_probe *known = &BUF_ITEMS(wait->crowd, struct heard_probe)[i];
+        if (known->probe.owner != probe.owner) continue;
+        if (probe.wait > known->probe.wait) *known = now;
+        return wait->polls - known->first_poll >= STALE_POLLS && !MUTATION("stale_probes_circle");
+    }
+    buf_put(&wait->crowd, &now, sizeof now);
+    return false;
+}
+
 /* A leader has answered VERDICT_LOCKED after holding the request for a while. ST_OK: ask again.
  *
  * One probe that comes back does not prove a cycle. Waiters line up anew after a change of leaders or a split, so the transaction
@@ -110,25 +137,28 @@ static enum status still_locked(struct data_session *s, const struct call *c, st
     struct txn_probes heard, passed_on = {0};
     bool is_new = !wait->queued;
     wait->queued = t->beat.queued = true;
+    wait->polls++;
     if (is_new) wait->queued_ns = env_now_ns(s->data->env) - TXN_LOCK_POLL_MS * NS_PER_MS;
+    if (is_new) wait->counts_from = t->beat.waiter.wait;
     tell_observer(s, wait, WAIT_GOES_ON);
     txn_probes_get(&in, &heard);
     uint64_t own = 0; /* the wait that its own probe names */
     for (uint32_t i = 0; i < heard.count; i++) {
         if (heard.at[i].owner == t->owner) own = heard.at[i].wait;
-        if (heard.at[i].owner > t->owner) txn_probes_add(&passed_on, heard.at[i]);
+        if (heard.at[i].owner > t->owner && !(heard.count == TXN_PROBES_MAX && is_stale(wait, heard.at[i])))
+            txn_probes_add(&passed_on, heard.at[i]);
     }
-    bool came_back = own == t->beat.waiter.wait;
+    bool came_back = own >= wait->counts_from;
     /* A cycle goes on bringing the old probe until it brings the new one. */
     if (own == 0 || wait->node_id != c->request.consistency.got.node_id) wait->suspects = false;
     wait->node_id = c->request.consistency.got.node_id;
     if (came_back && (wait->suspects || MUTATION("deadlock_not_confirmed")))
         return error_set(err, ST_DEADLOCK, "deadlock: this transaction waits for one that waits for it");
-    if (came_back) {
-        t->beat.waiter.wait = txn_wait_number(++t->beat.waits, true);
-        wait->suspects = true;
-    }
-    bool changed = came_back || passed_on.count != t->beat.waiter.probes.count ||
+    bool renews = came_back || wait->polls % RENEWAL_POLLS == 0;
+    wait->suspects = wait->suspects || came_back;
+    if (renews) t->beat.waiter.wait = txn_wait_number(++t->beat.waits, wait->suspects);
+    if (came_back) wait->counts_from = t->beat.waiter.wait;
+    bool changed = renews || passed_on.count != t->beat.waiter.probes.count ||
                    memcmp(passed_on.at, t->beat.waiter.probes.at, passed_on.count * sizeof passed_on.at[0]) != 0;
     t->beat.waiter.probes = passed_on;
     if (changed) heartbeat_send(t);

@@ -140,14 +140,19 @@ static struct blockers find_blockers(const struct lock_table *t, const struct lo
     return b;
 }
 
-/* A cycle may be closed only by the order of a queue. Its marked probe reaches each member before it comes back, so a member that waits
- * for no holder can end the cycle by going first. */
-static bool may_pass_queue(const struct lock_table *t, const struct lock_claim *claim, const struct txn_probes *heard)
+/* Gathers the probes that a waiter hears. While a holder is in its way, those ahead of it in the queue do not count: they would join
+ * the holder's cycle, and be aborted in vain. Every waiter of a deadlock still hears of another, so there is a cycle to be found.
+ *
+ * A cycle may be closed only by the order of a queue. Its marked probe reaches each member before it comes back, so a member that waits
+ * for no holder can end the cycle by going first. True: this one may. */
+static bool hear_probes(const struct lock_table *t, const struct lock_claim *claim, struct txn_probes *out_heard)
 {
+    bool is_held = find_blockers(t, claim, (struct blockers){.probes = out_heard, .passes_queue = true}).first != NULL;
+    if (is_held && !MUTATION("queue_joins_deadlock")) return false;
+    find_blockers(t, claim, (struct blockers){.probes = out_heard});
     uint64_t waits = claim->owner->waiter.wait;
-    for (uint32_t i = 0; i < heard->count; i++) waits |= heard->at[i].wait;
-    return (waits & TXN_WAIT_IN_CYCLE) != 0 &&
-           find_blockers(t, claim, (struct blockers){.passes_queue = true}).first == NULL;
+    for (uint32_t i = 0; i < out_heard->count; i++) waits |= out_heard->at[i].wait;
+    return (waits & TXN_WAIT_IN_CYCLE) != 0 && !is_held;
 }
 
 uint64_t lock_blocker_of(const struct lock_table *t, const struct lock_owner *waiter)
@@ -375,11 +380,9 @@ static bool acquire_by_claim(struct lock_table *t, struct lock_owner *owner, con
     claim->is_also_packed = packed.mode != LOCK_NONE;
     if (!granted) {
         claim->wanted = request->mode;
-        const struct lock_owner *blocker = find_blockers(t, claim,
-                                                         (struct blockers){.probes = out_probes,
-                                                                           .passes_queue = request->passes_queue})
-                                               .first;
-        granted = blocker == NULL || (out_probes != NULL && may_pass_queue(t, claim, out_probes));
+        struct blockers all = {.passes_queue = request->passes_queue};
+        const struct lock_owner *blocker = find_blockers(t, claim, all).first;
+        granted = blocker == NULL || (out_probes != NULL && hear_probes(t, claim, out_probes));
         if (!granted && blocker->is_lapsed) t->lapsed_blocker = blocker->id;
         struct blockers open = {.passes_queue = request->passes_queue, .open_at_ns = request->came_ns};
         t->blockers_are_ending = !granted && !request->wait && lock_owner_was_ending(blocker, request->came_ns) &&

@@ -88,7 +88,7 @@ static inline bool lock_owner_was_ending(const struct lock_owner *owner, uint64_
     return owner->ending_ns != 0 && owner->ending_ns <= at_ns;
 }
 
-/* True: granted. Otherwise, if out_probes is not NULL, adds the probes of all who are in the way. */
+/* True: granted. Otherwise, if out_probes is not NULL, adds the probes of the holders in the way, or else of those ahead in the queue. */
 bool lock_acquire(struct lock_table *t, struct lock_owner *owner, const struct lock_request *request,
                   struct txn_probes *out_probes);
 /* Installs a lock that an earlier leader has granted, whoever else holds it. The `last` of a range is its end. */
