@@ -25,6 +25,7 @@ class Headline(NamedTuple):
 
 HEADLINES = (
     Headline("pgbench, geometric mean", "PostgreSQL", "sql/pgbench", "Geometric mean", in_readme=True),
+    Headline("pgbench with clients at the leader", "PostgreSQL", "sql/pgbench, led", "Geometric mean"),
     Headline("TPC-C without waits", "PostgreSQL", "sql/tpcc", "New orders", in_readme=True),
     Headline("Indexing a million rows", "PostgreSQL", "sql/chores", "`CREATE INDEX` on", in_readme=True),
     Headline("Deleting 333,333 scattered rows", "PostgreSQL", "sql/chores", "`DELETE`", in_readme=True),
@@ -34,6 +35,7 @@ HEADLINES = (
     Headline("TPC-H with warm caches", "PostgreSQL", "analytics/tpch", "TPC-H on tables .* PostgreSQL:"),
     Headline("TPC-H with warm caches", "DuckDB", "analytics/tpch", "TPC-H on tables .* DuckDB:", in_readme=True),
     Headline("ClickBench with warm caches", "DuckDB", "analytics/clicks", "ClickBench on a table", in_readme=True),
+    Headline("ClickBench, geometric mean", "DuckDB", "analytics/clicks", "Geometric mean", in_readme=True),
     Headline("`redis-benchmark`: `GET`", "Valkey", "keys/redis_apps", r"`GET` \|"),
     Headline("`redis-benchmark`: `SET`", "Valkey", "keys/redis_apps", r"`SET` \|", in_readme=True),
     Headline("`redis-benchmark`: pipelined `SET`", "Valkey", "keys/redis_apps", "`SET`, 16 deep"),
