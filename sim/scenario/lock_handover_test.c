@@ -287,17 +287,18 @@ static void test_a_rollback_releases_locks_that_were_handed_over(void **state)
 static void lock_first(struct actor *a)
 {
     txn_begin(a->s, (struct txn_options){0});
-    OK(lock_key(a, "a", DATA_UPDATE, 0));
+    OK(lock_key(a, "a", DATA_KEY_SHARE, 0));
 }
 
 static void release_first(struct actor *a) { txn_abort(a->s); }
 
-static unsigned refused_waiters;
+static unsigned waiter_count, refused_waiters;
 
+/* Those that only the queue holds up hear the probes of the waiters ahead of them. */
 static void wait_in_line(struct actor *a)
 {
     txn_begin(a->s, (struct txn_options){0});
-    refused_waiters += lock_key(a, "a", DATA_UPDATE, 0) != ST_OK;
+    refused_waiters += lock_key(a, "a", waiter_count++ % 3 == 0 ? DATA_EXCLUSIVE : DATA_UPDATE, 0) != ST_OK;
     txn_abort(a->s);
 }
 
@@ -306,7 +307,7 @@ static bool waiters_outlast_each_change(uint64_t seed)
     struct rig g;
     struct actor holder = {0}, waiters[WORKERS] = {0};
     uint32_t table = start(&g, seed);
-    refused_waiters = 0;
+    waiter_count = refused_waiters = 0;
     actor_run(&g, CLIENT_NODE, &holder, lock_first);
     for (size_t i = 0; i < WORKERS; i++) {
         actor_start(&g, CLIENT_NODE, &waiters[i], wait_in_line);
